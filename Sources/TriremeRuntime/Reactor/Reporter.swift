@@ -7,16 +7,20 @@ struct Reporter {
     private let tell: @Sendable (LogLine) -> Void
     private var chronicle: Chronicle
     private(set) var report: ReplicaReport
+    /// The board and the chronicle keep the last report's list of members. Two lists take turns, so that a report allocates nothing.
+    private var spareMembers: [ReplicaReport.Member]
 
     init(_ options: ReactorOptions) {
         tell = options.tell
         report = ReplicaReport(members: options.engine.core.members)
+        spareMembers = report.members
         chronicle = Chronicle(members: options.engine.core.members)
     }
 
     mutating func report<Device: StorageDevice & ~Copyable>(
         _ engine: inout Engine<Device, UDPNetwork>, board: ReportBoard, now: UInt64
     ) {
+        swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
         board.put(report)
         chronicle.take(report, now: now)
