@@ -21,28 +21,24 @@ import TriremeRuntime
 /// ```
 public struct Client: ~Copyable {
     @usableFromInline let port: ClientPort
-    @usableFromInline let tags: UnsafeMutablePointer<UInt64>
-    @usableFromInline let capacity: Int
+    @usableFromInline var tags: TagQueue
+    var capacity: Int { tags.capacity }
     private let largest: Int
     /// The replica, which runs as long as this client is there.
     private let replica: AnyObject?
-    @usableFromInline var head = 0
-    @usableFromInline var unanswered = 0
     /// Commands that were submitted and not answered yet.
-    public var outstanding: Int { unanswered }
+    public var outstanding: Int { tags.count }
 
     /// What a client may have unanswered unless it is told otherwise: small commands then fill the default window of batches.
     package static let defaultOutstanding = 16_384
-    /// The tags take 8 bytes each.
+    /// The tags take 16 bytes each.
     static let outstandingRange = 1...1 << 24
 
     package init(port: ClientPort, capacity: Int, largestCommandBytes: Int, keeping replica: AnyObject? = nil) {
         self.port = port
-        self.capacity = capacity
         largest = largestCommandBytes
         self.replica = replica
-        tags = .allocate(capacity: capacity)
-        tags.initialize(repeating: 0, count: capacity)
+        tags = TagQueue(capacity: capacity)
     }
     deinit {
         port.leave()
@@ -73,17 +69,7 @@ public struct Client: ~Copyable {
         try check(command.count)
         guard outstanding < capacity else { throw .overloaded }
         guard port.append(command) else { throw .overloaded }
-        note(tag, 1)
-    }
-    /// Keeps a tag and those that follow it, for so many commands.
-    private mutating func note(_ tag: UInt64, _ count: Int) {
-        let next = head + unanswered
-        let place = next < capacity ? next : next - capacity
-        // Two plain loops, since the tags go on at the beginning when they reach the end.
-        let beforeEnd = min(count, capacity - place)
-        for number in 0..<beforeEnd { tags[place + number] = tag &+ UInt64(number) }
-        for number in beforeEnd..<count { tags[number - beforeEnd] = tag &+ UInt64(number) }
-        unanswered += count
+        tags.append(tag, count: 1)
     }
 
     /// Submits commands of one length that lie one after another, such as those of one datagram.
@@ -120,7 +106,7 @@ public struct Client: ~Copyable {
             let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
             let count = port.append(rest, each: length)
             guard count > 0 else { break }
-            note(tag &+ UInt64(taken), count)
+            tags.append(tag &+ UInt64(taken), count: count)
             taken += count
         }
         guard taken > 0 || commands.isEmpty else { throw .overloaded }
@@ -160,7 +146,7 @@ public struct Client: ~Copyable {
                 if poll(reply) > 0 { continue }
                 // With as many outstanding as may be, a free buffer does not help.
                 let isFull = outstanding == capacity
-                _ = port.sleep(until: .max) {
+                _ = port.sleep(until: .max, wantsBuffer: !isFull) {
                     port.hasReplies || !isFull && port.hasBuffer || port.refusal != nil
                 }
             }
@@ -180,7 +166,8 @@ public struct Client: ~Copyable {
         guard outstanding > 0 else { return false }
         var deadline = UInt64.max
         if let limit { deadline = trm_monotonic_nanoseconds() + limit.wholeNanoseconds }
-        guard port.sleep(until: deadline, { port.hasReplies || port.isClosed }) else { return false }
+        let hasNews = port.sleep(until: deadline, wantsBuffer: false) { port.hasReplies || port.isClosed }
+        guard hasNews else { return false }
         // The last replies came before the end.
         guard port.hasReplies else { throw .endedUnderWay }
         return true
@@ -202,30 +189,19 @@ public struct Client: ~Copyable {
         limit: Int = .max, unknown: (UInt64) -> Void = { _ in }, refused: (UInt64) -> Void = { _ in },
         _ body: (UInt64, UnsafeRawBufferPointer) -> Void
     ) -> Int {
-        var position = head
-        var reader = port.read(limit: min(limit, unanswered))
+        var reader = port.read(limit: min(limit, tags.count))
         while let (result, run) = reader.next() {
-            for _ in 0..<run {
-                let tag = tags[position]
-                position = position + 1 == capacity ? 0 : position + 1
-                switch result {
-                case .executed(let reply): body(tag, reply)
-                case .unknown: unknown(tag)
-                case .refused, .damaged, .standstill: refused(tag)
-                }
+            switch result {
+            case .executed(let reply): tags.removeFirst(run) { body($0, reply) }
+            case .unknown: tags.removeFirst(run, unknown)
+            case .refused, .damaged, .standstill: tags.removeFirst(run, refused)
             }
         }
-        let count = port.finish(&reader)
-        head = position
-        unanswered -= count
-        return count
+        return port.finish(&reader)
     }
 
     /// Hands out the tags of all that is unanswered. The replica has ended.
-    mutating func giveUp(_ body: (UInt64) -> Void) {
-        for number in 0..<outstanding { body(tags[(head + number) % capacity]) }
-        unanswered = 0
-    }
+    mutating func giveUp(_ body: (UInt64) -> Void) { tags.removeFirst(outstanding, body) }
 
     /// Whether the replica has ended: ``outstanding`` commands then have an unknown outcome, once a last
     /// ``poll(limit:unknown:refused:_:)`` found nothing more.

@@ -38,7 +38,7 @@ extension ClientGateway {
 
     /// Gives a client the replies to one batch; nil: their outcome stays unknown.
     private func answer(_ port: ClientPort, count: Int, replies: UnsafeRawBufferPointer?) {
-        port.hasNews = true
+        port.news.insert(.outcome)
         flushOverflow(port)
         guard let replies else { return mark(port, ReplyRing.unknown, count: count) }
         // They lie as the ring has them, so most go there in one piece.
@@ -60,7 +60,7 @@ extension ClientGateway {
 
     /// Tells a client that so many commands are executed nowhere.
     func refuse(_ port: ClientPort, count: Int, _ reason: UInt32) {
-        port.hasNews = true
+        port.news.insert(.outcome)
         mark(port, reason, count: count)
     }
     private func mark(_ port: ClientPort, _ mark: UInt32, count: Int) {
@@ -86,7 +86,7 @@ extension ClientGateway {
             port.ask(forRoom: false)
             port.forgetLook()
         } else {
-            port.hasNews = true
+            port.news.insert(.outcome)
         }
         return moved
     }

@@ -239,10 +239,10 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         // Also while nothing may be sealed, so that a new client can submit at once.
         if takeArrivals() { tend() }
         for port in ports {
-            guard let port, port.hasNews else { continue }
-            port.hasNews = false
-            flushOverflow(port)
-            port.wakeClient()
+            guard let port, !port.news.isEmpty else { continue }
+            var news = exchange(&port.news, with: [])
+            if flushOverflow(port) { news.insert(.outcome) }
+            port.wakeClient(for: news)
             guard let onReplies = port.onReplies else { continue }
             // Where they are taken at once, there is room for what waits.
             repeat { onReplies() } while flushOverflow(port)

@@ -6,8 +6,9 @@ import TriremeCore
 
 /// Shared by one client thread and the reactor. A reference type, since both hold it.
 public final class ClientPort: @unchecked Sendable {
-    /// Buffers that a client may have: one that it fills and those that wait.
-    static let buffers = 4
+    /// Buffers that a client may have: one that it fills and those that wait. With 4, a command of `trireme bench --clients threads` took
+    /// 4 to 8 % more processor time. With 16, commands only waited longer.
+    static let buffers = 8
     let pool: BufferPool
     /// Commands submitted and not yet answered, at most.
     let capacity: Int
@@ -16,7 +17,7 @@ public final class ClientPort: @unchecked Sendable {
     /// Empty buffers for the client, each + 1; 0 for none. Whoever exchanges one for 0 has it: the client to fill it, the reactor to
     /// take it back.
     let ready: UnsafeMutablePointer<UInt64>
-    private let full: UnsafeMutablePointer<trm_spsc>
+    let full: UnsafeMutablePointer<trm_spsc>
     private let storage: UnsafeMutableRawPointer
     let replies: ReplyRing
     /// A ``Refusal``, or 0.
@@ -25,10 +26,10 @@ public final class ClientPort: @unchecked Sendable {
     private let left: UnsafeMutablePointer<UInt64>
     /// Set while replies wait for room: the client wakes the reactor when it has made some.
     private let wantsRoom: UnsafeMutablePointer<UInt64>
-    /// 1 while the client's thread sleeps, or is about to: see ``sleep(until:_:)``.
+    /// The ``News`` that the client's thread waits for while it sleeps, or is about to; else 0.
     let sleeps: UnsafeMutablePointer<UInt64>
     /// Wakes a sleeping reactor.
-    private let wake: @Sendable () -> Void
+    let wake: @Sendable () -> Void
 
     // The client's own.
     @exclusivity(unchecked) private var open: UInt32?
@@ -48,7 +49,7 @@ public final class ClientPort: @unchecked Sendable {
     @exclusivity(unchecked) var overflow = ByteQueue()
     /// Since when a partial batch has been waiting, if one is: nanoseconds.
     @exclusivity(unchecked) var pendingSince: UInt64?
-    @exclusivity(unchecked) var hasNews = false
+    @exclusivity(unchecked) var news: News = []
     /// Its batches that are sealed and not executed.
     @exclusivity(unchecked) var underWay = 0
     /// Members that hold a batch before its replies are given; 0: a quorum's decision is enough.
@@ -135,7 +136,7 @@ public final class ClientPort: @unchecked Sendable {
             state += OpenWord.commands(1, footprint: headers + footprint)
             trm_store_release_u64(word(buffer), state)
             // Of a buffer that it has seen the reactor knows when to take it; a full one is told of when it is closed.
-            if OpenWord.count(state) == 1 { wake() }
+            if OpenWord.count(state) == 1 { announce() }
             return true
         }
     }
@@ -164,7 +165,7 @@ public final class ClientPort: @unchecked Sendable {
             stride = length
             state = (state | OpenWord.packed) + OpenWord.commands(count, footprint: count * length)
             trm_store_release_u64(word(buffer), state)
-            if isFirst { wake() }
+            if isFirst { announce() }
             // A full buffer does not wait for the next command.
             if pool.payloadBytes - OpenWord.length(state) < length { close(buffer) }
             return count
@@ -202,7 +203,7 @@ public final class ClientPort: @unchecked Sendable {
         var value = UInt64(buffer)
         let pushed = trm_spsc_try_push(full, &value)
         precondition(pushed, "more full buffers than were lent")
-        wake()
+        announce(closed: 1)
     }
 
     /// The client goes: what it has submitted is carried out all the same, its replies are nobody's.
@@ -259,7 +260,7 @@ public final class ClientPort: @unchecked Sendable {
     /// Any thread.
     func shut() {
         _ = trm_fetch_or_u64(refusing, Refusal.ended.rawValue)
-        wakeClient()
+        wakeClient(for: .outcome)
     }
     func tell(_ refusal: Refusal, _ isOn: Bool) {
         guard isOn != (trm_load_relaxed_u64(refusing) & refusal.rawValue != 0) else { return }
@@ -268,14 +269,14 @@ public final class ClientPort: @unchecked Sendable {
         } else {
             _ = trm_fetch_and_u64(refusing, ~refusal.rawValue)
         }
-        hasNews = true
+        news.insert(.outcome)
     }
     func tell(_ standstill: Standstill?) {
         guard standstill != self.standstill else { return }
         let bits = standstill.map { $0.rawValue << 8 | Refusal.standstill.rawValue } ?? 0
         var word = trm_load_relaxed_u64(refusing)
         while !trm_cas_u64(refusing, &word, word & 0xFF & ~Refusal.standstill.rawValue | bits) {}
-        hasNews = true
+        news.insert(.outcome)
     }
     /// Whether the client shall wake the reactor when it takes replies. What fits is to be looked at after this.
     func ask(forRoom isWanted: Bool) {
@@ -312,7 +313,7 @@ public final class ClientPort: @unchecked Sendable {
         trm_store_release_u64(ready + free, UInt64(buffer) + 1)
         lent += 1
         // Room again: whoever was told that there is none hears of it.
-        hasNews = true
+        news.insert(.buffer)
     }
 
     /// How often the reactor looks again at a buffer that is being written into: the time of some small commands, far less than a turn's.

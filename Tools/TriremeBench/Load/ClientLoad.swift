@@ -24,7 +24,7 @@ final class ClientLoad: @unchecked Sendable {
     private var left = 0
 
     /// Commands that are written, submitted and measured together.
-    private static let together = 64
+    private static let together = 256
 
     private var load: UInt64 = 0
     private var interval = 0.0
@@ -78,7 +78,7 @@ final class ClientLoad: @unchecked Sendable {
     private func submit(to client: inout Client, _ now: UInt64) throws(TriremeError) -> Bool {
         if left == 0 { write() }
         var count = left
-        while interval > 0, count > 0, intended(issued + UInt64(count) - 1) > now { count -= 1 }
+        if interval > 0 { count = (0..<left).first { intended(issued + UInt64($0)) > now } ?? left }
         guard count > 0 else { return false }
         do {
             // In an open loop the number tells the intended time.
