@@ -31,7 +31,23 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Own batches per turn: few, so that receiving keeps pace with sending.
     private static var sealsPerTurn: Int { 2 }
 
-    /// Seals what the gateway has. A partial batch goes out at once when none of one's own is in flight; otherwise when it is
+    /// With more own batches under way, the processors or the disks limit the cluster, not the time that a decision takes.
+    private static var fewBatches: UInt64 { 2 }
+
+    private var areOwnDecided: Bool {
+        let decided = core.learner.committed[settings.core.me.index]
+        return own.inFlight == 0 || decided.generation == settings.generation && decided.sequence >= own.sealed
+    }
+    /// Whether a partial batch leaves at once: the others order it while this replica executes those before it. Where execution lags, the batch
+    /// fills up instead. It also does so in a fast round, where more proposals collide more often.
+    var maySealPartial: Bool {
+        let unexecuted = core.election.currentBallot.kind == .classic ? Self.fewBatches : 0
+        return own.inFlight <= unexecuted && areOwnDecided && !isPacking
+    }
+    /// Whether this replica's clients wait for nothing but a decision.
+    var awaitsDecision: Bool { own.inFlight <= Self.fewBatches && !areOwnDecided }
+
+    /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is
     /// full or has waited for its bound (Nagle's rule by completion).
     mutating func seal() {
         noteStandstills()
@@ -42,7 +58,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if paceHolds { snapshots.pace.hadToWait(now: now) }
             guard maySeal else { return }
             let waited = gateway.pendingSince.map { now - min(now, $0) >= sealAfterNanoseconds } ?? false
-            let mustSeal = own.inFlight == 0 && !isPacking || waited
+            let mustSeal = maySealPartial || waited
             guard let submission = gateway.poll(now: now, mustSeal: mustSeal, pool: pool) else {
                 sealIsBlocked = waited
                 return

@@ -27,18 +27,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         stages.end(.receive, work: arrivals)
         if log.device.isDurable { takeCompletions() }
-        let sealed = counters.ownBatches
         takeWaiting()
         rounds.begin(now: now)
         if rounds.isNow { beginRound() }
         considerPace()
-        seal()
-        ownWhenSealing = own.inFlight
-        stages.end(.seal, work: Int(counters.ownBatches - sealed))
-        // Without a disk all that has come is durable now, and so are the votes for it as soon as they are cast.
-        if !log.device.isDurable { settle() }
-        order()
-        settle()
+        let couldSeal = maySealPartial
+        sealAndOrder()
+        // This replica's own vote has decided its last batch. The next one leaves in the same datagram as that vote.
+        if !couldSeal, maySealPartial, gateway.pendingSince != nil { sealAndOrder() }
         sendStatus()
         stages.end(.order, work: 0)
         quickNanosecondsLeft = Self.quickNanoseconds
@@ -54,6 +50,17 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
         return nextDue()
+    }
+
+    private mutating func sealAndOrder() {
+        let sealed = counters.ownBatches
+        seal()
+        ownWhenSealing = own.inFlight
+        stages.end(.seal, work: Int(counters.ownBatches - sealed))
+        // Without a disk all that has come is durable now, and so are the votes for it as soon as they are cast.
+        if !log.device.isDurable { settle() }
+        order()
+        settle()
     }
 
     /// What the device completed at once (memory does) is reported in the same turn.

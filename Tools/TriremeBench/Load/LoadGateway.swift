@@ -103,7 +103,7 @@ package final class LoadGateway: Gateway, ReplySink {
     private func due(_ now: UInt64) -> UInt64 {
         let start = page.startNanoseconds
         guard now >= start else { return 0 }
-        let count = UInt64(max(0, (Double(now - start) / interval - plan.offset).rounded(.down) + 1))
+        let count = UInt64(max(0, Double(now - start) / interval - plan.offset + 1))
         // The rounding of the division may put the last one a nanosecond into the future.
         let settled = count > issued && intended(count - 1) > now ? count - 1 : count
         return settled - min(settled, issued)
@@ -112,7 +112,7 @@ package final class LoadGateway: Gateway, ReplySink {
     // MARK: Gateway
 
     package func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
-        lastPoll = now
+        lastPoll = max(lastPoll, now)
         look()
         guard isSending, now >= page.startNanoseconds else {
             noteDrained()
@@ -129,7 +129,10 @@ package final class LoadGateway: Gateway, ReplySink {
         guard let buffer = pool.take(.own) else { return nil }
         pool.hold(buffer, .filling)
         let bytes = source.fill(pool.payload(buffer), count: count)
-        sent[sealedBatches & (Self.ring - 1)] = Sent(sealedAt: clock(), first: issued, count: count)
+        let sealedAt = clock()
+        sent[sealedBatches & (Self.ring - 1)] = Sent(sealedAt: sealedAt, first: issued, count: count)
+        // Commands that fell due while these were written are pending. The engine needs no further turn to learn that.
+        lastPoll = max(lastPoll, sealedAt)
         sealedBatches &+= 1
         issued &+= UInt64(count)
         return Submission(buffer: buffer, payloadBytes: bytes, count: count, stride: source.stride)
@@ -155,7 +158,7 @@ package final class LoadGateway: Gateway, ReplySink {
         guard now >= start else { return start }
         // In a closed loop, and when a whole batch waits already, the next chance comes with a completion.
         guard isOpenLoop else { return .max }
-        let waiting = due(now)
+        let waiting = due(max(now, lastPoll))
         if waiting == 0 { return intended(issued) }
         let full = UInt64(source.count(fitting: payloadBytes))
         return waiting >= full ? .max : intended(issued &+ full &- 1)
