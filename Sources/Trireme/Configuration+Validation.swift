@@ -8,6 +8,7 @@ extension Configuration {
     /// A window is also bounded by memory: at 15 members and 60 KiB, 64 batches take about 270 MiB of receive buffers.
     static let windowBatchesAllowed = 1...64
     static let sealAfterMicrosecondsAllowed = 0...100_000
+    static let pollMicrosecondsAllowed = 0...1_000_000
     static let refuseAfterMillisecondsAllowed = 0...3_600_000
     /// From what every IPv4 host carries to the longest datagram.
     static let mtuAllowed = 576...65_535
@@ -35,6 +36,7 @@ extension Configuration {
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)
+        if let pollMicroseconds { try Self.check("pollMicroseconds", pollMicroseconds, Self.pollMicrosecondsAllowed) }
         let system = quorums ?? .sizes(Self.defaultQuorums(members: members.count))
         do throws(QuorumError) {
             let quorums = try system.quorums(members: members.count, allowSingleCopy: allowSingleCopy)

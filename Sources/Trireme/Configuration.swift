@@ -163,6 +163,10 @@ public struct Configuration: Sendable, Equatable {
     /// How long a partial batch waits at most while another one of the same replica is under way. Shorter waits cost processor time, and
     /// longer ones latency.
     public var sealAfterMicroseconds: Int = 300
+    /// How long the replica's thread polls after its last work before it sleeps. Polling spares the next command a wake-up, and keeps a processor
+    /// busy meanwhile. 0: the thread never polls. `nil`: 50 with four processors or more for the replica; with fewer, the thread polls only while
+    /// its clients wait for a decision that needs no disk.
+    public var pollMicroseconds: Int?
     /// Clients are refused when nothing of theirs was decided for so long (``TriremeError/Code/unavailable``), and the outcome of what is
     /// under way stays unknown. 0: they wait for ever.
     public var refuseAfterMilliseconds: Int = 2_000

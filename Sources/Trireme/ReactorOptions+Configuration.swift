@@ -79,6 +79,7 @@ extension ReactorOptions {
                 HostProcessor.here, quota: ContainerLimits.here.processors,
                 replicasHere: replicasHere ?? Self.replicasHere(configuration), replica: replica),
             countersPath: countersPath)
+        if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
         partitions = configuration.partitions
         self.network.batchBytes = configuration.batchBytes
         self.network.mtuBytes = configuration.mtu

@@ -46,6 +46,7 @@ package struct BenchOptions: Sendable {
     package var ordering = Configuration.Ordering.classic
     package var announcedMembers = 0
     package var gathersVotes: Bool?
+    package var pollMicroseconds: Int?
     /// Each replica runs in one of these.
     package var networkNamespaces: NetworkNamespaces?
     /// The replicas run on other hosts.
@@ -132,6 +133,7 @@ package struct BenchOptions: Sendable {
             "dissemination": .string(dissemination.rawValue), "io": .string(io.rawValue),
             "ordering": .string(ordering.rawValue),
             "announcedMembers": .integer(announcedMembers),
+            "pollMicroseconds": pollMicroseconds.map(JSON.integer) ?? .null,
             "kill": kill.map { .string("\($0.victim.rawValue)@\($0.seconds)") } ?? .null,
             // Settings of the hosts' file that no option names.
             "mtu": hosts?.configuration.mtu.map(JSON.integer) ?? .null,

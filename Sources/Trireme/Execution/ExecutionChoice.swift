@@ -139,7 +139,7 @@ package struct ExecutionIdle: Sendable {
     package init(_ strategy: IdleStrategy = .block) {
         spinNanoseconds =
             switch strategy {
-            case .block: 0
+            case .block, .yielding: 0
             case .adaptive(let nanoseconds): nanoseconds
             case .spin: .max
             }

@@ -96,6 +96,11 @@ struct Bench: ParsableCommand {
         help: ArgumentHelp(
             "Whether votes go to the sequencer first (default: with many members).", valueName: "off|on"))
     var gatherVotes: Switch?
+    @Option(
+        help: ArgumentHelp(
+            "How long a replica polls before it sleeps; 0: never (default: by the number of processors).",
+            valueName: "microseconds"))
+    var poll: Int?
     @Option(help: ArgumentHelp("Who proposes the order: classic (default), fast or adaptive.", valueName: "kind"))
     var ordering: Configuration.Ordering?
     @Option(
@@ -215,6 +220,7 @@ struct Bench: ParsableCommand {
         options.io = io ?? file?.io ?? options.io
         options.ordering = ordering ?? file?.ordering ?? options.ordering
         options.gathersVotes = gatherVotes.map { $0 == .on } ?? file?.gathersVotes
+        options.pollMicroseconds = poll ?? file?.pollMicroseconds
         options.announcedMembers = announce ?? file?.announcedMembers ?? options.announcedMembers
         options.networkNamespaces = networkNamespaces.map(NetworkNamespaces.init(prefix:))
         if let linkRate {

@@ -1,10 +1,13 @@
 // Which threads run where, and what a reactor does when there is nothing to do.
 import CTrireme
 
-/// How a pinned thread idles. `block` costs a wake-up (about 5 µs) and no processor; `spin` costs a core and no wake-up.
+/// How a thread idles. `block` costs a wake-up (about 5 µs) and no processor; `spin` costs a core and no wake-up.
 public enum IdleStrategy: Sendable, Equatable {
     /// Sleeps in the kernel until something arrives.
     case block
+    /// For shared processors: lets other threads run between two polls. It polls for so long after its last work, and while its clients wait
+    /// for a decision in memory, as far as that pays (``PollBudget``).
+    case yielding(spinNanoseconds: UInt64)
     /// Polls for a while, then sleeps.
     case adaptive(spinNanoseconds: UInt64)
     /// Never sleeps. For machines with a core to spare for each thread.
@@ -58,20 +61,30 @@ public struct Placement: Sendable, Equatable {
         self.idle = idle
     }
 
+    /// Lets the reactor poll for so long after its last work; with 0 it never polls.
+    public mutating func poll(forNanoseconds nanoseconds: UInt64) {
+        if nanoseconds == 0 {
+            idle = .block
+        } else if share >= Self.pinnedShare {
+            idle = .adaptive(spinNanoseconds: nanoseconds)
+        } else {
+            idle = .yielding(spinNanoseconds: nanoseconds)
+        }
+    }
+
     /// With so many processors for a replica its threads keep to their own, and poll before they sleep.
     private static let pinnedShare = 4
 
     /// The default where a process may use these processors, or a quota of them, shared by so many replicas: with fewer than four for each
-    /// replica the kernel places the threads, and they block; with more, each has a processor and polls before it sleeps. Where replicas share
-    /// processors, one that polls takes the processor of the one that it waits for. A quota names no processors, and other containers use the
-    /// same ones, so nothing is pinned then.
+    /// replica the kernel places the threads, and a reactor polls only for a decision; with more, each has a processor and polls before it sleeps.
+    /// A quota names no processors, and other containers use the same ones, so nothing is pinned then. Polling would use up a small quota.
     ///
     /// A replica keeps to one NUMA node, with its threads, buffers and state; replicas take nodes by turns.
     public static func standard(
         _ host: [HostProcessor], quota: Int? = nil, replicasHere: Int, replica: Int
     ) -> Placement {
         let replicas = max(1, replicasHere)
-        var placement = Placement(idle: .block)
+        var placement = Placement(idle: quota == nil ? .yielding(spinNanoseconds: 0) : .block)
         placement.share = max(1, min(host.count, quota ?? .max) / replicas)
         guard placement.share >= pinnedShare else {
             if replicas == 1, quota == nil { placement.executionCPUs = host.map(\.number).reversed() }

@@ -272,7 +272,7 @@ extension Reactor {
         // Whoever waits for the start reads the replica's real role.
         lookout.reporter.report(&engine, board: board, now: trm_monotonic_nanoseconds())
         announceRunning()
-        var spinUntil: UInt64 = 0
+        var idling = Idling()
         while !isStopping {
             let now = trm_monotonic_nanoseconds()
             engine.stages.begin(turn: engine.counters.turns, now: now)
@@ -292,14 +292,14 @@ extension Reactor {
             while sleepsOn {
                 // Sending may have used up the link's share, which opens again at a time of its own.
                 let until = needTurn ? now : min(due, engine.network.deadline)
-                let maySleep = try rest(ring, engine, until: until, spinUntil: &spinUntil, neighbours)
+                let maySleep = try rest(ring, engine, until: until, &idling, neighbours, &pages)
                 let late = takeCompletions(&engine, ring, completions, capacity, wakerFile: wakerFile, &pages)
                 completed += late.count
                 let mayGetMore = neighbours.gateway.isFedByThreads && engine.ownInFlight > 0
                 needTurn = needTurn || late.needTurn || mayGetMore
                 sleepsOn = maySleep && !needTurn && late.count > 0
             }
-            if needTurn { spinUntil = 0 }
+            if needTurn { idling.spinUntil = 0 }
             engine.stages.note(completions: completed)
             engine.stages.end(.kernel, work: completed)
         }

@@ -85,6 +85,7 @@ package enum ClusterFile {
         read.batchBytes = file.int("batchBytes") ?? read.batchBytes
         read.windowBatches = file.int("windowBatches")
         read.sealAfterMicroseconds = file.int("sealAfterMicroseconds") ?? read.sealAfterMicroseconds
+        read.pollMicroseconds = file.int("pollMicroseconds")
         read.refuseAfterMilliseconds = file.int("refuseAfterMilliseconds") ?? read.refuseAfterMilliseconds
         read.catchUpPercent = file.int("catchUpPercent") ?? read.catchUpPercent
         read.level = file.int("level")

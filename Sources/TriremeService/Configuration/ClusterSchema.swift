@@ -44,6 +44,7 @@ enum ClusterSchema {
         ("batchBytes", .integer, false),
         ("windowBatches", .integer, false),
         ("sealAfterMicroseconds", .integer, false),
+        ("pollMicroseconds", .integer, false),
         ("refuseAfterMilliseconds", .integer, false),
         ("catchUpPercent", .integer, false),
         ("level", .integer, false),

@@ -65,6 +65,9 @@ package enum ClusterFileText {
         if let window = configuration.windowBatches {
             all.append(.init(name: "windowBatches", value: .integer(window)))
         }
+        if let poll = configuration.pollMicroseconds {
+            all.append(.init(name: "pollMicroseconds", value: .integer(poll)))
+        }
         if let level = configuration.level { all.append(.init(name: "level", value: .integer(level))) }
         if configuration.allowSingleCopy { all.append(.init(name: "allowSingleCopy", value: .bool(true))) }
         if configuration.allowMemoryFileSystem {

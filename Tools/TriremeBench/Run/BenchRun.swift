@@ -112,6 +112,7 @@ package final class BenchRun {
         configuration.ordering = options.ordering
         configuration.announcedMembers = options.announcedMembers
         configuration.gathersVotes = options.gathersVotes
+        configuration.pollMicroseconds = options.pollMicroseconds
         if let log = options.logMebibytes {
             configuration.segments = BenchOptions.logSegments
             configuration.segmentMebibytes = log / configuration.segments
