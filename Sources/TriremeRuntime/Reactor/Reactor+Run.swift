@@ -209,7 +209,7 @@ extension Reactor {
             return try Log.open(
                 device, identity: options.identity, geometry: options.geometry, members: options.engine.core.members,
                 quorums: options.engine.core.quorums, partitions: options.partitions, options: options.logOptions,
-                memory: memory
+                memory: memory, isNew: isNew
             ) { (event) throws(StorageError) in
                 try recovered.take(event)
                 if case .batch(let batch, _, _) = event { reached.readBytes += UInt64(batch.payloadBytes) }

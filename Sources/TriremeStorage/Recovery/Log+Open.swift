@@ -37,10 +37,12 @@ extension Log where Device: ~Copyable {
     /// `visit` is told what the log holds, in stream order. A torn end is cut off and the writer goes on there. So it does at
     /// damage that may have cost a promise or a vote: ``RecoverySummary/loss``, and the log is forgetful. `memory` for the log's own pages may be handed in:
     /// ``memoryBytes(_:)``. Other `quorums` and `partitions` than those of the first start are refused; nil looks at none.
+    ///
+    /// - Parameter isNew: the caller has just formatted the device. Its segments hold no record, so they are not read.
     public static func open(
         _ device: consuming Device, identity: LogIdentity, geometry: LogGeometry, members: Int, quorums: Quorums? = nil,
         partitions: Int = 1, options: LogOptions = LogOptions(), memory: UnsafeMutableRawBufferPointer? = nil,
-        visit: (RecoveryEvent) throws(StorageError) -> Void
+        isNew: Bool = false, visit: (RecoveryEvent) throws(StorageError) -> Void
     ) throws(StorageError) -> Log {
         try geometry.check()
         // What a dead process left in flight becomes durable before it is believed ◆.
@@ -49,7 +51,7 @@ extension Log where Device: ~Copyable {
         var superblock = copies.newest
         try superblock.check(identity, geometry)
         if let quorums { try superblock.check(QuorumFingerprint(quorums, partitions: partitions)) }
-        let scan = try device.readLog(superblock, visit: visit)
+        let scan = try device.readLog(superblock, isNew: isNew, visit: visit)
         if let snapshot = scan.snapshot { superblock.snapshot = snapshot.description }
 
         let highest = max(copies.highestGeneration, scan.summary.highestWriter)
@@ -130,7 +132,7 @@ extension StorageDevice where Self: ~Copyable {
     /// All that a start reads once it knows the superblock, but the blocks of the snapshot. It writes nothing; an inspection asks
     /// the same. `snapshot` is nil where the file that the superblock names has another header, too.
     mutating func readLog(
-        _ superblock: Superblock, visit: (RecoveryEvent) throws(StorageError) -> Void
+        _ superblock: Superblock, isNew: Bool = false, visit: (RecoveryEvent) throws(StorageError) -> Void
     ) throws(StorageError) -> (end: StreamEnd, summary: RecoverySummary, snapshot: SnapshotFile?) {
         var snapshotFile: SnapshotFile?
         if let snapshot = superblock.snapshot {
@@ -138,7 +140,7 @@ extension StorageDevice where Self: ~Copyable {
             try visit(.snapshot(snapshotFile?.description ?? snapshot))
         }
         var scan = LogScan(superblock)
-        try scan.run(&self, visit: visit)
+        if !isNew { try scan.run(&self, visit: visit) }
         var summary = scan.summary
         // It is known, and readmission mends it.
         if superblock.isForgetful { summary.loss = nil }
