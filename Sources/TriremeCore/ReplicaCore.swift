@@ -144,10 +144,12 @@ public struct ReplicaCore: ~Copyable {
 
     /// What a turn does after its events were taken: vote, decide, propose. Kept apart from ``step(_:into:)`` so that one
     /// turn's batches are covered by one cut and one page of votes.
-    public mutating func endTurn(into effects: inout Effects) {
+    ///
+    /// - Parameter isLogBusy: no write can begin now. Classic votes then wait for the turn in which one can, and share a page of it.
+    public mutating func endTurn(into effects: inout Effects, isLogBusy: Bool = false) {
         propose(into: &effects)
         proposeFast(into: &effects)
-        vote(into: &effects)
+        if !isLogBusy { vote(into: &effects) }
         voteFast(into: &effects)
         resolve(into: &effects)
         if lanes.hasLost { advanceRun() }

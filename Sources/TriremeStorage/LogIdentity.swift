@@ -71,11 +71,16 @@ public struct LogGeometry: Hashable, Sendable {
 
 /// How the log is written.
 public struct LogOptions: Sendable {
-    /// Writes that may be under way at once. `make bench` is slower with one, and slower still with four.
+    /// Writes that may be under way at once. `make bench` is slower with four.
     public var writesInFlight = 2
-    /// Most batches in one write, and most bytes of it. With one batch a write, `make bench` is less than half as fast.
-    public var batchesPerWrite = 16
-    public var bytesPerWrite = 1 << 20
+    /// A write begins beside others only if they hold no more bytes than this, or if a whole write waits. Beside larger ones, `make bench` lost
+    /// 5 % of its throughput, and the median latency at half load rose by a sixth. Without any overlap, a single command takes 6 % longer.
+    public var overlapBytes = 16 << 10
+    /// Most batches in one write, and most bytes of it: the windows of four members. With one batch a write, `make bench` is less than half as fast.
+    public var batchesPerWrite = 64
+    public var bytesPerWrite = 4 << 20
+    /// Most pieces of memory in one write.
+    public static let piecesPerWrite = 256
     /// Records that may be queued or under way; a power of two.
     public var queuedRecords = 4_096
     /// Pages for items, fillers and vouching records that are queued or under way.

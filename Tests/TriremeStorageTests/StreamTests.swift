@@ -1,4 +1,5 @@
 // The hot path: order, coalescing, the durable prefix (PROTOCOL §4), errors (ARCHITECTURE, storage rules 2 to 4).
+import Glibc
 import ScriptedStorage
 import Testing
 import TriremeCore
@@ -160,6 +161,52 @@ struct StreamTests {
         log.pump()
         #expect(disk.pending.count == 2)
         #expect(disk.pending[1].length == 3 * 4_096)  // what waited goes together
+    }
+
+    @Test("a write begins beside a small one, and beside a large one only when it is whole", arguments: [4, 5])
+    func overlap(pages: Int) throws {
+        let disk = try formatted()
+        var options = smallOptions()
+        options.overlapBytes = 4 * 4_096
+        options.bytesPerWrite = 6 * 4_096
+        var log = try open(disk, options: options)
+        _ = log.append(frames.batch(1, bytes: (pages - 1) * 4_096))
+        log.pump()
+        for k in 2...8 as ClosedRange<UInt64> {
+            _ = log.append(frames.batch(k))
+            log.pump()
+        }
+        #expect(disk.pending.map { $0.length / 4_096 } == [pages, pages == 4 ? 1 : 6])
+    }
+
+    @Test("a write has no more pieces than a device takes")
+    func pieces() throws {
+        let geometry = LogGeometry(segmentBytes: 2 << 20, segments: 4)
+        let disk = ScriptedDisk(geometry: geometry)
+        var device = ScriptedDevice(disk)
+        try ScriptedLog.format(&device, identity: owner, geometry: geometry, epoch: 1)
+        var options = LogOptions()
+        options.batchesPerWrite = 300
+        var log = try ScriptedLog.open(device, identity: owner, geometry: geometry, members: 3, options: options) { _ in
+        }
+        // From one frame, so that no two pieces are neighbours.
+        let batch = frames.batch(1)
+        for _ in 0..<300 { _ = log.append(batch) }
+        log.pump()
+        #expect(disk.pending.map { $0.length / 4_096 } == [LogOptions.piecesPerWrite])
+    }
+
+    @Test("a log that was just formatted is opened without reading its segments")
+    func newLog() throws {
+        let disk = try formatted()
+        disk.lostPages[.segment(0)] = [0]
+        disk.readError = EBADF
+        var log = try ScriptedLog.open(
+            ScriptedDevice(disk), identity: owner, geometry: small, members: 3, options: smallOptions(), isNew: true
+        ) { _ in }
+        _ = log.append(frames.batch(1))
+        log.settle()
+        #expect(found(disk).content == [.batch(1)])
     }
 
     @Test("an error or a short write ends the log and is not retried", arguments: [-5, -28, 0, 512, 4_096])

@@ -12,6 +12,7 @@ typealias ScriptedLog = Log<ScriptedDevice>
 func smallOptions(writes: Int = 2) -> LogOptions {
     var options = LogOptions()
     options.writesInFlight = writes
+    options.overlapBytes = .max
     options.queuedRecords = 128
     options.itemPages = 64
     options.reservedItemPages = 4

@@ -103,7 +103,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private mutating func order() {
-        core.endTurn(into: &effects)
+        core.endTurn(into: &effects, isLogBusy: log.isBusy)
         carryOut()
         stages.end(.order, work: Int(core.learner.commitIndex - countedSlots))
         countedSlots = core.learner.commitIndex

@@ -9,8 +9,6 @@ public struct RingDevice: StorageDevice, ~Copyable {
     public static let tokenClass: UInt64 = 0x02
     /// Operations that may be under way: the writes, chunks and reads that a log allows itself.
     private static let capacity = 64
-    /// Pieces of one write: 1 MiB of pages.
-    private static let piecesPerWrite = 257
 
     private struct Operation {
         var isActive = false
@@ -46,7 +44,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
         self.io = io
         operations = .allocate(capacity: Self.capacity)
         operations.initialize(repeating: Operation(), count: Self.capacity)
-        vectors = .allocate(capacity: Self.capacity * Self.piecesPerWrite)
+        vectors = .allocate(capacity: Self.capacity * LogOptions.piecesPerWrite)
         free = .allocate(capacity: Self.capacity)
         for i in 0..<Self.capacity { (free + i).initialize(to: UInt8(Self.capacity - 1 - i)) }
         completions = .allocate(capacity: Self.capacity)
@@ -79,9 +77,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
     public mutating func write(
         _ file: StorageFile, at offset: UInt64, _ pieces: UnsafeBufferPointer<UnsafeRawBufferPointer>, token: UInt64
     ) {
-        precondition(pieces.count <= Self.piecesPerWrite)
+        precondition(pieces.count <= LogOptions.piecesPerWrite)
         let slot = begin(file, offset, token)
-        let vector = vectors + slot * Self.piecesPerWrite
+        let vector = vectors + slot * LogOptions.piecesPerWrite
         for (i, piece) in pieces.enumerated() {
             (vector + i).initialize(
                 to: iovec(iov_base: UnsafeMutableRawPointer(mutating: piece.baseAddress), iov_len: piece.count))
@@ -105,7 +103,8 @@ public struct RingDevice: StorageDevice, ~Copyable {
         let result =
             operation.isWrite
             ? trm_ring_write(
-                ring, operation.file, vectors + slot * Self.piecesPerWrite, operation.count, operation.offset, false,
+                ring, operation.file, vectors + slot * LogOptions.piecesPerWrite, operation.count, operation.offset,
+                false,
                 token)
             : trm_ring_read(ring, operation.file, operation.memory!, operation.count, operation.offset, token)
         guard result != 0 else { return }

@@ -123,6 +123,8 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public var recordsQueued: UInt64 { stream.recordsQueued }
     /// Records that wait behind a write that is under way.
     public var recordsWaiting: UInt64 { stream.recordsWaiting }
+    /// Whether the next write has to wait for one that is under way.
+    public var isBusy: Bool { stream.isBusy }
     /// Whether nothing is queued or under way.
     public var isIdle: Bool { stream.isIdle }
     /// The log's own pages: ``memoryBytes(_:)`` of them, for io_uring's registered region.

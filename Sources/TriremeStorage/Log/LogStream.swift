@@ -86,7 +86,7 @@ struct LogStream: ~Copyable {
         records = .allocate(capacity: options.queuedRecords)
         writes = .allocate(capacity: options.writesInFlight)
         writes.initialize(repeating: StreamWrite(), count: options.writesInFlight)
-        pieces = .allocate(capacity: options.bytesPerWrite / Limits.pageBytes + 1)
+        pieces = .allocate(capacity: LogOptions.piecesPerWrite)
         self.memory = memory
     }
     deinit {
@@ -260,15 +260,21 @@ struct LogStream: ~Copyable {
         durableOffset = tail
     }
 
+    /// Whether the next write has to wait for one that is under way.
+    var isBusy: Bool {
+        guard firstWrite < nextWrite else { return false }
+        guard nextWrite - firstWrite < UInt64(options.writesInFlight) else { return true }
+        let begun = writes[Int((nextWrite - 1) % UInt64(options.writesInFlight))].endOffset
+        return begun - durableOffset > options.overlapBytes && tail - begun < options.bytesPerWrite
+    }
+
     /// The next write, its pieces in ``pieces``; nil where nothing is queued or enough is under way.
     mutating func beginWrite() -> StreamWrite? {
-        guard submitted < queued, nextWrite - firstWrite < UInt64(options.writesInFlight), failure == nil else {
-            return nil
-        }
+        guard submitted < queued, !isBusy, failure == nil else { return nil }
         let offset = records[Int(submitted & mask)].offset
         var write = StreamWrite(number: nextWrite, first: submitted, end: submitted, offset: offset)
         var batches = 0
-        while write.end < queued {
+        while write.end < queued, write.pieces < LogOptions.piecesPerWrite {
             let i = Int(write.end & mask)
             let record = records[i]
             let bytes = Int(record.bytes)

@@ -24,7 +24,7 @@ enum DiskLimit {
         let options = LogOptions()
         // As many batches as a log write takes, one after another in memory.
         let batch = roundedToPages(batchBytes)
-        let pieces = max(1, min(options.batchesPerWrite, options.bytesPerWrite / batch))
+        let pieces = max(1, min(options.batchesPerWrite, min(options.bytesPerWrite, geometry.segmentBytes) / batch))
         let bytes = pieces * batch
         let ring = try LimitRing(bytes: options.writesInFlight * bytes, files: device.directory.descriptors)
         device.attach(ring: ring.ring, firstFile: 0)

@@ -187,6 +187,8 @@ extension Scenario {
     var logOptions: LogOptions {
         var options = LogOptions()
         options.writesInFlight = writesInFlight
+        // Scenarios with more writes are there for the orders in which they end.
+        if writesInFlight > 2 { options.overlapBytes = .max }
         options.bytesPerWrite = 65_536
         options.queuedRecords = 512
         options.itemPages = 192
