@@ -58,6 +58,7 @@ import TriremeService
                 "\"group\": {\"address\": \"239.1.2.3\", \"port\": 9000}", "\"quorums\": [2, 2, 3]",
                 "\"durability\": \"memory\"", "\"log\": {\"segmentMebibytes\": 8, \"segments\": 32}",
                 "\"batchBytes\": 16384", "\"windowBatches\": 4", "\"sealAfterMicroseconds\": 100",
+                "\"pollMicroseconds\": 70",
                 "\"catchUpPercent\": 25", "\"announcedMembers\": 2", "\"mtu\": 1400", "\"io\": \"threads\"",
                 "\"allowSingleCopy\": true"))
         #expect(configuration.group == .init(address: "239.1.2.3", port: 9_000))
@@ -66,6 +67,7 @@ import TriremeService
         #expect(configuration.segmentMebibytes == 8 && configuration.segments == 32)
         #expect(configuration.batchBytes == 16_384 && configuration.windowBatches == 4)
         #expect(configuration.sealAfterMicroseconds == 100 && configuration.allowSingleCopy)
+        #expect(configuration.pollMicroseconds == 70)
         #expect(configuration.catchUpPercent == 25 && configuration.announcedMembers == 2)
         #expect(configuration.mtu == 1_400 && configuration.io == .threads)
     }

@@ -93,6 +93,17 @@ import TriremeTuning
         #expect(Placement(idle: .spin).warning(processors: many, quota: 1) != nil)
     }
 
+    @Test func aReactorThatSharesProcessorsYieldsWhileItPolls() {
+        var shared = standard([0, 1], replicasHere: 3, replica: 0)
+        var own = standard([0, 1, 2, 3], replicasHere: 1, replica: 0)
+        #expect(shared.idle == .yielding(spinNanoseconds: 0))
+        shared.poll(forNanoseconds: 7)
+        own.poll(forNanoseconds: 7)
+        #expect(shared.idle == .yielding(spinNanoseconds: 7) && own.idle == .adaptive(spinNanoseconds: 7))
+        shared.poll(forNanoseconds: 0)
+        #expect(shared.idle == .block)
+    }
+
     @Test func aReplicaThatExceedsTheMemoryLimitOfItsContainerIsRefused() throws {
         #expect(ContainerLimits().refusal(bufferBytes: 1 << 40) == nil)
         #expect(ContainerLimits(memoryBytes: 100 << 20).refusal(bufferBytes: 42 << 20) == nil)

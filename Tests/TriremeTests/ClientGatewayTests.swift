@@ -10,9 +10,9 @@ final class HandReactor {
     let gateway: ClientGateway
     private(set) var now: UInt64 = 0
 
-    init(own: Int = 64, windowBatches: Int = 8) {
+    init(own: Int = 64, windowBatches: Int = 8, wake: @escaping @Sendable () -> Void = {}) {
         pool = BufferPool(batchBytes: 4_096, own: own, receive: 4, reserve: 4)
-        gateway = ClientGateway(pool: pool, windowBatches: windowBatches, wake: {})
+        gateway = ClientGateway(pool: pool, windowBatches: windowBatches, wake: wake)
     }
 
     func take(mustSeal: Bool = true) -> Submission? {
@@ -161,8 +161,8 @@ private func laidOut(_ commands: [UInt64]) -> [UInt8] {
             if append(sent, to: slow) { sent += 1 }
             if sent % 100 == 0 { reactor.turn() }
         }
-        // Its buffers are full, and what one batch of 496 commands brought fills the ring and waits behind it.
-        #expect(sent < 496 * 6)
+        // Its 8 buffers are full, and what one batch of 496 commands brought fills the ring and waits behind it.
+        #expect(sent < 496 * (8 + 2))
         #expect(append(7, to: other))
         reactor.turn()
         #expect(drain(other) == [7])

@@ -1,5 +1,6 @@
 // What wakes a reactor up, and what does not.
 import Testing
+import Trireme
 import TriremeRuntime
 
 @Suite(.serialized, .timeLimit(.minutes(1))) struct ReactorSleepTests {
@@ -12,5 +13,24 @@ import TriremeRuntime
         let counters = try CountersReader(path: cluster.directory + "/0/counters")
         func count(_ name: String) -> UInt64 { counters.entries.first { $0.name == name }?.value ?? 0 }
         while count("waits") <= count("turns") + 50 { try await Task.sleep(for: .milliseconds(10)) }
+    }
+
+    /// Nothing wakes a reactor that polls: it has to see datagrams and commands by itself.
+    @Test func aReactorThatPollsAnswersWithoutSleeping() async throws {
+        let cluster = TestCluster(durability: .memory, pollMicroseconds: 1_000_000)
+        for id in 0..<3 { try await cluster.start(id, format: true) }
+        let counters = try CountersReader(path: cluster.directory + "/0/counters")
+        func count(_ name: String) -> UInt64 { counters.entries.first { $0.name == name }?.value ?? 0 }
+        let replica = try #require(cluster.replicas[0])
+        let before = count("waits")
+        while count("ownCommands") < 20 { _ = try await replica.submit([1]) }
+        #expect(count("waits") - before < 5)
+    }
+
+    @Test(arguments: [-1, 1_000_001]) func aPollOutOfRangeIsRefused(microseconds: Int) {
+        let error = #expect(throws: TriremeError.self) {
+            try TestCluster(pollMicroseconds: microseconds).configuration.validate()
+        }
+        #expect(error?.description.contains("pollMicroseconds is \(microseconds)") == true)
     }
 }

@@ -12,7 +12,7 @@ final class TestCluster {
 
     init(
         members: Int = 3, durability: Configuration.Durability = .disk, named address: String = "127.0.0.1",
-        clusterID: ClusterID = .random()
+        clusterID: ClusterID = .random(), pollMicroseconds: Int? = nil
     ) {
         var configuration = Configuration(
             clusterID: clusterID, members: (0..<members).map { .init(id: $0, address: address) }, interface: "lo",
@@ -22,6 +22,7 @@ final class TestCluster {
         configuration.segments = 8
         configuration.batchBytes = 16_384
         configuration.windowBatches = 4
+        configuration.pollMicroseconds = pollMicroseconds
         // The disk of a machine that builds beside this is slow at times.
         configuration.refuseAfterMilliseconds = 0
         self.configuration = configuration

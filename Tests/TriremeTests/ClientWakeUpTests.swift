@@ -1,0 +1,41 @@
+// A client and the reactor wake each other only for what the other one can use.
+import CTrireme
+import Synchronization
+import Testing
+import TriremeRuntime
+
+@Suite struct ClientWakeUpTests {
+    private final class Count: Sendable { let value = Atomic(0) }
+
+    @Test func commandsBehindAFullBufferDoNotWakeTheReactor() throws {
+        let count = Count()
+        let reactor = HandReactor { count.value.add(1, ordering: .relaxed) }
+        let port = try #require(reactor.gateway.makePort(capacity: 4_096))
+        reactor.turn()
+        func wakeUps(forBytes bytes: Int) -> Int {
+            count.value.store(0, ordering: .relaxed)
+            let taken = [UInt8](repeating: 1, count: bytes).withUnsafeBytes { port.append($0, each: 8) }
+            #expect(taken == bytes / 8)
+            return count.value.load(ordering: .relaxed)
+        }
+        let whole = reactor.pool.payloadBytes
+        #expect([8, whole - 8, whole, 8].map(wakeUps) == [1, 1, 0, 0])
+        for _ in 0..<2 { #expect(reactor.take(mustSeal: false) != nil) }
+        #expect(reactor.gateway.hasWork, "the reactor finds the last command before it sleeps")
+        #expect(reactor.take()?.count == 1)
+        #expect(wakeUps(forBytes: 8) == 1)
+    }
+
+    /// A client looks twice before each sleep, and once when its time is up.
+    @Test func anEmptyBufferDoesNotWakeAClientThatWaitsForReplies() throws {
+        let reactor = HandReactor()
+        let port = try #require(reactor.gateway.makePort(capacity: 64))
+        var looks = 0
+        _ = port.sleep(until: trm_monotonic_nanoseconds() + 100_000_000, wantsBuffer: false) {
+            looks += 1
+            if looks == 2 { reactor.turn() }
+            return false
+        }
+        #expect(looks <= 3)
+    }
+}
