@@ -28,8 +28,8 @@ enum Admission: Equatable {
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
-    /// Own batches per turn: few, so that receiving keeps pace with sending.
-    private static var sealsPerTurn: Int { 2 }
+    /// Own batches per turn: few, so that receiving keeps pace with sending. With 2, a command took 3 % more processor time; 8 only added latency.
+    private static var sealsPerTurn: Int { 4 }
 
     /// With more own batches under way, the processors or the disks limit the cluster, not the time that a decision takes.
     private static var fewBatches: UInt64 { 2 }
@@ -288,12 +288,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     // MARK: Windows
 
-    /// Own batches under way at most: as few as keep the disk busy. While 6 records wait behind a write, a fifth of the window is enough, 3 by
-    /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` nearly doubles, and the throughput
-    /// stays the same. With 4 records and 2 batches, `--replicas 5` lost a sixth of its throughput.
+    /// Own batches under way at most: as few as keep the disk busy. While 10 records wait behind a write, a fifth of the window is enough, 3 by
+    /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` rises by a fifth, and the throughput
+    /// stays the same. With 6 records it lost up to 6 % of its throughput; with 4 records and 2 batches, `--replicas 5` lost a sixth.
     private var window: Int {
         let whole = settings.windowBatches
-        return log.recordsWaiting < 6 ? whole : min(whole, max(3, whole / 5))
+        return log.recordsWaiting < 10 ? whole : min(whole, max(3, whole / 5))
     }
 
     /// Whether one more own batch may be sealed: own execution within a window, and every other replica that keeps up within

@@ -36,7 +36,7 @@ import TriremeRuntime
         turns(100, isDiskBusy: true)
         let fewest = max(3, window / 5)
         #expect(engine.ownInFlight >= UInt64(fewest) && engine.ownInFlight < UInt64(window))
-        #expect((6...12).contains(engine.log.recordsWaiting), "\(engine.log.recordsWaiting) records wait")
+        #expect((10...12).contains(engine.log.recordsWaiting), "\(engine.log.recordsWaiting) records wait")
         turns(100, isDiskBusy: false)
         #expect(engine.counters.executedBatches > before + 50 && engine.failure == nil)
     }
