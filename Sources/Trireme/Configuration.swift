@@ -165,7 +165,7 @@ public struct Configuration: Sendable, Equatable {
     public var sealAfterMicroseconds: Int = 300
     /// How long the replica's thread polls after its last work before it sleeps. Polling spares the next command a wake-up, and keeps a processor
     /// busy meanwhile. 0: the thread never polls. `nil`: 50 with four processors or more for the replica; with fewer, the thread polls only while
-    /// its clients wait for a decision that needs no disk.
+    /// its clients wait for a decision that comes quickly.
     public var pollMicroseconds: Int?
     /// Clients are refused when nothing of theirs was decided for so long (``TriremeError/Code/unavailable``), and the outcome of what is
     /// under way stays unknown. 0: they wait for ever.

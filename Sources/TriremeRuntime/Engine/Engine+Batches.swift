@@ -44,8 +44,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let unexecuted = core.election.currentBallot.kind == .classic ? Self.fewBatches : 0
         return own.inFlight <= unexecuted && areOwnDecided && !isPacking
     }
-    /// Whether this replica's clients wait for nothing but a decision.
-    var awaitsDecision: Bool { own.inFlight <= Self.fewBatches && !areOwnDecided }
+    /// Whether this replica's clients wait for nothing but a decision, and no slow disk delays it.
+    public var expectsDecisionSoon: Bool {
+        own.inFlight <= Self.fewBatches && !areOwnDecided
+            && reporting.disks[settings.core.me.index].nanoseconds(now: now) < Self.quickDiskNanoseconds
+    }
+    /// Polling for slower writes cost a quarter more processor time, and left the latency as it was.
+    private static var quickDiskNanoseconds: UInt64 { 300_000 }
 
     /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is
     /// full or has waited for its bound (Nagle's rule by completion).

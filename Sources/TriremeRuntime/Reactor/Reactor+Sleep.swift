@@ -30,9 +30,7 @@ extension Reactor {
             if idling.spinUntil == 0 { idling.spinUntil = now + spin }
             let start = now
             let isBudgeted = now >= idling.spinUntil
-            // Polling for a disk cost a fifth more processor time, and left the latency as it was.
-            let isWorthIt = !options.isDurable && engine.awaitsDecision && idling.budget.mayPoll(now: now)
-            guard maySleep, !isBudgeted || isWorthIt else { break }
+            guard maySleep, !isBudgeted || engine.expectsDecisionSoon && idling.budget.mayPoll(now: now) else { break }
             let end = isBudgeted ? now + PollBudget.pollNanoseconds : idling.spinUntil
             let foundWork = try poll(ring, engine, until: min(due, end), now: &now, neighbours, &pages) || now >= due
             if isBudgeted, now > start { idling.budget.polled(from: start, to: now, foundWork: foundWork) }

@@ -85,6 +85,16 @@ import TriremeTransport
         #expect(engine.counters.ownBatches == 3 && engine.counters.executedBatches == 0)
     }
 
+    @Test func noDecisionIsExpectedSoonWhileTheDiskIsSlow() throws {
+        var engine = try base.start(try base.formatted(), script, base.pool(try base.settings()), service: Trickle())
+        var expected: [Bool] = []
+        for now in [10, 100_000, 400_000] as [UInt64] {
+            _ = engine.turn(now: now, wallClock: 1)
+            expected.append(engine.expectsDecisionSoon)
+        }
+        #expect(expected == [true, true, false] && engine.ownInFlight <= 2)
+    }
+
     @Test func votesThatWaitForABusyDiskShareAPage() throws {
         let disk = try base.formatted()
         var engine = try base.start(disk, script, base.pool(try base.settings()))
