@@ -3,10 +3,13 @@
 struct ShareBudget: Sendable {
     /// Below 0 after ``spend(_:)``: that much has gone too early.
     private var tokens: Int64
+    /// The bucket holds so many bytes, or what the rate brings in so long if that is more.
     private let burstBytes: Int64
+    private let burstNanoseconds: UInt64
     private var refilledAt: UInt64 = 0
 
-    init(burstBytes: UInt64) {
+    init(burstBytes: UInt64, burstNanoseconds: UInt64 = 0) {
+        self.burstNanoseconds = burstNanoseconds
         self.burstBytes = Int64(burstBytes)
         tokens = self.burstBytes
     }
@@ -16,8 +19,9 @@ struct ShareBudget: Sendable {
         let elapsed = min(now - refilledAt, 1_000_000_000)
         let rate = min(bytesPerSecond, 1 << 33)
         let earned = elapsed * rate / 1_000_000_000
+        let capacity = max(burstBytes, Int64(burstNanoseconds * rate / 1_000_000_000))
+        tokens = min(capacity, tokens + Int64(earned))
         guard earned > 0 else { return }
-        tokens = min(burstBytes, tokens + Int64(earned))
         // The time of a byte that is not yet whole counts at the next call.
         refilledAt = now - (elapsed - earned * 1_000_000_000 / rate)
     }

@@ -57,11 +57,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
     }
 
-    /// Of the next snapshot: what the durable one has, and what may have been added since that was taken at `offset`.
+    /// Of the next snapshot: what the durable one has, and what the state has likely gained since that was taken at `offset`.
     private func expectedBlocks(since offset: UInt64) -> UInt64 {
         let former = log.snapshotDescription?.lengthBytes ?? 0
-        let added = snapshots.inFlight == nil ? log.endOffset : snapshots.takenAt
-        return (former + max(former / 8, added - min(added, offset))) / UInt64(log.snapshotBlockBytes) + 1
+        let (end, taken) =
+            snapshots.inFlight == nil ? (log.endOffset, 0) : (snapshots.takenAt, snapshots.schedule.takenBytes)
+        let length = snapshots.estimate.length(former: former, appended: end - min(end, offset), taken: taken)
+        return length / UInt64(log.snapshotBlockBytes) + 1
     }
     /// What this load appends while the next snapshot is written.
     var bytesForNextSnapshot: UInt64 {

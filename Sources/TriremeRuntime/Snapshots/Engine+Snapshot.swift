@@ -23,6 +23,7 @@ struct Snapshots {
     var schedule = SnapshotSchedule()
     /// When the next block may be filled, so that the log's writes have the disk.
     var resumeAt: UInt64 = 0
+    var estimate = SnapshotEstimate()
     var times = BlockTimes()
     var pace: WritePace
     /// Until then batches are filled before they are sealed.
@@ -246,6 +247,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if isFinished {
                 application.endSnapshot()
                 snapshots.isTaking = false
+                snapshots.estimate.took(
+                    length: snapshots.schedule.takenBytes, former: log.snapshotDescription?.lengthBytes ?? 0,
+                    appended: snapshots.takenAt - min(snapshots.takenAt, snapshots.takenBefore))
                 return log.finishSnapshot()
             }
             noteBlocks()

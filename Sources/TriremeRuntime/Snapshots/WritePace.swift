@@ -2,18 +2,19 @@
 // of it is spread over the time that the snapshot still takes. Pure: time is a value, in nanoseconds.
 
 public struct WritePace: Sendable {
-    /// What may be appended at once after a pause: some full batches.
-    private static let burstBytes: UInt64 = 256 << 10
+    /// What may be appended at once after a pause: some full batches, or what the pace allows in the longest turns. With the batches alone,
+    /// a fast disk was held to four batches a turn, however much of the log was free.
+    private static let fullBudget = ShareBudget(burstBytes: 256 << 10, burstNanoseconds: 4_000_000)
 
     private let members: UInt64
     /// How long the disk takes for a block of the snapshot; 0: not known yet.
     private var blockNanoseconds: UInt64 = 0
     private var bytesPerSecond: UInt64 = .max
     /// What all replicas together may append here, and what this one may, however much the others do.
-    private var all = ShareBudget(burstBytes: burstBytes)
-    private var own = ShareBudget(burstBytes: burstBytes)
+    private var all = fullBudget
+    private var own = fullBudget
     /// Of others' batches: what they may be told to be done with.
-    private var released = ShareBudget(burstBytes: burstBytes)
+    private var released = fullBudget
     private var turnAt: UInt64 = 0
     private var end: UInt64 = 0
     /// When a batch last had to wait.

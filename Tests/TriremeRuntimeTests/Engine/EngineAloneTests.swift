@@ -133,13 +133,14 @@ final class Sevens: Nothing {
     }
     func start(
         _ disk: ScriptedDisk, _ script: Scripted, _ pool: BufferPool, _ wanted: EngineSettings? = nil,
-        service: any Application & Gateway = Nothing(), remembered: (inout Memory) -> Void = { _ in }
+        service: any Application & Gateway = Nothing(), geometry: LogGeometry = geometry,
+        remembered: (inout Memory) -> Void = { _ in }
     ) throws -> Engine<ScriptedDevice, ScriptedNetwork> {
         var settings = try wanted ?? settings()
         var recovered = RecoveredState(settings)
         let members = settings.core.members
         let log = try Log<ScriptedDevice>.open(
-            ScriptedDevice(disk), identity: Self.identity, geometry: Self.geometry, members: members
+            ScriptedDevice(disk), identity: Self.identity, geometry: geometry, members: members
         ) { (event) throws(StorageError) in try recovered.take(event) }
         settings.generation = log.generation
         let generation = log.generation
@@ -167,10 +168,10 @@ final class Sevens: Nothing {
             batchBytes: 4_096, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
     }
-    func formatted() throws -> ScriptedDisk {
-        let disk = ScriptedDisk(geometry: Self.geometry)
+    func formatted(_ geometry: LogGeometry = geometry) throws -> ScriptedDisk {
+        let disk = ScriptedDisk(geometry: geometry)
         var device = ScriptedDevice(disk)
-        try Log<ScriptedDevice>.format(&device, identity: Self.identity, geometry: Self.geometry, epoch: 1)
+        try Log<ScriptedDevice>.format(&device, identity: Self.identity, geometry: geometry, epoch: 1)
         return disk
     }
     func message(_ fill: (inout WireWriter) -> Void) -> UnsafeRawBufferPointer {

@@ -1,4 +1,5 @@
-// A log that fills up, since the disk has no room for the snapshot that would free it (ARCHITECTURE, storage rule 4).
+// A log that fills up, since the disk has no room for the snapshot that would free it (ARCHITECTURE, storage rule 4), and one that does not.
+import ScriptedStorage
 import Testing
 import TriremeCore
 import TriremeRuntime
@@ -29,6 +30,34 @@ import TriremeStorage
             return Submission(buffer: buffer, payloadBytes: 3_000, count: 0, stride: 0)
         }
         override func tell(diskIsFull: Bool) { if told.last != diskIsFull { told.append(diskIsFull) } }
+    }
+
+    /// A snapshot has 4 blocks here. If all that is appended were taken for new state, it would seem to need 20, and the log would seem too small.
+    @Test func slowSnapshotsOfAStateThatDoesNotGrowHoldNoClientBack() throws {
+        let quick = try run(snapshotWriteMilliseconds: 1)
+        let slow = try run(snapshotWriteMilliseconds: 100)
+        #expect(quick.snapshots >= 4 && slow.snapshots <= quick.snapshots)
+        #expect(slow.answers >= quick.answers * 99 / 100)
+    }
+    /// Ten seconds of full load on a log of 48 MiB.
+    private func run(snapshotWriteMilliseconds: UInt64) throws -> (answers: Int, snapshots: UInt64) {
+        let base = EngineAloneTests()
+        var settings = try base.settings()
+        settings.core = CoreConfiguration(quorums: try .standard(members: 1), me: ReplicaID(0))
+        settings.snapshotBytes = 16 << 20
+        let geometry = LogGeometry(segmentBytes: 2 << 20, segments: 24)
+        let disk = try base.formatted(geometry)
+        let load = Load()
+        load.stateBytes = 3_600_000
+        var engine = try base.start(disk, Scripted(), base.pool(settings), settings, service: load, geometry: geometry)
+        for millisecond in 1...10_000 as ClosedRange<UInt64> {
+            _ = engine.turn(now: millisecond * 1_000_000, wallClock: 1)
+            if millisecond % snapshotWriteMilliseconds == 0 { disk.completeAll() }
+            while let i = disk.pending.firstIndex(where: { if case .snapshot = $0.file { false } else { true } }) {
+                disk.complete(i)
+            }
+        }
+        return (load.answered, engine.counters.snapshots)
     }
 
     /// They are not left waiting, and go on once there is room. A log that is full for a moment, since it outran its snapshot, is

@@ -76,6 +76,32 @@ import TriremeRuntime
         #expect(released > 6 << 20 && released < 9 << 20, "\(released) in a second of ten")
     }
 
+    /// The pace allows 7.8 GB/s, and a turn of a millisecond brings 1.2 MB.
+    @Test func aLogWithRoomHoldsNobodyBackInLongTurns() {
+        var pace = WritePace(members: 3)
+        pace.tookBlock(nanoseconds: Self.second / 100)
+        var held = 0
+        for turn in 0..<UInt64(100) {
+            let end = turn * 20 * UInt64(Self.batchBytes)
+            pace.turn(now: Self.second + turn * 1_000_000, free: 1_000 << 20, blocksLeft: 10, end: end)
+            for _ in 0..<10 {
+                if !pace.isOpen || !pace.mayRelease(bytes: Self.batchBytes) { held += 1 }
+                pace.took(ownBytes: Self.batchBytes)
+            }
+        }
+        #expect(held == 0)
+    }
+
+    @Test func aSlowPaceBeginsWithoutTheBurstOfAFastOne() {
+        var pace = WritePace(members: 3)
+        pace.tookBlock(nanoseconds: Self.second)
+        pace.rest(now: Self.second, end: 0)
+        pace.turn(now: Self.second + 1, free: 1 << 20, blocksLeft: 1_000, end: 0)
+        var released = 0
+        while pace.mayRelease(bytes: Self.batchBytes) { released += 1 }
+        #expect(released == 5)
+    }
+
     @Test func aLogIsWantedThatHoldsThreeSnapshots() {
         var pace = WritePace(members: 3)
         pace.tookBlock(nanoseconds: Self.second / 100)

@@ -1,0 +1,25 @@
+// How long the next snapshot will be (PROTOCOL §8). Pure; all values are bytes.
+
+/// Learns how much of the log becomes state. A load that overwrites its keys adds nothing to the state, however much it appends.
+public struct SnapshotEstimate: Sendable {
+    /// The share of the appended bytes that is expected to become state: all of them, until a snapshot shows otherwise.
+    private var share = 1.0
+
+    public init() {}
+
+    /// A snapshot of `length` has followed one of `former`, with `appended` in the log between them.
+    public mutating func took(length: UInt64, former: UInt64, appended: UInt64) {
+        guard appended > 0 else { return }
+        // Twice the growth that was seen, so that a load that varies stays within the estimate.
+        share = min(1, 2 * Double(length - min(length, former)) / Double(appended))
+    }
+
+    /// The length of the snapshot that follows one of `former`.
+    ///
+    /// - Parameter taken: what the state machine has given of it so far. Once that exceeds the estimate, the load has changed, and all that
+    ///   was appended may have become state.
+    public func length(former: UInt64, appended: UInt64, taken: UInt64) -> UInt64 {
+        let likely = former + max(former / 8, UInt64(Double(appended) * share))
+        return taken <= likely ? likely : max(likely, former + appended)
+    }
+}
