@@ -29,7 +29,8 @@ enum Admission: Equatable {
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Own batches per turn: few, so that receiving keeps pace with sending. With 2, a command took 3 % more processor time; 8 only added latency.
-    private static var sealsPerTurn: Int { 4 }
+    /// A client's thread has filled its buffers already: taking all of them saves 3 % of the processor time of `trireme bench --clients threads`.
+    private var sealsPerTurn: Int { gateway.isFedByThreads ? ClientPort.buffers : 4 }
 
     /// With more own batches under way, the processors or the disks limit the cluster, not the time that a decision takes.
     private static var fewBatches: UInt64 { 2 }
@@ -51,6 +52,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
     /// Polling for slower writes cost a quarter more processor time, and left the latency as it was.
     private static var quickDiskNanoseconds: UInt64 { 300_000 }
+    /// When the last batch was executed, as long as the load is light and the log is in memory (``Idling``). On a virtual machine's disk, naps cost
+    /// a tenth of the throughput and raised the 99th percentile at low load to 6 ms.
+    public var lightLoadAt: UInt64? { log.device.isDurable || own.inFlight > Self.fewBatches ? nil : executedAt }
 
     /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is
     /// full or has waited for its bound (Nagle's rule by completion).
@@ -59,7 +63,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         sealIsBlocked = false
         hasMoreToSeal = false
         tellFullDisk()
-        for _ in 0..<Self.sealsPerTurn {
+        for _ in 0..<sealsPerTurn {
             if paceHolds { snapshots.pace.hadToWait(now: now) }
             guard maySeal else { return }
             let waited = gateway.pendingSince.map { now - min(now, $0) >= sealAfterNanoseconds } ?? false
@@ -294,7 +298,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     // MARK: Windows
 
     /// Own batches under way at most: as few as keep the disk busy. While 10 records wait behind a write, a fifth of the window is enough, 3 by
-    /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` rises by a fifth, and the throughput
+    /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` rises by an eighth, and the throughput
     /// stays the same. With 6 records it lost up to 6 % of its throughput; with 4 records and 2 batches, `--replicas 5` lost a sixth.
     private var window: Int {
         let whole = settings.windowBatches

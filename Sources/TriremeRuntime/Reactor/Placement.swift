@@ -6,7 +6,7 @@ public enum IdleStrategy: Sendable, Equatable {
     /// Sleeps in the kernel until something arrives.
     case block
     /// For shared processors: lets other threads run between two polls. It polls for so long after its last work, and while its clients wait
-    /// for a decision, as far as that pays (``PollBudget``).
+    /// for a decision, as far as that pays (``PollBudget``). Under a light load in memory it sleeps in short naps (``Idling``).
     case yielding(spinNanoseconds: UInt64)
     /// Polls for a while, then sleeps.
     case adaptive(spinNanoseconds: UInt64)

@@ -272,13 +272,15 @@ extension Reactor {
         // Whoever waits for the start reads the replica's real role.
         lookout.reporter.report(&engine, board: board, now: trm_monotonic_nanoseconds())
         announceRunning()
-        var idling = Idling()
+        var idling = Idling(options.placement.idle)
         while !isStopping {
             let now = trm_monotonic_nanoseconds()
             engine.stages.begin(turn: engine.counters.turns, now: now)
             if now >= lookout.dueAt { lookOut(&lookout, &engine, ring, neighbours, &pages, now: now) }
             engine.network.tick(now: now)
+            let sealed = engine.counters.ownBatches
             let due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
+            if engine.counters.ownBatches > sealed { idling.noteWork() }
             if let failure = engine.failure { throw RuntimeError(.ended, failure.description) }
             if engine.hasNotice, let notice = engine.takeNotice() { options.tell(.warning(notice)) }
             engine.stages.note(submissions: trm_ring_pending(ring))
@@ -296,10 +298,10 @@ extension Reactor {
                 let late = takeCompletions(&engine, ring, completions, capacity, wakerFile: wakerFile, &pages)
                 completed += late.count
                 let mayGetMore = neighbours.gateway.isFedByThreads && engine.ownInFlight > 0
-                needTurn = needTurn || late.needTurn || mayGetMore
-                sleepsOn = maySleep && !needTurn && late.count > 0
+                needTurn = needTurn || late.needTurn
+                sleepsOn = maySleep && !needTurn && !mayGetMore && late.count > 0
             }
-            if needTurn { idling.spinUntil = 0 }
+            if needTurn { idling.noteWork() }
             engine.stages.note(completions: completed)
             engine.stages.end(.kernel, work: completed)
         }

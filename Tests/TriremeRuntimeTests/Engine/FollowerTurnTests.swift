@@ -95,6 +95,14 @@ import TriremeTransport
         #expect(expected == [true, true, false] && engine.ownInFlight <= 2)
     }
 
+    @Test func onlyAReplicaInMemoryAsksForNaps() throws {
+        var inMemory = try startInMemory()
+        propose(EngineAloneTests.batch(1, lane: 0))
+        _ = inMemory.turn(now: 10, wallClock: 1)
+        let onDisk = try base.start(try base.formatted(), Scripted(), base.pool(try base.settings()))
+        #expect([inMemory.lightLoadAt, onDisk.lightLoadAt] == [10, nil])
+    }
+
     @Test func votesThatWaitForABusyDiskShareAPage() throws {
         let disk = try base.formatted()
         var engine = try base.start(disk, script, base.pool(try base.settings()))
