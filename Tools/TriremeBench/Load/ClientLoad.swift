@@ -41,6 +41,8 @@ final class ClientLoad: @unchecked Sendable {
 
     /// Until the measuring process says stop, or the replica has ended. On the thread of the clients.
     func run(_ host: ReplicaHost) throws(TriremeError) {
+        // A timer that fires late would count as latency.
+        _ = trm_set_timer_slack(1)
         var client = try host.client()
         while page.phase != .stop, !client.isStopped {
             follow(client.outstanding)
@@ -50,10 +52,10 @@ final class ClientLoad: @unchecked Sendable {
             let hasMore = isSending ? try submit(to: &client, now) : false
             guard takeReplies(of: &client) == 0, !hasMore else { continue }
             if client.outstanding > 0 {
-                try client.wait(atMost: isSending ? untilNext(now) : .milliseconds(1))
+                try client.wait(atMost: .nanoseconds(isSending ? nanosecondsToNext() : 1_000_000))
             } else {
                 if page.phase == .drain { page.drained = load &+ 1 }
-                usleep(isSending && interval > 0 ? 10 : 200)
+                usleep(isSending && interval > 0 ? UInt32(nanosecondsToNext() / 1_000) + 1 : 200)
             }
         }
     }
@@ -69,9 +71,13 @@ final class ClientLoad: @unchecked Sendable {
     private func intended(_ number: UInt64) -> UInt64 {
         page.intended(number, every: interval, offset: plan.offset)
     }
-    private func untilNext(_ now: UInt64) -> Duration {
-        let next = interval > 0 ? intended(issued) : now + 1_000_000
-        return .nanoseconds(Int64(min(1_000_000, next - min(next, now))))
+    /// How long to sleep before the next command. At high rates the thread gathers the commands of 50 µs, rather than waking up for each.
+    /// In a closed loop the next command follows a reply, so the limit only lets the thread see a new phase.
+    private func nanosecondsToNext() -> UInt64 {
+        let longest: UInt64 = 50_000_000
+        guard interval > 0 else { return longest }
+        let (next, now) = (intended(issued), trm_monotonic_nanoseconds())
+        return min(max(next - min(next, now), 50_000), longest)
     }
 
     /// Whatever is due, as many commands as are written together. Returns whether the replica takes more at once.
