@@ -133,10 +133,7 @@ package struct Counter: PartitionedStateMachine, ~Copyable {
     ) throws -> SnapshotProgress {
         let start = writer.byteCount
         while writer.byteCount - start < budgetBytes {
-            let isThere = try table.nextPage { key, value in
-                try writer.write(key)
-                try writer.write(value)
-            }
+            let isThere = try table.nextPage { try writer.write($0) }
             if !isThere { return .finished }
         }
         return .unfinished

@@ -77,8 +77,8 @@ package struct CounterTable: ~Copyable {
 
     // MARK: Snapshots
 
-    /// Pages of the table: the unit in which it is set aside.
-    package static let pageEntries = 256
+    /// Pages of the table: the unit in which it is set aside. A page fits a temporary allocation on the stack, 1 KiB.
+    package static let pageEntries = 64
     package static let pages = entries / pageEntries
     private static let pageWords = pageEntries * 2
 
@@ -112,11 +112,20 @@ package struct CounterTable: ~Copyable {
         let page = bucket / (Self.pageEntries / 4)
         shadow?.setAside(page, words + page * Self.pageWords, count: Self.pageWords)
     }
-    /// The keys of the next page of the walk, as they were when it began. False at the end.
-    package mutating func nextPage<E>(_ body: (_ key: UInt64, _ value: UInt64) throws(E) -> Void) throws(E) -> Bool {
+    /// Hands out the keys and values of the walk's next page as they were when it began, by turns and little-endian. False at the end.
+    package mutating func nextPage(_ body: (UnsafeRawBufferPointer) throws -> Void) rethrows -> Bool {
         guard let page = shadow?.next, page < Self.pages else { return false }
         let old = shadow?.take(page) ?? words + page * Self.pageWords
-        for entry in 0..<Self.pageEntries where old[entry * 2] != 0 { try body(old[entry * 2], old[entry * 2 + 1]) }
+        try withUnsafeTemporaryAllocation(of: UInt64.self, capacity: Self.pageWords) { used in
+            var count = 0
+            // The next entry overwrites an empty one: a branch would be mispredicted for every other entry.
+            for word in stride(from: 0, to: Self.pageWords, by: 2) {
+                used[count] = old[word].littleEndian
+                used[count &+ 1] = old[word &+ 1].littleEndian
+                count &+= old[word] == 0 ? 0 : 2
+            }
+            try body(UnsafeRawBufferPointer(start: used.baseAddress, count: count * 8))
+        }
         return true
     }
 
