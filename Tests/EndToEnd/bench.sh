@@ -19,6 +19,10 @@ bench "disk, five" --replicas 5
 bench "memory, three" --replicas 3 --durability memory
 bench "memory, five" --replicas 5 --durability memory
 bench "open loop" --rate 20000
+bench "light load in memory" --rate 2000 --durability memory
+# One allocation for each of the replicas' reports would make 150.
+grep -Eq '"allocationsPerThousandCommands": [0-4]?[0-9][.,]' "$WORK/result.json" \
+    || die "replicas allocate under a light load: $(grep allocationsPer "$WORK/result.json")"
 bench "one lane" --lanes one --durability memory
 bench "key-value" --service kv
 bench "clients in threads" --clients threads --durability memory
