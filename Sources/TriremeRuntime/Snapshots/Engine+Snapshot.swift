@@ -168,13 +168,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             now: now, room: roomLeft, formerBytes: log.snapshotDescription?.lengthBytes ?? 0)
         continueSnapshot()
     }
-    /// How large it will be is not known before it is whole: at least as large as the one before, and an eighth more. Execution goes
+    /// Whether the disk has room for the least that the snapshot is expected to need. Execution goes
     /// on while the disk is full, and the log keeps what it has.
     private mutating func hasRoomForSnapshot() -> Bool {
         guard log.device.isDurable else { return true }
         guard now >= snapshots.refused?.until ?? 0 else { return false }
         let former = log.snapshotDescription?.lengthBytes ?? 0
-        let bytes = max(snapshots.refused?.bytes ?? 0, former + former / 8)
+        let bytes = max(snapshots.refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: former))
         guard let refusal = log.snapshotRefusal(lengthBytes: bytes) else {
             snapshots.refused = nil
             return true

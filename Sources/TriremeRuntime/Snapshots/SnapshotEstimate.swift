@@ -7,6 +7,9 @@ public struct SnapshotEstimate: Sendable {
 
     public init() {}
 
+    /// The least that is expected after a snapshot of `former`: an eighth more.
+    static func leastLength(former: UInt64) -> UInt64 { former + former / 8 }
+
     /// A snapshot of `length` has followed one of `former`, with `appended` in the log between them.
     public mutating func took(length: UInt64, former: UInt64, appended: UInt64) {
         guard appended > 0 else { return }
@@ -19,7 +22,7 @@ public struct SnapshotEstimate: Sendable {
     /// - Parameter taken: what the state machine has given of it so far. Once that exceeds the estimate, the load has changed, and all that
     ///   was appended may have become state.
     public func length(former: UInt64, appended: UInt64, taken: UInt64) -> UInt64 {
-        let likely = former + max(former / 8, UInt64(Double(appended) * share))
+        let likely = max(Self.leastLength(former: former), former + UInt64(Double(appended) * share))
         return taken <= likely ? likely : max(likely, former + appended)
     }
 }

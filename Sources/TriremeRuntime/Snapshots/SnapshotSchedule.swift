@@ -56,11 +56,11 @@ public struct SnapshotSchedule {
     public private(set) var takenBytes: UInt64 = 0
 
     public init() {}
-    /// - Parameter formerBytes: length of the snapshot before: this one is expected to be an eighth longer.
+    /// - Parameter formerBytes: length of the snapshot before.
     public init(now: UInt64, room: SnapshotRoom, formerBytes: UInt64) {
         begunAt = now
         self.room = room
-        expectedBytes = formerBytes + formerBytes / 8
+        expectedBytes = SnapshotEstimate.leastLength(former: formerBytes)
     }
 
     /// Has to be told what is free before it is asked.
