@@ -124,7 +124,7 @@ public protocol Gateway: AnyObject {
 
     /// Own batches that were executed and whose replies wait until more members hold them (PROTOCOL §5).
     var batchesAwaitingCopies: Int { get }
-    /// Whether clients put commands in from threads of their own. While they do, another turn costs less than being woken up by them.
+    /// Whether clients put commands in from threads of their own; it never changes. Another turn costs less than being woken up by them.
     var isFedByThreads: Bool { get }
     /// While any wait, at the end of every turn: how far the own lane lies on how many members.
     func copied(_ reach: CopyReach)

@@ -28,9 +28,9 @@ enum Admission: Equatable {
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
-    /// Own batches per turn: few, so that receiving keeps pace with sending. With 2, a command took 3 % more processor time; 8 only added latency.
+    /// Own batches per turn: few, so that receiving keeps pace with sending. In `trireme bench`, 2 took 3 % more processor time, and 8 only added latency.
     /// A client's thread has filled its buffers already: taking all of them saves 3 % of the processor time of `trireme bench --clients threads`.
-    private var sealsPerTurn: Int { gateway.isFedByThreads ? ClientPort.buffers : 4 }
+    private var sealsPerTurn: Int { isFedByThreads ? ClientPort.buffers : 4 }
 
     /// With more own batches under way, the processors or the disks limit the cluster, not the time that a decision takes.
     private static var fewBatches: UInt64 { 2 }
@@ -53,7 +53,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Polling for slower writes cost a quarter more processor time, and left the latency as it was.
     private static var quickDiskNanoseconds: UInt64 { 300_000 }
     /// When the last batch was executed, as long as the load is light and the log is in memory (``Idling``). On a virtual machine's disk, naps cost
-    /// a tenth of the throughput and raised the 99th percentile at low load to 6 ms.
+    /// `trireme bench` a tenth of its throughput, and raised the 99th percentile with `--rate 1000` to 6 ms.
     public var lightLoadAt: UInt64? { log.device.isDurable || own.inFlight > Self.fewBatches ? nil : executedAt }
 
     /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is

@@ -33,6 +33,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     let early: EarlyBatches
     var earlyWaits = false
     var own = OwnLane()
+    /// ``Gateway/isFedByThreads``, read once: every turn needs it.
+    let isFedByThreads: Bool
     var standstills: InlineArray<16, MemberStandstill> = InlineArray(repeating: MemberStandstill())
     /// The gateway had something that was due and could not give it (its buffers wait for the disk): completions change that,
     /// not the clock.
@@ -119,6 +121,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         self.pool = pool
         self.application = application
         self.gateway = gateway
+        isFedByThreads = gateway.isFedByThreads
         message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
         store = recovered.store
         slotOffsets = recovered.slotOffsets

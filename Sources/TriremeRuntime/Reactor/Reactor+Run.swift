@@ -297,7 +297,7 @@ extension Reactor {
                 let maySleep = try rest(ring, engine, until: until, &idling, neighbours, &pages)
                 let late = takeCompletions(&engine, ring, completions, capacity, wakerFile: wakerFile, &pages)
                 completed += late.count
-                let mayGetMore = neighbours.gateway.isFedByThreads && engine.ownInFlight > 0
+                let mayGetMore = engine.isFedByThreads && engine.ownInFlight > 0
                 needTurn = needTurn || late.needTurn
                 sleepsOn = maySleep && !needTurn && !mayGetMore && late.count > 0
             }

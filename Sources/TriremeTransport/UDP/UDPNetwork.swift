@@ -188,6 +188,7 @@ public struct UDPNetwork: Network, ~Copyable {
     /// Memory to receive fragments into, before they are copied to their place.
     static let scratchBytes = 2 << 20
 
+    /// The kernel gets all buffers but the reserve. Giving it only the 16 to 64 last used ones, which may still be in a cache, gained no throughput.
     public mutating func provide(buffer: UInt32, at address: UnsafeMutableRawPointer) {
         precondition(Int(buffer) < options.providedBuffers, "a provided buffer's number is out of range")
         provided[Int(buffer)] = address

@@ -62,6 +62,7 @@ class Nothing: Application, Gateway {
     func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? { nil }
     var pendingSince: UInt64? { nil }
     var hasWork: Bool { false }
+    var isFedByThreads: Bool { false }
     func turnEnded() {}
     func nextDue(now: UInt64) -> UInt64 { .max }
     func tell(diskIsFull: Bool) {}

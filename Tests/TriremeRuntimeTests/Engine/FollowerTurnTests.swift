@@ -23,6 +23,16 @@ import TriremeTransport
         }
     }
 
+    /// Always has a full batch.
+    private final class Flood: Nothing {
+        private let hasThreads: Bool
+        init(hasThreads: Bool) { self.hasThreads = hasThreads }
+        override var isFedByThreads: Bool { hasThreads }
+        override func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
+            Trickle().poll(now: now, mustSeal: true, pool: pool)
+        }
+    }
+
     /// The sequencer proposes a batch for the slot of the same number, and votes for it.
     private func propose(_ batch: BatchDescriptor) {
         var cut = Cut(epoch: 1)
@@ -40,11 +50,11 @@ import TriremeTransport
         script.arrivals.append { _ in .control(kind, from: ReplicaID(1), body: body) }
     }
 
-    /// A replica in memory that has sealed its first batch.
-    private func startInMemory() throws -> Engine<MemoryDevice, ScriptedNetwork> {
+    /// A replica in memory just after the first turn in which it sealed.
+    private func startInMemory(_ clients: Nothing = Trickle()) throws -> Engine<MemoryDevice, ScriptedNetwork> {
         var settings = try base.settings()
+        settings.windowBatches = 16
         settings.generation = EngineAloneTests.generation
-        let clients = Trickle()
         let log = Log(
             volatile: MemoryDevice(), identity: EngineAloneTests.identity, generation: settings.generation, members: 3)
         var engine = Engine(
@@ -52,8 +62,9 @@ import TriremeTransport
             pool: base.pool(settings), application: clients, gateway: clients)
         engine.start()
         for member in 1...2 { base.answerRecall(script, from: member, generation: settings.generation) { _ in } }
-        for now in 1...4 as ClosedRange<UInt64> { _ = engine.turn(now: now, wallClock: 1) }
-        #expect(engine.counters.ownBatches == 1)
+        for now in 1...4 as ClosedRange<UInt64> where engine.ownInFlight == 0 {
+            _ = engine.turn(now: now, wallClock: 1)
+        }
         return engine
     }
 
@@ -101,6 +112,16 @@ import TriremeTransport
         _ = inMemory.turn(now: 10, wallClock: 1)
         let onDisk = try base.start(try base.formatted(), Scripted(), base.pool(try base.settings()))
         #expect([inMemory.lightLoadAt, onDisk.lightLoadAt] == [10, nil])
+    }
+
+    @Test func aHeavyLoadAsksForNoNaps() throws {
+        let engine = try startInMemory(Flood(hasThreads: false))
+        #expect([engine.lightLoadAt] == [nil])
+    }
+
+    @Test(arguments: [false, true]) func aTurnSealsMoreBatchesForClientThreads(hasThreads: Bool) throws {
+        let engine = try startInMemory(Flood(hasThreads: hasThreads))
+        #expect(engine.counters.ownBatches == (hasThreads ? 8 : 4))
     }
 
     @Test func votesThatWaitForABusyDiskShareAPage() throws {
