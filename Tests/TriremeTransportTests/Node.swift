@@ -1,6 +1,7 @@
 // A network with a ring of its own, driven by hand from one thread: what a reactor does, without the engine.
 import CTrireme
 import Glibc
+import Synchronization
 import Testing
 import TriremeCore
 import TriremeTransport
@@ -144,14 +145,17 @@ func settle(_ nodes: [Node], milliseconds: UInt64 = 30) {
 enum Loopback {
     static let cluster = DatagramCluster(low: 0x0123_4567_89AB_CDEF, high: 0xFEDC_BA98_7654_3210)
 
-    /// A port and a group that nobody uses: members' ports can all be bound at the moment. They lie above those of whole clusters, which tests
-    /// beside these start at any time, and below those that the kernel hands out.
+    /// Blocks of ports lie above those of whole clusters, which tests beside these start at any time, and below those that the kernel hands out.
+    private static let portBlocks = 175
+    private static let blockPorts = 20
+    private static let nextBlock = Atomic(Int.random(in: 0..<portBlocks))
+
+    /// A port and a group that nobody uses. Tests get the blocks in turn, because a port that is free may belong to a test that has not bound it yet.
     static func place() -> (port: UInt16, group: UInt32) {
         while true {
-            let mix = UInt64.random(in: 0 ... .max)
-            let port = UInt16(29_200 + mix % 3_500)
-            let group = 239 << 24 | 77 << 16 | UInt32(mix >> 32 & 0xFF) << 8 | UInt32(mix >> 48 & 0x7F)
-            if (port..<port + 6).allSatisfy(isFree) { return (port, group) }
+            let port = UInt16(29_200 + nextBlock.add(1, ordering: .relaxed).oldValue % portBlocks * blockPorts)
+            let group: UInt32 = 239 << 24 | 77 << 16 | UInt32.random(in: 0...0xFFFF) & 0xFF7F
+            if (port..<port + UInt16(blockPorts)).allSatisfy(isFree) { return (port, group) }
         }
     }
 
