@@ -44,6 +44,12 @@ package struct CatchUpBench {
     /// More than that of the state's size is a failure, too.
     package static let mostSentRatio = 1.2
 
+    /// Whether no donor's log still reaches back to the stop, given each donor's count of snapshots then and now. A log reaches back to the
+    /// snapshot before the last, and the first snapshot may have begun before the stop.
+    package static func haveLogsMovedOn(_ before: [UInt64], now: [UInt64]) -> Bool {
+        zip(before, now).allSatisfy { $1 >= $0 + 3 }
+    }
+
     private struct Moment {
         var at = trm_monotonic_nanoseconds()
         var answered: UInt64
@@ -59,15 +65,16 @@ package struct CatchUpBench {
         let last = options.replicas - 1
         cluster.begin(commandsPerSecond: options.commandsPerSecond)
         usleep(2_000_000)
-        func snapshots() -> UInt64 { donors.map { $0["snapshots"] ?? 0 }.min() ?? 0 }
+        func snapshots() -> [UInt64] { donors.map { $0["snapshots"] ?? 0 } }
         var phases: [Phase] = []
         let end = trm_monotonic_nanoseconds() + UInt64(seconds * 1e9)
         phases.append(try measure("all", cluster, 600) { trm_monotonic_nanoseconds() >= end })
         cluster.stop(last)
         say("replica \(last) was stopped")
-        // The log reaches back to the snapshot before the last.
+        // The counters are published with a delay.
+        usleep(500_000)
         let before = snapshots()
-        phases.append(try measure("one is down", cluster, 600) { snapshots() >= before + 3 })
+        phases.append(try measure("one is down", cluster, 600) { Self.haveLogsMovedOn(before, now: snapshots()) })
         let since = trm_monotonic_nanoseconds()
         try cluster.start(last, format: false)
         say(
