@@ -24,6 +24,8 @@ struct RecordWalk: ~Copyable {
     private(set) var highestWriter = Generation.zero
     private var writer = Generation.zero
     private var isFirst = true
+    /// A search found no header at or behind this offset. Later searches end there, so that the unused part of the log is read once.
+    private var headerlessFrom: UInt64
 
     init(_ superblock: Superblock) {
         self.superblock = superblock
@@ -32,6 +34,7 @@ struct RecordWalk: ~Copyable {
         behind = StreamReader(superblock.geometry, limit: limit, isForMost: false)
         end = StreamEnd(offset: superblock.logStart, contentEnd: superblock.logStart)
         vouched = superblock.durableMark
+        headerlessFrom = limit
     }
     /// First offset that this log cannot have reached.
     var limit: UInt64 { superblock.logLimit }
@@ -91,13 +94,14 @@ struct RecordWalk: ~Copyable {
         from offset: UInt64, _ device: inout Device
     ) throws(StorageError) -> RecordHeader? {
         var at = offset
-        while at < limit {
+        while at < headerlessFrom {
             let page = try behind.bytes(at: at, count: Limits.pageBytes, of: &device)
             if let header = RecordHeader(page), header.belongs(at: at, of: superblock.identity, geometry: geometry) {
                 return header
             }
             at += UInt64(Limits.pageBytes)
         }
+        headerlessFrom = min(headerlessFrom, offset)
         return nil
     }
 
@@ -146,6 +150,7 @@ struct RecordWalk: ~Copyable {
     mutating func refresh<Device: StorageDevice & ~Copyable>(_ device: inout Device) {
         reader.drop(&device)
         behind.drop(&device)
+        headerlessFrom = limit
     }
 
     /// Gives back what is being read ahead; always the last call.
