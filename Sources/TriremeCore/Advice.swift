@@ -8,4 +8,10 @@ public enum Advice {
     public static let lostDirectory =
         "if its data cannot be brought back, empty the directory and start this member once with --join, never with --format: it would vote "
         + "again without knowing what it has promised"
+
+    /// Why a replica ends whose place another machine has taken.
+    public static func replaced(_ member: ReplicaID) -> String {
+        "member \(member) was replaced: the other members refuse this data directory. Stop this replica for good; its place is for a machine "
+            + "that starts with --join and an empty directory"
+    }
 }

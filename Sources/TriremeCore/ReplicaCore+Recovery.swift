@@ -131,7 +131,7 @@ extension ReplicaCore {
     public mutating func finishRecovery(generation: Generation) {
         closeGaps()
         self.generation = generation
-        election.currentBallot = acceptor.promise
+        election.currentBallot = acceptor.promise.epoch < epoch ? .none : acceptor.promise
         _ = lanes.advanceDurable(0)
         beginRecall()
         // Above the slots of the last ballot there may be votes of earlier ones: they are reported to no run any more.

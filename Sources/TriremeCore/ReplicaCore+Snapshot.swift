@@ -57,14 +57,14 @@ extension ReplicaCore {
     mutating func installed(slot: UInt64, cut: @_addressable Cut, into effects: inout Effects) {
         precondition(slot >= executor.slot && slot >= snapshot.slot, "a snapshot would take the state back")
         // A sequencer's pipeline stands on what it knew; whoever is next picks again.
-        if election.role == .sequencer {
-            election.role = .follower
-            sequencing.reset()
-        }
+        if election.role == .sequencer { becomeFollower() }
         if slot >= learner.commitIndex {
             learner.commitIndex = slot
             learner.committed = cut
         }
+        // A candidate's promises belong to its epoch (PROTOCOL §10 ◆).
+        if isEpochOver { leaveOffice() }
+        compareOwnLane()
         learner.versions.join(cut.versions)
         learner.noted = max(learner.noted, slot)
         // Neither entries nor batches up to the slot need be here.

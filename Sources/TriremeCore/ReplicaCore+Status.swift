@@ -108,7 +108,7 @@ extension ReplicaCore {
         status.pointee.decideMicroseconds = fast.sample.microseconds
         status.pointee.decideSamples = fast.sample.count
         // A forgetful replica echoes nothing (PROTOCOL §9 ◆).
-        let echoes = mayPromise
+        let (echoes, isWhole) = (!isForgetful, mayPromise)
         for lane in 0..<members {
             let received = lanes.received(ReplicaID(lane))
             status.pointee.received[lane] = received
@@ -117,7 +117,7 @@ extension ReplicaCore {
             status.pointee.released[lane] =
                 executed.generation == received.generation
                 ? min(executed.sequence, releaseLimit(lane, executed.generation)) : 0
-            status.pointee.echoes[lane] = lane != me.index && echoes ? peers[lane].status.number : .none
+            status.pointee.echoes[lane] = lane != me.index && echoes ? peers[lane].echo(isWhole: isWhole) : .none
         }
     }
 

@@ -1,27 +1,6 @@
 // The core of one replica: an event in, effects out (ARCHITECTURE, principle 1). Owned by the reactor thread, or by the
 // simulator; deterministic, without I/O, clocks or allocation after start.
 
-/// What is known of another member.
-struct Peer {
-    var status = StatusMessage()
-    /// Its votes as facts: unions of the runs that it reported under one ballot (PROTOCOL §3.3).
-    var votes = VoteRun.none
-    var heardAt: UInt64 = 0
-    /// When it last told of a later status of this replica than before: it hears this one.
-    var hearsAt: UInt64 = 0
-    /// When it last echoed a status that this replica sent since it began to suspect, if it did.
-    var echoedSuspicionAt: UInt64?
-    /// What it reported as durable in generations before that of its last status, and the highest generation that it asked as
-    /// (PROTOCOL §9): a later start that has less is forgetful.
-    var memory = Memory()
-    var startedAs = Generation.zero
-    /// What the log notes of its earlier starts, and the highest slot for which it was heard to vote or vow, for its readmission.
-    var closed = ClosedStarts()
-    var heardVoting: UInt64 = 0
-    /// Since when it has waited to take part again, though it holds what is decided.
-    var waitsSince: UInt64?
-}
-
 public struct ReplicaCore: ~Copyable {
     private let pinned = Pinned()
     public let configuration: CoreConfiguration

@@ -18,8 +18,7 @@ extension ReplicaCore {
     mutating func leaveOffice() {
         guard election.role != .follower else { return }
         epochs.opens = election.role == .sequencer
-        election.role = .follower
-        sequencing.reset()
+        becomeFollower()
     }
 
     /// Each turn: goes on to the epoch that the order has reached.
@@ -74,14 +73,16 @@ extension ReplicaCore {
             startRun(at: max(slot, learner.commitIndex) + 1)
         }
         if fast.ballot.epoch < next.epoch { fast.ballot = .none }
+        // Otherwise a late status could open the former epoch's fast round again, and this replica would vote in it ◆.
+        if election.currentBallot.epoch < next.epoch { election.currentBallot = .none }
         election.proposedLast = 0
         for member in 0..<members {
             let peer = peers + member
             peer.pointee.heardVoting = min(peer.pointee.heardVoting, slot)
             guard next.seats[member].since != epochs.current.seats[member].since else { continue }
             // What its earlier starts have said binds it no more, and none of it is taken any more ◆.
-            peer.pointee.memory = Memory()
-            peer.pointee.startedAs = max(peer.pointee.startedAs, next.seats[member].since)
+            peer.pointee.learn(start: next.seats[member].since, members: members)
+            peer.pointee.memory.keepOnly(from: next.epoch)
         }
         if let wish = epochs.wish, next.seats[wish.member.index] != epochs.current.seats[wish.member.index] {
             epochs.wish = nil
@@ -102,8 +103,7 @@ extension ReplicaCore {
         epochs.isEntered = true
         // A start that the entry names has promised nothing in this epoch, and what it has forgotten belongs to former ones ◆.
         if recalling.mayHaveLostVows, epochs.current.seats[me.index].since == generation {
-            readmission.step = .recording
-            readmission.index = appended
+            readmission.step = .catchingUp
             readmission.isByEpoch = true
         }
         if epochs.opens, election.currentBallot.epoch < epoch { takeBallot(into: &effects) }
@@ -133,9 +133,5 @@ extension ReplicaCore {
     }
 
     /// Another machine has this member's place ◆.
-    mutating func wasReplaced() {
-        fatal =
-            "member \(me) was replaced: the other members refuse this data directory. Stop this replica for good; its place is for a machine "
-            + "that starts with --join and an empty directory"
-    }
+    mutating func wasReplaced() { fatal = Advice.replaced(me) }
 }

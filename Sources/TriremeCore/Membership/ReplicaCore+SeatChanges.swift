@@ -72,7 +72,7 @@ extension ReplicaCore {
         let status = status(of: ReplicaID(member))
         let isWaiting =
             status.pointee.flags.contains(.hasForgotten) && now - peer.pointee.heardAt <= timing.suspicionNanoseconds
-            && peer.pointee.closed.before == status.pointee.number.generation
+            && peer.pointee.closed.isAsked && peer.pointee.closed.before == status.pointee.number.generation
             && epochs.current.seats[member].since != status.pointee.number.generation && isNear(member)
         guard isWaiting else {
             peer.pointee.waitsSince = nil
@@ -95,10 +95,9 @@ extension ReplicaCore {
         {
             return present
         }
+        // The voters' statuses have named the member's latest incarnation, even if it died before this replica joined ◆.
         let known = max(
-            epochs.current.seats[member.index].since, present, peer.pointee.startedAs,
-            lanes.received(member).generation,
-            learner.committed[member.index].generation)
+            peer.pointee.startedAs, lanes.received(member).generation, learner.committed[member.index].generation)
         let last = max(known.epoch, configuration.epoch)
         return Generation(epoch: last + (last < .max ? 1 : 0), counter: 0)
     }

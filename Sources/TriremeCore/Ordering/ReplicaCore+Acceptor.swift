@@ -46,6 +46,9 @@ extension ReplicaCore {
     /// A candidate asks for a promise.
     mutating func received(_ prepare: Prepare, from: ReplicaID, into effects: inout Effects) {
         guard prepare.ballot.owner == from, prepare.ballot.epoch == epoch, mayPromise else { return }
+        guard isLatest(prepare.start, of: from) else { return }
+        // The candidate knows that the level is in force, and would refuse a promise below it.
+        if prepare.start > .zero { learner.versions.join(Versions(level: Versions.incarnationLevel, machine: 1)) }
         guard prepare.ballot >= acceptor.promise else {
             effects.add(.immediate(.reject(Reject(ballot: prepare.ballot, promise: acceptor.promise)), .one(from)))
             return
@@ -110,6 +113,7 @@ extension ReplicaCore {
             ballot: ballot, from: from, commitIndex: learner.commitIndex, part: UInt8(part), parts: UInt8(parts),
             votes: UInt8(count), outstanding: acceptor.outstanding
         ).encode(into: &w)
+        defer { PromiseStarts(acceptor: generation, candidate: latestStart(of: ballot.owner)).encode(into: &w) }
         guard count > 0, let range = promisedVotes(from: from) else { return }
         var seen = 0
         for slot in range where isReported(slot) {

@@ -53,8 +53,7 @@ extension ReplicaCore {
         fast.sample.restart()
         if election.role != .follower {
             if election.role != .sequencer { failed() }
-            election.role = .follower
-            sequencing.reset()
+            becomeFollower()
             statusDue(in: 0)
         }
         // Whoever took it gets one timeout to show that it reigns.
@@ -162,9 +161,16 @@ extension ReplicaCore {
     /// as the others do, and whoever is first takes a ballot.
     private mutating func stepDown() {
         election.cause = .stuck
+        becomeFollower()
+        statusDue(in: 0)
+    }
+
+    /// Ends a candidacy or a term as sequencer.
+    mutating func becomeFollower() {
         election.role = .follower
         sequencing.reset()
-        statusDue(in: 0)
+        // The next term checks again whether the members may change.
+        epochs.proposes = false
     }
 
     mutating func endSuspicion() {
@@ -193,7 +199,9 @@ extension ReplicaCore {
             if let at = peer.echoedSuspicionAt, now - at <= timing.suspicionNanoseconds {
                 echoed.insert(ReplicaID(member))
             }
-            if peer.status.flags.contains(.suspects), peer.status.suspected == election.currentBallot {
+            // Until an epoch has a ballot, a release below level 5 names the last one of the epoch before.
+            let suspected = peer.status.suspected.epoch < epoch ? .none : peer.status.suspected
+            if peer.status.flags.contains(.suspects), suspected == election.currentBallot {
                 suspecting.insert(ReplicaID(member))
             }
         }
@@ -221,18 +229,16 @@ extension ReplicaCore {
     }
 
     private mutating func sendPrepare(into effects: inout Effects) {
-        effects.add(
-            .afterDurable(
-                acceptor.promiseIndex, .prepare(Prepare(ballot: candidacy.ballot, from: candidacy.from)), .all))
+        let prepare = Prepare(ballot: candidacy.ballot, from: candidacy.from, start: generation)
+        effects.add(.afterDurable(acceptor.promiseIndex, .prepare(prepare), .all))
         sequencing.preparedAt = now
     }
 
     private mutating func pursueCandidacy(into effects: inout Effects) {
         guard now - candidacy.startedAt <= 4 * timing.suspicionNanoseconds else {
             // Nobody answers, or what was decided cannot be learnt: somebody else may do better.
-            election.role = .follower
+            becomeFollower()
             failed()
-            sequencing.reset()
             return
         }
         if election.role == .candidate {
@@ -275,7 +281,10 @@ extension ReplicaCore {
                 vote.slot - header.commitIndex <= UInt64(Limits.votingWindowSlots)
             else { return }
         }
-        guard r.isComplete else { return }
+        let starts = PromiseStarts.decode(&r)
+        guard r.isComplete, isLatest(starts.acceptor, of: from), !isSuperseded(by: starts.candidate, from) else {
+            return
+        }
         r.offset = votes
         for _ in 0..<header.votes { candidacy.saw(ReportedVote.decode(&r, members: members)!, by: from) }
         candidacy.answered(header, by: from)

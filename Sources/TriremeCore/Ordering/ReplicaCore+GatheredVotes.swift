@@ -29,9 +29,7 @@ extension ReplicaCore {
         for member in 0..<members where member != me.index {
             let status = status(of: ReplicaID(member))
             let run = status.pointee.votes
-            guard run.ballot == election.currentBallot, run.contains(last),
-                peers[member].startedAs <= status.pointee.number.generation
-            else { continue }
+            guard run.ballot == election.currentBallot, run.contains(last) else { continue }
             passed.voters.insert(ReplicaID(member))
             first = max(first, run.first)
         }
@@ -44,10 +42,7 @@ extension ReplicaCore {
     private func starts(of voters: MemberSet) -> UInt64 {
         var mixed: UInt64 = 0
         for member in 0..<members where voters.contains(ReplicaID(member)) {
-            let known =
-                member == me.index
-                ? generation : max(peers[member].startedAs, status(of: ReplicaID(member)).pointee.number.generation)
-            mixed = (mixed ^ known.rawValue) &* 0x9E37_79B9_7F4A_7C15
+            mixed = (mixed ^ latestStart(of: ReplicaID(member)).rawValue) &* 0x9E37_79B9_7F4A_7C15
             mixed ^= mixed >> 32
         }
         return mixed

@@ -44,11 +44,17 @@ extension ReplicaCore {
         guard peer.pointee.status.number < status.pointee.number,
             peer.pointee.startedAs <= status.pointee.number.generation
         else { return }
-        if peer.pointee.status.number.generation < status.pointee.number.generation {
-            peer.pointee.memory.join(peer.pointee.status, members: members)
+        // The votes in this status must not count together with those of an incarnation that its sender has closed (PROTOCOL §9 ◆).
+        let echo = status.echo(of: me)
+        guard !isSuperseded(by: echo.generation, from) else { return }
+        for member in 0..<members where member != me.index {
+            let start = member == from.index ? status.pointee.number : status.echo(of: ReplicaID(member))
+            peers[member].learn(start: start.generation, members: members)
         }
         forgetEarlierStarts(peer, status)
-        if UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < status.echo(of: me) { peer.pointee.hearsAt = now }
+        if echo.counter > 0, UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo {
+            peer.pointee.hearsAt = now
+        }
         peer.pointer(to: \.status)!.update(from: status, count: 1)
         peer.pointee.heardAt = now
         note(status.pointee.votes, of: peer)
@@ -79,24 +85,18 @@ extension ReplicaCore {
             guard !position.isEmpty, lane != me.index || position.generation < generation else { continue }
             lanes.want(ReplicaID(lane), position.generation, position.sequence, committed: learner.committed[lane])
         }
-        if election.suspectedAt != nil, status.echo(of: me) >= election.suspicionNumber {
+        if election.suspectedAt != nil, echo >= election.suspicionNumber {
             peer.pointee.echoedSuspicionAt = now
         }
         if status.pointee.flags.contains(.wantsEcho) { statusDue(in: 0) }
         decide()
     }
 
-    /// A vote once reported stays a fact: runs under one ballot are joined where they touch.
+    /// A vote once reported stays a fact for as long as its voter's incarnation is the latest.
     func note(_ run: VoteRun, of peer: UnsafeMutablePointer<Peer>) {
         guard !run.isEmpty else { return }
         peer.pointee.heardVoting = max(peer.pointee.heardVoting, run.last)
-        let known = peer.pointee.votes
-        if known.ballot == run.ballot, run.touches(known) {
-            peer.pointee.votes.first = min(known.first, run.first)
-            peer.pointee.votes.last = max(known.last, run.last)
-        } else if known.ballot < run.ballot || (known.ballot == run.ballot && known.last < run.last) {
-            peer.pointee.votes = run
-        }
+        peer.pointee.votes.join(run)
     }
 
     /// Decides slots in order, as far as a `Q2` reports votes under one ballot whose proposal is known (PROTOCOL §4 ◆).
@@ -150,6 +150,7 @@ extension ReplicaCore {
         if entry.kind == .cut {
             want(entry.cut)
             compare(slot)
+            compareOwnLane()
         }
         endSample()
         learner.lastCommitAt = now

@@ -59,8 +59,10 @@ extension ReplicaCore {
     mutating func recall(into effects: inout Effects) {
         let startedAt = recalling.startedAt ?? now
         recalling.startedAt = startedAt
+        if !recalling.isProven { askSuccessors() }
         let isComplete = recalling.answered.count == members
-        if !recalling.isProven, usedGeneration == nil, configuration.quorums.isClassic(recalling.answered),
+        if !recalling.isProven, usedGeneration == nil, fatal == nil,
+            configuration.quorums.isClassic(recalling.answered),
             isComplete || now - startedAt >= timing.recallNanoseconds, isForgetful || adoptPromise(into: &effects)
         {
             recalling.isProven = true
@@ -77,6 +79,14 @@ extension ReplicaCore {
             now + (recalling.isProven ? random.about(64 * timing.retryNanoseconds) : timing.retryNanoseconds)
     }
 
+    /// A process that thaws beside its successor remembers nothing of what this replica told that one. So its answer does not count ◆.
+    private mutating func askSuccessors() {
+        for member in 0..<members
+        where peers[member].answeredAs > .zero && peers[member].answeredAs < peers[member].startedAs {
+            recalling.answered.remove(ReplicaID(member))
+        }
+    }
+
     private mutating func adoptPromise(into effects: inout Effects) -> Bool {
         guard hasToAdopt else { return true }
         guard logHasRoom else { return false }
@@ -87,14 +97,14 @@ extension ReplicaCore {
 
     /// Another member has started. From here on nothing of its earlier starts is taken, so the answer stays true.
     mutating func received(_ recall: Recall, from: ReplicaID, into effects: inout Effects) {
-        peers[from.index].startedAs = max(peers[from.index].startedAs, recall.generation)
+        peers[from.index].learn(start: recall.generation, members: members)
         effects.add(.immediate(.memory(of: from, asked: recall.generation), .one(from)))
     }
 
     public func encodeMemory(of member: ReplicaID, asked: Generation, into w: inout WireWriter) {
         let peer = peers + member.index
         var memory = peer.pointee.memory
-        if peer.pointee.status.number.generation != asked {
+        if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
             memory.join(peer.pointee.status, members: members)
         }
         memory.asker = member
@@ -104,8 +114,9 @@ extension ReplicaCore {
             memory.generation, peer.pointee.status.number.generation, lanes.received(member).generation)
         // The question itself has raised it to `asked` at least, which says nothing of others.
         if peer.pointee.startedAs > asked { memory.generation = max(memory.generation, peer.pointee.startedAs) }
-        memory.votes = peer.pointee.votes
+        memory.votes.join(peer.pointee.votes)
         memory.sendersPromise = acceptor.promiseIndex <= durable ? acceptor.promise : .none
+        memory.starts = latestStarts
         memory.encode(into: &w, members: members)
     }
 
@@ -114,15 +125,14 @@ extension ReplicaCore {
         guard let memory = Memory.decode(body, members: members), memory.asker == me, memory.asked == generation,
             !recalling.answered.contains(from)
         else { return }
-        if memory.generation.epoch > generation.epoch { return wasReplaced() }
         // An equal one is a used one as long as this start has sent neither a status nor a batch.
         if memory.generation > generation || (memory.generation == generation && !recalling.isProven) {
-            return expose(
-                used: memory.generation,
-                "replica \(from) knows generation \(memory.generation) of this replica, which now starts as \(generation): its "
-                    + "data directory is an old copy; never restore one; its votes do not count when it starts again, and \(Advice.forgottenMember)"
-            )
+            return giveWay(to: memory.generation, knownBy: from)
         }
+        learn(memory.starts)
+        let answerer = memory.starts[from.index]
+        guard answerer == .zero || isLatest(answerer, of: from) else { return }
+        peers[from.index].answeredAs = answerer
         recalling.answered.insert(from)
         recalling.adopted = max(recalling.adopted, memory.sendersPromise)
         if let lost = lost(memory) {
@@ -132,9 +142,10 @@ extension ReplicaCore {
         }
     }
     /// What others remember and this replica has not (PROTOCOL §9 ◆). Only what is reported when it is durable counts.
-    public func lost(_ memory: Memory) -> String? {
-        // What was said in former epochs binds nobody in this one.
-        guard memory.epoch >= epoch else { return nil }
+    public func lost(_ answer: Memory) -> String? {
+        var memory = answer
+        // A member in an earlier epoch does not know that an entry let this one begin again. It may still hold votes of this epoch ◆.
+        if memory.epoch < epoch, epochs.current.seats[me.index].since > .zero { memory.keepOnly(from: epoch) }
         if memory.hasForgotten, !recalling.mayHaveLostVows {
             return
                 "that an earlier start of it had lost what it reported, and only observed; its superblock does not say so"
@@ -143,7 +154,7 @@ extension ReplicaCore {
             return "that it promised \(memory.promise); its log knows of \(recalling.promise)"
         }
         // Whoever stands makes its own promise durable first, so it has lost a ballot of its own that others promised.
-        if memory.sendersPromise.owner == me,
+        if memory.sendersPromise.owner == me, memory.sendersPromise.epoch >= epoch,
             memory.sendersPromise > (recalling.isProven ? acceptor.promise : recalling.promise)
         {
             return "the ballot \(memory.sendersPromise) that it took; its log knows of \(recalling.promise)"
@@ -165,16 +176,58 @@ extension ReplicaCore {
         return nil
     }
 
+    // MARK: Incarnations
+
+    /// The latest incarnation of a member that this replica knows of.
+    func latestStart(of member: ReplicaID) -> Generation { member == me ? generation : peers[member.index].startedAs }
+
+    var latestStarts: LatestStarts {
+        var starts = LatestStarts()
+        for member in 0..<members { starts[member] = latestStart(of: ReplicaID(member)) }
+        return starts
+    }
+    mutating func learn(_ starts: @_addressable LatestStarts) {
+        for member in 0..<members where member != me.index {
+            peers[member].learn(start: starts[member], members: members)
+        }
+    }
+
+    /// Whether a message that names `start` as its sender's incarnation counts ◆. Below their level, messages name zero.
+    func isLatest(_ start: Generation, of member: ReplicaID) -> Bool {
+        start == .zero ? versions.level < Versions.incarnationLevel : start >= peers[member.index].startedAs
+    }
+
+    /// Whether `start`, which a member knows as this replica's latest incarnation, is later than this one. Then this one ends ◆.
+    @inline(__always)
+    mutating func isSuperseded(by start: Generation, _ member: ReplicaID) -> Bool {
+        guard start > generation else { return false }
+        giveWay(to: start, knownBy: member)
+        return true
+    }
+    /// The same where a decided cut has batches of a later incarnation. Execution passes this one's lane, so it must not seal again.
+    @inline(__always)
+    mutating func compareOwnLane() {
+        let ordered = learner.committed[me.index].generation
+        if ordered > generation { giveWay(to: ordered, knownBy: nil) }
+    }
+    /// From here on this incarnation says nothing.
+    private mutating func giveWay(to start: Generation, knownBy member: ReplicaID?) {
+        recalling.isProven = false
+        if start.epoch > generation.epoch { return wasReplaced() }
+        expose(
+            used: start,
+            "\(member.map { "replica \($0)" } ?? "the cluster") knows generation \(start) of this replica, which now starts as \(generation): its "
+                + "data directory is an old copy; never restore one; its votes do not count when it starts again, and \(Advice.forgottenMember)"
+        )
+    }
+
     /// Something that was reported is lost: from now on it only observes.
     private mutating func expose(used: Generation? = nil, _ sentence: String) {
         // Who observes already learns nothing by it, unless its number was used.
         guard used == nil ? !recalling.mayHaveLostVows : usedGeneration == nil else { return }
         recalling.exposure = Exposure(sentence: sentence, usedGeneration: used)
         recalling.mayHaveLostVows = true
-        if election.role != .follower {
-            election.role = .follower
-            sequencing.reset()
-        }
+        becomeFollower()
         endSuspicion()
         statusDue(in: 0)
     }

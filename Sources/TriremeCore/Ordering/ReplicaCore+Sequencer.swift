@@ -206,8 +206,7 @@ extension ReplicaCore {
         }
         guard learner.commitIndex + 1 >= sequencing.nextSlot else { return }
         effects.add(.immediate(.handOver(HandOver(ballot: election.currentBallot, successor: successor)), .all))
-        election.role = .follower
-        sequencing.reset()
+        becomeFollower()
         election.heardSequencerAt = now
         statusDue(in: 0)
     }

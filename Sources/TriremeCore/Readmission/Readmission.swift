@@ -8,7 +8,7 @@ public struct Readmission {
         case closing
         /// All have; it asks what may depend on what those starts said.
         case asking
-        /// It learns and executes what was decided.
+        /// It learns and executes what was decided. Where an epoch readmits it, it learns the others' incarnations.
         case catchingUp
         /// What it takes part in from now on is on the way to its log.
         case recording
@@ -33,6 +33,8 @@ public struct Readmission {
     /// The record that has to be durable before this replica takes part.
     var index: LogIndex = 0
     var dueAt: UInt64 = 0
+    /// When it next asks those who have answered already.
+    var remindAt: UInt64 = 0
     /// A new epoch lets it take part, and not what the others have told it.
     var isByEpoch = false
     /// Who ordered before this replica opened its round: it gets the order back.
@@ -52,6 +54,8 @@ struct ClosedStarts {
     var before = Generation.zero
     /// The note's record.
     var index: LogIndex = 0
+    /// Whether that start has asked this replica for it, and so wants to be readmitted.
+    var isAsked = false
 }
 
 extension Readmission {
@@ -65,6 +69,7 @@ extension Readmission {
         w.visit(&slot)
         w.visit(index: &index)
         w.leaveOut(time: &dueAt)
+        w.leaveOut(time: &remindAt)
         w.visit(&isByEpoch)
         w.visit(&former, or: ReplicaID(0)) { $0.visit(&$1) }
     }
@@ -74,5 +79,6 @@ extension ClosedStarts {
     mutating func walk(_ w: inout StateWalk) {
         w.visit(&before)
         w.visit(index: &index)
+        w.leaveOut(&isAsked, as: false)
     }
 }

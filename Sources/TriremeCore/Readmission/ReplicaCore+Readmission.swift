@@ -12,7 +12,10 @@ extension ReplicaCore {
         switch readmission.step {
         case .idle, .whole, .opening:
             (readmission.promise, readmission.slot) = (.none, 0)
+            readmission.remindAt = now + 64 * timing.retryNanoseconds
             readmission.begin(.closing, me)
+        case .catchingUp where readmission.isByEpoch:
+            if knowsClosedStarts, logHasRoom { recordClosedStarts(into: &effects) }
         case .catchingUp where holdsWhatMayDepend: recordReturn(into: &effects)
         case .recording where readmission.index <= durable: readmission.step = .recorded
         case .closing, .asking, .catchingUp, .recording, .recorded: break
@@ -29,21 +32,33 @@ extension ReplicaCore {
     }
 
     private mutating func askForReadmission(into effects: inout Effects) {
-        guard readmission.step == .closing || readmission.step == .asking, now >= readmission.dueAt else { return }
-        let question = Readmit(
-            readmission.step == .closing ? .close : .tell, generation: generation, epoch: epoch,
-            attempt: readmission.attempt)
-        for member in 0..<members where !readmission.answered.contains(ReplicaID(member)) {
-            effects.add(.immediate(.readmit(question), .one(ReplicaID(member))))
+        let step = readmission.step
+        guard step == .closing || step == .asking || step == .catchingUp, !readmission.isByEpoch else { return }
+        func ask(_ question: Readmit.Question, _ asked: MemberSet) {
+            let question = Readmit(question, generation: generation, epoch: epoch, attempt: readmission.attempt)
+            for member in 0..<members where member != me.index && asked.contains(ReplicaID(member)) {
+                effects.add(.immediate(.readmit(question), .one(ReplicaID(member))))
+            }
         }
-        readmission.dueAt = now + random.about(4 * timing.retryNanoseconds)
+        if now >= readmission.dueAt {
+            ask(step == .closing ? .close : .tell, readmission.answered.complement(members))
+            readmission.dueAt = now + random.about(4 * timing.retryNanoseconds)
+        }
+        // A sequencer that has answered and restarted would not know that this replica waits, and would begin no epoch for it.
+        if now >= readmission.remindAt {
+            ask(.close, readmission.answered)
+            readmission.remindAt = now + random.about(64 * timing.retryNanoseconds)
+        }
     }
 
     mutating func receivedReadmitAnswer(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         guard let answer = ReadmitAnswer.decode(body, members: members), answer.asker == me,
             answer.asked.generation == generation, answer.asked.epoch == epoch,
-            answer.asked.attempt == readmission.attempt, !readmission.answered.contains(from)
+            answer.asked.attempt == readmission.attempt, !readmission.answered.contains(from),
+            answer.generation >= peers[from.index].startedAs, isLatest(answer.starts[from.index], of: from)
         else { return }
+        peers[from.index].learn(start: answer.generation, members: members)
+        learn(answer.starts)
         switch (readmission.step, answer.asked.question) {
         case (.closing, .close):
             readmission.starts[from.index] = answer.generation
@@ -51,8 +66,7 @@ extension ReplicaCore {
             // Not before all have closed them: until then one may hear a vote that another has been asked about already ◆.
             if readmission.answered.count == members { readmission.begin(.asking, me) }
         case (.asking, .tell):
-            // A member that started in between has lost what it had heard ◆.
-            guard readmission.starts[from.index] == answer.generation else {
+            guard areAnswerersLatest else {
                 readmission.attempt += 1
                 readmission.step = .idle
                 return
@@ -63,6 +77,28 @@ extension ReplicaCore {
             if readmission.answered.count == members { readmission.step = .catchingUp }
         default: break
         }
+    }
+
+    /// Whether each incarnation that answered the first question is still its member's latest ◆. A member that has restarted has lost
+    /// what it had heard, and a process that thaws beside its successor knows nothing of what that one did.
+    private var areAnswerersLatest: Bool {
+        for member in 0..<members where member != me.index && readmission.starts[member] != peers[member].startedAs {
+            return false
+        }
+        return true
+    }
+
+    /// Whether this replica has heard of every incarnation that was closed before it lost its data ◆. One status is seldom enough, since
+    /// its sender may be closed itself. Of two closed ones, the later knows of the earlier.
+    private var knowsClosedStarts: Bool {
+        var informed = MemberSet()
+        for member in 0..<members where member != me.index && peers[member].isStatusCurrent {
+            let status = status(of: ReplicaID(member))
+            // No closed incarnation wins an election.
+            if status.pointee.sequencing.epoch == epoch { return true }
+            if status.echo(of: me).generation == generation { informed.insert(ReplicaID(member)) }
+        }
+        return informed.count > 1 || configuration.quorums.isPhase1(informed)
     }
 
     /// Whether this replica holds everything that was decided up to the highest slot for which its forgotten votes may have counted ◆, and
@@ -82,7 +118,15 @@ extension ReplicaCore {
         acceptor.promiseIndex = append(.promise(floor), into: &effects)
         raisePromise(to: floor)
         acceptor.outstanding = .anyone(below: floor)
-        readmission.index = append(.outstanding(acceptor.outstanding), into: &effects)
+        _ = append(.outstanding(acceptor.outstanding), into: &effects)
+        recordClosedStarts(into: &effects)
+    }
+    /// The notes of closed starts were lost with the rest. So this replica closes all but the latest start of every member ◆.
+    private mutating func recordClosedStarts(into effects: inout Effects) {
+        for member in 0..<members where member != me.index && peers[member].closed.before < peers[member].startedAs {
+            closeEarlierStarts(of: ReplicaID(member), into: &effects)
+        }
+        readmission.index = appended
         readmission.step = .recording
     }
 
@@ -94,9 +138,6 @@ extension ReplicaCore {
         // All have answered, and have said more than a start asks for.
         recalling.answered = .first(members)
         recalling.adopted = .none
-        for member in 0..<members {
-            peers[member].startedAs = max(peers[member].startedAs, readmission.starts[member])
-        }
         // Everything that it had voted for is decided and known: nothing of it is told any more.
         fast.ballot = .none
         acceptor.votingBallot = .none
@@ -138,22 +179,33 @@ extension ReplicaCore {
             guard peer.pointee.closed.before == question.generation, peer.pointee.closed.index <= durable else {
                 return
             }
+            peer.pointee.closed.isAsked = true
             return effects.add(.immediate(.readmitAnswer(question), .one(from)))
         }
         if peer.pointee.closed.before < question.generation {
             guard logHasRoom else { return }
-            peer.pointee.startedAs = question.generation
-            peer.pointee.closed.before = question.generation
-            peer.pointee.closed.index = append(.closedStarts(of: from, before: question.generation), into: &effects)
+            peer.pointee.learn(start: question.generation, members: members)
+            closeEarlierStarts(of: from, into: &effects)
+            // A promise that a candidate holds may tell of a vote that the member has forgotten ◆.
+            if election.role == .candidate || election.role == .learning { becomeFollower() }
         }
+        peer.pointee.closed.isAsked = true
         // A later start of this replica has to know it, too ◆.
         effects.add(.afterDurable(peer.pointee.closed.index, .readmitAnswer(question), .one(from)))
     }
 
+    private mutating func closeEarlierStarts(of member: ReplicaID, into effects: inout Effects) {
+        let latest = peers[member.index].startedAs
+        let index = append(.closedStarts(of: member, before: latest), into: &effects)
+        peers[member.index].closed = ClosedStarts(before: latest, index: index)
+    }
+
     public func readmitAnswer(to asker: ReplicaID, _ question: Readmit) -> ReadmitAnswer {
-        ReadmitAnswer(
+        var answer = ReadmitAnswer(
             asker: asker, asked: question, generation: generation, promise: acceptor.promise,
             slot: max(acceptor.highestVoted, learner.commitIndex, peers[asker.index].heardVoting))
+        answer.starts = latestStarts
+        return answer
     }
 
     /// A status says of the same start that it had forgotten and has not any more: it was readmitted. What earlier ones said binds it no
@@ -174,6 +226,6 @@ extension ReplicaCore {
     mutating func recoverClosedStarts(of member: ReplicaID, before generation: Generation) {
         guard member.index < members else { return }
         peers[member.index].closed.before = max(peers[member.index].closed.before, generation)
-        peers[member.index].startedAs = max(peers[member.index].startedAs, generation)
+        peers[member.index].learn(start: generation, members: members)
     }
 }

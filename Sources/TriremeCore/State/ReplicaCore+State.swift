@@ -46,9 +46,19 @@ extension ReplicaCore {
         }
         let room = UInt64(acceptor.votes.capacity) * 3
         let reigns: UInt64 = election.role == .sequencer ? 1 : 0
-        return 1 + rank(acceptor.votingBallot) * room + rank(fast.ballot) * room + marks + rank(election.currentBallot)
-            * 2 + reigns
-            + acceptor.runDurable + learner.commitIndex
+        // A new epoch and a readmission both set the ballots back.
+        let era = (UInt64(epoch - configuration.epoch) * 2 + (recalling.mayHaveLostVows ? 0 : 1)) << 20
+        let ballots = (rank(acceptor.votingBallot) + rank(fast.ballot)) * room + rank(election.currentBallot) * 2
+        return 1 + era + ballots + marks + reigns + acceptor.runDurable + learner.commitIndex + knownStarts
+    }
+    /// A number that rises whenever this replica learns of a later incarnation of a member, as long as generations are small.
+    public var knownStarts: UInt64 {
+        (0..<members).reduce(0) { $0 + UInt64(peers[$1].startedAs.epoch) * 16 + UInt64(peers[$1].startedAs.counter) }
+    }
+    /// The members whose promises this replica holds as a candidate, and the highest slot that they have voted for.
+    public var promised: (by: MemberSet, highestVoted: UInt64) {
+        election.role == .candidate || election.role == .learning
+            ? (candidacy.promised, candidacy.highestVoted) : (MemberSet(), 0)
     }
     /// The votes that a status of this moment reports.
     public var reportedVotes: VoteRun {
@@ -141,21 +151,6 @@ extension StatusReports {
         w.leaveOut(time: &lastAt)
         w.visit(&sentSequence)
         w.visit(&usesRing)
-    }
-}
-
-extension Peer {
-    mutating func walk(_ w: inout StateWalk) {
-        status.walk(&w)
-        w.visit(&votes)
-        w.leaveOut(time: &heardAt)
-        w.leaveOut(time: &hearsAt)
-        w.leaveOut(time: &echoedSuspicionAt)
-        memory.walk(&w)
-        w.visit(&startedAs)
-        closed.walk(&w)
-        w.visit(&heardVoting)
-        w.leaveOut(time: &waitsSince)
     }
 }
 

@@ -6,7 +6,7 @@ extension StateWalk {
         visit(&raw)
         value = ReplicaID(raw)
     }
-    mutating func visit(_ value: inout Generation) {
+    public mutating func visit(_ value: inout Generation) {
         var raw = value.rawValue
         visit(&raw)
         value = Generation(rawValue: raw)
@@ -121,5 +121,7 @@ extension Memory {
         w.visit(&durable)
         w.visit(&sendersPromise)
         w.visit(&hasForgotten)
+        // Only an answer has them.
+        w.leaveOut(&starts, as: LatestStarts())
     }
 }

@@ -38,6 +38,7 @@ public struct Memory: Sendable {
     public var durable = InlineArray<16, Position>(repeating: .empty)
     /// What the sender itself has promised, durably.
     public var sendersPromise = Ballot.none
+    public var starts = LatestStarts()
 
     public init() {}
     /// Adds what a status reported.
@@ -47,6 +48,14 @@ public struct Memory: Sendable {
         if status.flags.contains(.hasForgotten) { hasForgotten = true }
         if status.marks.count > 0, marks.ballot <= status.marks.ballot { marks = status.marks }
         for lane in 0..<members { durable[lane] = max(durable[lane], status.durable[lane]) }
+    }
+    /// Drops what a member that began again in `epoch` no longer has to know: all but its promises and votes from that epoch on.
+    mutating func keepOnly(from epoch: UInt32) {
+        if promise.epoch < epoch { promise = .none }
+        if votes.ballot.epoch < epoch { votes = .none }
+        if marks.ballot.epoch < epoch { marks.clear() }
+        hasForgotten = false
+        durable = InlineArray(repeating: .empty)
     }
     public func encode(into w: inout WireWriter, members: Int) {
         w.put(asker.rawValue)
@@ -61,6 +70,7 @@ public struct Memory: Sendable {
         w.put(UInt8(hasForgotten ? 1 : 0))
         for lane in 0..<members { w.put(durable[lane]) }
         marks.encode(into: &w)
+        starts.encode(into: &w, members: members)
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Memory? {
         var r = WireReader(bytes)
@@ -75,6 +85,7 @@ public struct Memory: Sendable {
         memory.hasForgotten = r.take(UInt8.self) != 0
         for lane in 0..<members { memory.durable[lane] = r.takePosition() }
         VoteMarks.decode(&r, members: members, into: &memory.marks)
+        memory.starts = .decode(&r, members: members)
         return r.isComplete ? memory : nil
     }
 }

@@ -4,17 +4,22 @@
 public struct Prepare: Equatable, Sendable {
     public var ballot: Ballot
     public var from: UInt64
-    public init(ballot: Ballot, from: UInt64) {
+    /// The candidate's incarnation. A prepare below ``Versions/incarnationLevel`` does not carry it, and reads as zero.
+    public var start: Generation
+    public init(ballot: Ballot, from: UInt64, start: Generation = .zero) {
         self.ballot = ballot
         self.from = from
+        self.start = start
     }
     public func encode(into w: inout WireWriter) {
         w.put(ballot)
         w.put(from)
+        if w.level >= Versions.incarnationLevel { w.put(start.rawValue) }
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Prepare? {
         var r = WireReader(bytes)
-        let prepare = Prepare(ballot: r.takeBallot(members: members), from: r.take())
+        var prepare = Prepare(ballot: r.takeBallot(members: members), from: r.take())
+        if r.hasMore { prepare.start = Generation(rawValue: r.take()) }
         return r.isComplete && !prepare.ballot.isNone && prepare.from > 0 ? prepare : nil
     }
 }
@@ -66,7 +71,8 @@ public struct PromiseHeader: Equatable, Sendable {
     public static let maximumParts = 255
     /// Votes that fit into one datagram.
     public static func votesPerPart(members: Int) -> Int {
-        (Limits.controlBodyBytes - byteCount) / (8 + Ballot.byteCount + 1 + WireWriter.entryBytes(members: members))
+        (Limits.controlBodyBytes - byteCount - PromiseStarts.byteCount)
+            / (8 + Ballot.byteCount + 1 + WireWriter.entryBytes(members: members))
     }
     public init(
         ballot: Ballot, from: UInt64, commitIndex: UInt64, part: UInt8, parts: UInt8, votes: UInt8,
@@ -98,6 +104,29 @@ public struct PromiseHeader: Equatable, Sendable {
             return nil
         }
         return header
+    }
+}
+
+/// Ends each datagram of a promise from ``Versions/incarnationLevel`` on. Both fields read as zero below that level.
+public struct PromiseStarts: Equatable, Sendable {
+    /// The incarnation that promises.
+    public var acceptor: Generation
+    /// The latest incarnation of the ballot's owner that the acceptor knows of. A process and its successor may take equal ballots.
+    public var candidate: Generation
+
+    static var byteCount: Int { 16 }
+    public init(acceptor: Generation, candidate: Generation) {
+        self.acceptor = acceptor
+        self.candidate = candidate
+    }
+    public func encode(into w: inout WireWriter) {
+        guard w.level >= Versions.incarnationLevel else { return }
+        w.put(acceptor.rawValue)
+        w.put(candidate.rawValue)
+    }
+    public static func decode(_ r: inout WireReader) -> PromiseStarts {
+        guard r.hasMore else { return PromiseStarts(acceptor: .zero, candidate: .zero) }
+        return PromiseStarts(acceptor: Generation(rawValue: r.take()), candidate: Generation(rawValue: r.take()))
     }
 }
 

@@ -42,7 +42,7 @@ public struct Readmit: Equatable, Sendable {
 }
 
 /// The answer to a ``Readmit``.
-public struct ReadmitAnswer: Equatable, Sendable {
+public struct ReadmitAnswer: Sendable {
     /// Whose question it is: an answer that goes astray tells whoever gets it nothing.
     public var asker: ReplicaID
     public var asked: Readmit
@@ -52,6 +52,7 @@ public struct ReadmitAnswer: Equatable, Sendable {
     public var promise: Ballot
     /// The highest slot that the answerer voted for, knows as decided, or heard the asker vote or vow for.
     public var slot: UInt64
+    public var starts = LatestStarts()
 
     public init(asker: ReplicaID, asked: Readmit, generation: Generation, promise: Ballot, slot: UInt64) {
         self.asker = asker
@@ -60,20 +61,22 @@ public struct ReadmitAnswer: Equatable, Sendable {
         self.promise = promise
         self.slot = slot
     }
-    public func encode(into w: inout WireWriter) {
+    public func encode(into w: inout WireWriter, members: Int) {
         w.put(asker.rawValue)
         asked.encode(into: &w)
         w.put(generation.rawValue)
         w.put(promise)
         w.put(slot)
+        starts.encode(into: &w, members: members)
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> ReadmitAnswer? {
         var r = WireReader(bytes)
         let asker = r.takeReplica(members: members)
         guard let asked = Readmit.take(&r) else { return nil }
-        let answer = ReadmitAnswer(
+        var answer = ReadmitAnswer(
             asker: asker, asked: asked, generation: Generation(rawValue: r.take()),
             promise: r.takeBallot(members: members), slot: r.take())
+        answer.starts = .decode(&r, members: members)
         return r.isComplete && answer.slot <= Limits.slotMaximum ? answer : nil
     }
 }

@@ -32,6 +32,17 @@ public struct VoteRun: Equatable, Sendable {
     public func touches(_ other: VoteRun) -> Bool {
         (first <= other.last || first - other.last == 1) && (other.first <= last || other.first - last == 1)
     }
+    /// Takes up another run of the same member. Runs under one ballot are joined where they touch; otherwise the later one stays.
+    @inline(__always)
+    mutating func join(_ run: VoteRun) {
+        guard !run.isEmpty else { return }
+        if ballot == run.ballot, run.touches(self) {
+            first = min(first, run.first)
+            last = max(last, run.last)
+        } else if ballot < run.ballot || (ballot == run.ballot && last < run.last) {
+            self = run
+        }
+    }
 }
 
 /// Votes that a sequencer passes on: each of these members has told it of a durable vote in its ballot for each of these slots (PROTOCOL §4).
@@ -98,7 +109,8 @@ public struct StatusMessage: Sendable {
     /// Per lane, the sequence up to which batches of the received position's generation were executed here and their
     /// buffers given back: what a window may count on.
     public var released = InlineArray<16, UInt64>(repeating: 0)
-    /// Per member, the last status of its that the sender received.
+    /// Per member, the last status of its that the sender received. A counter of 0 confirms none: it only names the member's latest
+    /// incarnation (PROTOCOL §9 ◆).
     public var echoes = InlineArray<16, StatusNumber>(repeating: .none)
     /// Durable votes and vows in the last fast ballot that the sender took part in.
     public var marks = VoteMarks.none

@@ -250,7 +250,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     private mutating func answer(_ question: Readmit, to destination: Destination) {
         guard case .one(let asker) = destination else { return }
         var writer = WireWriter(message, level: network.level)
-        core.readmitAnswer(to: asker, question).encode(into: &writer)
+        core.readmitAnswer(to: asker, question).encode(into: &writer, members: settings.core.members)
         transmit(.readmitAnswer, writer, to: destination)
     }
 

@@ -100,7 +100,7 @@ extension Cluster {
         guard case .one(let asker) = destination else { return }
         let answer = node.core.readmitAnswer(to: asker, question)
         send(
-            .readmitAnswer, from: node.id, destination, Packet.bytes { answer.encode(into: &$0) },
+            .readmitAnswer, from: node.id, destination, Packet.bytes { answer.encode(into: &$0, members: members) },
             "answers \(question.question): promised \(answer.promise), slot \(answer.slot)")
     }
 

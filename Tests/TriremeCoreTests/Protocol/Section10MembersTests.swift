@@ -11,22 +11,6 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     return Entry(members)
 }
 
-extension Single {
-    /// What others have decided arrives.
-    fileprivate func entries(from slot: UInt64, _ entries: [Entry]) {
-        send(
-            .entries, from: 1,
-            Packet.bytes { w in
-                EntriesHeader(first: slot, count: UInt8(entries.count)).encode(into: &w)
-                for entry in entries { w.put(entry, members: members) }
-            })
-    }
-    fileprivate func execute() { while core.nextExecution() != nil {} }
-    fileprivate var answersPrepare: Bool {
-        take().contains { if case .afterDurable(_, .promise, _) = $0 { true } else { false } }
-    }
-}
-
 @Suite struct Section10Members {
     // MARK: Clusters
 
@@ -87,6 +71,22 @@ extension Single {
             cluster.run(milliseconds: 500)
         }
         #expect(!(0..<5).contains { isForgetful(cluster, $0) } && decides(cluster, 0))
+    }
+
+    // Whoever orders after a rolling restart still knows that the new machine waits.
+    @Test func aMachineThatWaitsOutlastsRestartsOfAllOthers() {
+        let cluster = cluster(5)
+        cluster.crash(4)
+        join(cluster, 3, as: 7)
+        cluster.run(milliseconds: 400)
+        for i in 0..<3 {
+            cluster.crash(i)
+            cluster.restart(i)
+            cluster.run(milliseconds: 300)
+        }
+        #expect(isForgetful(cluster, 3))
+        cluster.run(milliseconds: 3_000)
+        #expect(!isForgetful(cluster, 3))
     }
 
     // Two that have forgotten at once cannot tell each other anything; three others can let both begin anew.
@@ -183,6 +183,19 @@ extension Single {
         single.echo(from: 1)
         #expect(single.turn(milliseconds: 1).proposals.count == 1)
     }
+    // A sequencer that is deposed before it proposes the members checks again in its next term.
+    @Test func aNewTermChecksAgainWhoGoesOn() {
+        let single = sequencer()
+        single.echo(from: 1)
+        single.tick(milliseconds: 1)
+        let ballot = single.stand(after: b(9, 1))
+        single.durable()
+        _ = single.turn(milliseconds: 60)
+        single.sendPromise(ballot, from: 1)
+        let proposals = single.turn(milliseconds: 1).proposals
+        let role = single.core.election.role
+        #expect(role == .sequencer && proposals.isEmpty)
+    }
     // ◆ A candidate that finds other members among the votes proposes them again, and nothing for later slots.
     @Test(arguments: [Ordering.classic, .fast]) func aCandidateDiscardsWhatLiesBehindOtherMembers(ordering: Ordering) {
         let single = Single(ordering: ordering) { $0(.item(.versions(fourth))) }
@@ -237,8 +250,10 @@ extension Single {
         for (counter, begins) in [(9, true), (8, false)] as [(UInt32, Bool)] {
             let single = Single(2, isForgetful: true) { $0(.item(.versions(fourth))) }
             single.entries(from: 1, [secondEpoch(since: Generation(epoch: 1, counter: counter))])
+            for member in 0...1 { single.echo(from: member) }
             _ = single.turn()
             single.execute()
+            _ = single.turn()
             _ = single.turn()
             single.durable()
             _ = single.turn()

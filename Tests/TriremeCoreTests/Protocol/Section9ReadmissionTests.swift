@@ -27,12 +27,16 @@ extension [Effect] {
     }
     private func answer(
         _ single: Single, _ question: Readmit.Question, from member: Int, start: Generation = g1, attempt: UInt32 = 0,
-        promise: Ballot = .none, slot: UInt64 = 0
+        promise: Ballot = .none, slot: UInt64 = 0, knows starts: [Generation] = []
     ) {
         let asked = Readmit(question, generation: single.core.generation, epoch: 1, attempt: attempt)
-        let answer = ReadmitAnswer(
+        var answer = ReadmitAnswer(
             asker: single.core.configuration.me, asked: asked, generation: start, promise: promise, slot: slot)
-        single.send(.readmitAnswer, from: member, Packet.bytes { answer.encode(into: &$0) })
+        for (member, start) in starts.enumerated() { answer.starts[member] = start }
+        let level = starts.isEmpty ? 1 : Versions.incarnationLevel
+        single.send(
+            .readmitAnswer, from: member,
+            Packet.bytes(level: level) { answer.encode(into: &$0, members: single.members) })
     }
     /// Has asked everybody twice.
     private func told(promise: Ballot = .none, slot: UInt64 = 0) -> Single {
@@ -73,9 +77,9 @@ extension [Effect] {
         answer(single, .tell, from: 2, start: g2)
         #expect(single.turn(milliseconds: 20).asked(.close) == [ReplicaID(1), ReplicaID(2)])
         // What belongs to the first attempt counts no more.
-        for member in 1...2 { answer(single, .close, from: member) }
+        for member in 1...2 { answer(single, .close, from: member, start: g2) }
         #expect(single.turn(milliseconds: 20).asked(.tell) == [])
-        for member in 1...2 { answer(single, .close, from: member, attempt: 1) }
+        for member in 1...2 { answer(single, .close, from: member, start: g2, attempt: 1) }
         #expect(single.turn(milliseconds: 20).asked(.tell) == [ReplicaID(1), ReplicaID(2)])
     }
     // ◆ It takes part only above every ballot that the others have promised, and opens one itself.
@@ -106,6 +110,42 @@ extension [Effect] {
         let noted = single.turn(milliseconds: 101).items
         #expect(noted.contains(.decided(first: 1, last: 2)))
         #expect(becomesWhole(single))
+    }
+    // ◆ Its notes of closed incarnations went with its disk: it closes all but the ones that answered.
+    @Test func itClosesEarlierIncarnationsBeforeItVotes() {
+        let single = told()
+        let closed = [1, 2].map { LogItem.closedStarts(of: ReplicaID($0), before: g1) }
+        #expect(single.turn(milliseconds: 1).items.suffix(2) == closed)
+        single.core.step(.durable(single.core.appended - 1), into: &single.effects)
+        _ = single.turn(milliseconds: 1)
+        #expect(single.core.readmission.step == .recording)
+        #expect(becomesWhole(single))
+    }
+    // ◆ Member 1 answers from a process that has thawed. Member 2 knows its successor, which may have voted since.
+    @Test func aThawedProcessCannotReadmitIt() {
+        let single = forgetful()
+        let mine = single.core.generation
+        _ = single.turn()
+        for question in [Readmit.Question.close, .tell] {
+            answer(single, question, from: 1, knows: [mine, g1, g1])
+            answer(single, question, from: 2, knows: [mine, g2, g1])
+        }
+        #expect(!becomesWhole(single))
+        for question in [Readmit.Question.close, .tell] {
+            answer(single, question, from: 1, start: g2, attempt: 1, knows: [mine, g2, g1])
+            answer(single, question, from: 2, attempt: 1, knows: [mine, g2, g1])
+        }
+        #expect(becomesWhole(single))
+    }
+    // A sequencer that restarts meanwhile learns again that this replica waits.
+    @Test func itKeepsAskingThoseWhoHaveAnswered() {
+        let closing = forgetful()
+        _ = closing.turn()
+        answer(closing, .close, from: 1)
+        for single in [closing, told(slot: 2)] {
+            #expect(single.turn(milliseconds: 200).asked(.close).contains(ReplicaID(1)))
+            #expect(!single.turn(milliseconds: 20).asked(.close).contains(ReplicaID(1)))
+        }
     }
     // Where one replica alone decides, the others do not know what it has decided.
     @Test func whoDecidesAloneStaysOutside() {

@@ -69,7 +69,7 @@ extension [Effect] {
             single.status(from: 1) { $0.flags = .wantsEcho }
             single.prepare(b(2, 1))
             let items = single.turn().items.count
-            return [items == 1, single.core.takeStatus().echoes[1] != .none]
+            return [items == 1, single.core.takeStatus().echoes[1].counter > 0]
         }
         #expect(asked() == [false, false])
         single.memory(from: 2) { _ in }

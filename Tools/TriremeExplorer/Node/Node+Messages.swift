@@ -89,7 +89,9 @@ extension Node {
     }
     private func answer(_ question: Readmit, to destination: Destination) {
         guard case .one(let asker) = destination else { return }
-        send(.readmitAnswer, to: targets(destination)) { core.readmitAnswer(to: asker, question).encode(into: &$0) }
+        send(.readmitAnswer, to: targets(destination)) {
+            core.readmitAnswer(to: asker, question).encode(into: &$0, members: bounds.members)
+        }
     }
 
     /// A status of votes and of what is decided. What is left out decides nothing: ballots also come with prepares and proposals,

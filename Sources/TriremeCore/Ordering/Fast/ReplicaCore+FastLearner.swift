@@ -5,7 +5,8 @@ extension ReplicaCore {
     func decidedFast(_ slot: UInt64) -> (entry: Entry, half: Half)? {
         for member in 0..<members {
             let ballot = marksBallot(member)
-            guard !ballot.isNone, isFirst(ballot, member) else { continue }
+            // Marks outlive their epoch, and decide nothing in the next one (PROTOCOL §10 ◆).
+            guard !ballot.isNone, ballot.epoch == epoch, isFirst(ballot, member) else { continue }
             var count = VoteCount()
             for other in 0..<members {
                 let mark = mark(of: other, slot, in: ballot)
