@@ -80,6 +80,15 @@ import TriremeSimulator
         #expect(summary.situations.replacedDisks > 10 && summary.situations.readmissions > 10)
         #expect(summary.situations.epochs > 2 && summary.situations.passedOn > 100)
     }
+    /// All mechanisms at once; processes that thaw beside their successors end.
+    @Test func combinedSeedsEndWell() {
+        let summary = SimulatorCommand.simulate(
+            seeds: 30, firstSeed: 1, jobs: 2, keepGoing: true, scenario: Mix.combined.scenario(seed:))
+        #expect(summary.violations == [])
+        let met = summary.situations
+        #expect(met.readmissions > 10 && met.epochs > 5 && met.installs > 5 && met.replayedFormer > 50)
+        #expect(met.fast.decided > 100 && met.thawedEnds > 1)
+    }
     @Test(arguments: [2, 5]) func oneWideSeedRunsTheSameTwice(seed: UInt64) {
         let runs = (0..<2).map { _ in World(.wide(seed: seed), factory: EngineParticipant.maker()).run() }
         #expect(runs[0].traceHash == runs[1].traceHash)

@@ -13,6 +13,10 @@ package final class DecidedEntries {
     package var highest: UInt64 { UInt64(entries.count) }
     /// How many of them raised what the cluster speaks or executes.
     package var raises: Int { entries.count { $0.kind == .configuration } }
+    /// Whether one of them refuses this generation of a member.
+    func hasEvicted(_ member: ReplicaID, _ generation: Generation) -> Bool {
+        entries.contains { $0.kind == .members && $0.membership(at: 0).seats[member.index].since > generation }
+    }
     package func entry(_ slot: UInt64) -> Entry { entries[Int(slot - 1)] }
     /// `C(slot)`, or that of the highest slot known to be decided if that is lower.
     package func cut(_ slot: UInt64) -> Cut { cuts[Int(min(slot, highest))] }

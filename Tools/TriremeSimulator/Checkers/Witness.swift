@@ -10,49 +10,10 @@ package final class Witness {
         /// In half 0, where several entries may be proposed, the votes' hash of this one; else none.
         var mark = Mark.none
     }
-    /// Where a vote was cast; ordered as votes are kept.
-    private struct Place: Comparable {
-        var ballot: Ballot
-        var half = Half.classic
-        static var none: Self { Self(ballot: .none) }
-        static func < (a: Self, b: Self) -> Bool {
-            a.ballot != b.ballot ? a.ballot < b.ballot : a.half < b.half
-        }
-        var text: String { "\(ballot)\(half == .fast ? " half 0" : "")" }
-    }
-    private struct Told {
-        var number = StatusNumber.none
-        var promise = Ballot.none
-        var votedIn = Ballot.none
-        /// The last slot that it reported a vote for in `votedIn`.
-        var votedLast: UInt64 = 0
-        var durable = InlineArray<16, Position>(repeating: .empty)
-        /// Per slot, the highest ballot and half in which it reported a vote.
-        var votes: [UInt64: Place] = [:]
-        /// Per slot, the fast ballot and the mark that it reported last.
-        var marks: [UInt64: (ballot: Ballot, mark: Mark)] = [:]
-        /// The votes in the parts of an answer to a prepare that were heard so far.
-        var answer: [UInt64: Place] = [:]
-        /// Votes for cuts that it reported since it was last asked what it holds.
-        var newVotes: [(slot: UInt64, cut: Cut)] = []
-        /// Its last whole answer: the ballot, the first slot that it speaks of, and the votes in it.
-        var closed: (ballot: Ballot, first: UInt64, votes: [UInt64: Place]) = (.none, 1, [:])
-        /// The last start that said that it had forgotten something.
-        var hadForgotten = Generation.zero
-        var epoch: UInt32 = 1
-        mutating func forgetEpochs(before next: UInt32) {
-            epoch = next
-            if promise.epoch < next { promise = .none }
-            if votedIn.epoch < next { votedIn = .none }
-            votes = votes.filter { $0.value.ballot.epoch >= next }
-            marks = marks.filter { $0.value.ballot.epoch >= next }
-            if closed.ballot.epoch < next { closed = (.none, 1, [:]) }
-        }
-        /// It has forgotten what it said, and must not act as an acceptor any more (PROTOCOL §9 ◆).
-        var observes = false
-    }
     /// All that a replica had said when it forgot it. It binds again as soon as the replica takes part again.
     private var forgotten: [Int: Told] = [:]
+    /// Per member, the highest slot for which the votes of its frozen process may count. Its successor's readmission sets that.
+    private var frozenCountsThrough = [UInt64](repeating: 0, count: Limits.members)
     private let referee: Referee
     private let members: Int
     @exclusivity(unchecked) private var told: [Told]
@@ -104,6 +65,34 @@ package final class Witness {
         }
     }
 
+    /// The process of `replica` has frozen, and another machine joins in its place.
+    func freezes(_ replica: ReplicaID) { frozenCountsThrough[replica.index] = .max }
+    func frozenCounts(_ replica: ReplicaID, for slot: UInt64) -> Bool { slot <= frozenCountsThrough[replica.index] }
+
+    /// What a thawed process says does not bind its successor. Its proposals are proposals all the same, and some of its votes count.
+    func sentAfterThaw(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, from: ReplicaID) {
+        func count(_ name: Proposal) { if frozenCounts(from, for: name.slot) { proposals[name]?.voters.insert(from) } }
+        if kind == .propose, let proposal = Propose.decode(body, members: members) { heard(proposal, from: from) }
+        if kind == .status, let status = StatusMessage.decode(body, members: members) {
+            for slot in stride(from: status.votes.first, through: status.votes.last, by: 1) {
+                count(Proposal(slot: slot, ballot: status.votes.ballot, half: .classic))
+            }
+            for i in 0..<status.marks.count {
+                let mark = status.marks.values[i]
+                guard let half = mark.half else { continue }
+                let slot = status.marks.first + UInt64(i)
+                count(Proposal(slot: slot, ballot: status.marks.ballot, half: half, mark: half == .fast ? mark : .none))
+            }
+        }
+        var reader = WireReader(body)
+        guard kind == .promise, let header = PromiseHeader.decode(&reader, members: members) else { return }
+        for _ in 0..<header.votes {
+            guard let vote = ReportedVote.decode(&reader, members: members) else { return }
+            let mark = vote.half == .fast ? Mark.vote(.fast, for: vote.entry) : .none
+            count(Proposal(slot: vote.slot, ballot: vote.ballot, half: vote.half, mark: mark))
+        }
+    }
+
     /// `replica` is in this epoch from now on. What it voted for and promised in former ones binds it no more (PROTOCOL §10, members).
     package func begins(_ epoch: UInt32, _ replica: ReplicaID) {
         guard epoch > told[replica.index].epoch else { return }
@@ -136,6 +125,7 @@ package final class Witness {
         told[replica.index].votes = told[replica.index].votes.filter { $0.key <= decided }
         for name in proposals.keys where name.slot > decided { proposals[name]?.voters.remove(replica) }
         forgotten[replica.index] = nil
+        if frozenCountsThrough[replica.index] == .max { frozenCountsThrough[replica.index] = decided }
     }
     package func mustObserve(_ replica: ReplicaID) -> Bool { told[replica.index].observes }
     private func checkObserver(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID) {
@@ -357,12 +347,15 @@ package final class Witness {
     /// A slot is held decided for the first time: a `Q2` has reported durable votes for its entry in one ballot and half
     /// (PROTOCOL §4 ◆). The replica that decides counts its own vote when it is durable, reported or not.
     ///
-    /// - Parameter hasVote: whether the replica's disk holds its own vote for the slot in a ballot and half.
+    /// - Parameters:
+    ///   - epoch: the one that the slots below have reached. Only its ballots decide (PROTOCOL §10 ◆).
+    ///   - hasVote: whether the replica's disk holds its own vote for the slot in a ballot and half.
     package func checkDecided(
-        _ slot: UInt64, _ entry: Entry, by replica: ReplicaID, quorums: Quorums, hasVote: (Ballot, Half) -> Bool
+        _ slot: UInt64, _ entry: Entry, by replica: ReplicaID, quorums: Quorums, epoch: UInt32 = 1,
+        hasVote: (Ballot, Half) -> Bool
     ) {
         var best = MemberSet()
-        for ballot in ballots[slot] ?? [] {
+        for ballot in ballots[slot] ?? [] where ballot.epoch == epoch {
             for half in [Half.classic, .fast] {
                 var name = Proposal(slot: slot, ballot: ballot, half: half)
                 if half == .fast { name.mark = .vote(.fast, for: entry) }

@@ -20,6 +20,8 @@ package final class Endpoint {
     /// The level of the datagrams that it sends, and the highest that its program reads.
     var level: UInt8 = 1
     var newestLevel = Versions.newestLevel
+    /// Its process froze, and another machine speaks for its member.
+    var isSuperseded = false
     /// Datagrams that fit; what comes beyond is lost, as in a socket's buffer.
     static let capacity = 512
     @exclusivity(unchecked) private var items: UnsafeMutablePointer<Item>

@@ -122,7 +122,11 @@ package final class Wire {
             "replica \(from.replica) sends a \(kind) of \(body.count) bytes; \(Limits.controlBodyBytes) fit")
         demand(kind.rawValue >= 16, "replica \(from.replica) sends a \(kind), which is the transport's")
         kinds[Int(kind.rawValue)] += 1
-        witness.sent(kind, body, from: from.replica)
+        if from.isSuperseded {
+            witness.sentAfterThaw(kind, body, from: from.replica)
+        } else {
+            witness.sent(kind, body, from: from.replica)
+        }
         let index = pool.take(kind, from: from.replica, batch: .none, level: from.level, copying: body)
         trace?.note(
             queue.now, from.replica.index,

@@ -3,7 +3,7 @@ import TriremeCore
 
 final class Node {
     let replica: ReplicaID
-    let image: DiskImage
+    var image: DiskImage
     var participant: (any Participant)?
     var endpoint: Endpoint?
     var application: RecordingApplication?
@@ -32,6 +32,10 @@ final class Node {
     var isRetired = false
     /// It may have lost what it promised or voted for, and the others have not readmitted it yet.
     var hasForgotten = false
+    /// An operator has asked the others to refuse its data directory.
+    var isEvicted = false
+    /// Set for a process that froze while another machine took its place: the members whose datagrams reach it once it thaws.
+    var frozenHears: MemberSet?
     /// Its snapshots became unreadable once.
     var hasLostSnapshot = false
     /// Lives in a row that made no snapshot durable.
@@ -62,6 +66,20 @@ final class Node {
         image.files = original.image.files
         isFormatted = true
         incarnation = original.incarnation
+    }
+
+    /// Moves the running process and its disk to a node of their own. This one is left down, with `image` for its disk.
+    func splitOff(leaving image: DiskImage) -> Node {
+        let other = Node(
+            replica, image: self.image, clockRate: clockRate, clockStart: clockStart, wallOffset: wallOffset)
+        (other.clockSince, other.incarnation) = (clockSince, incarnation)
+        (other.commitIndex, other.executedSlot) = (commitIndex, executedSlot)
+        swap(&other.participant, &participant)
+        swap(&other.endpoint, &endpoint)
+        swap(&other.application, &application)
+        swap(&other.gateway, &gateway)
+        self.image = image
+        return other
     }
 
     /// This replica's monotonic clock at a moment of the world.

@@ -46,11 +46,11 @@ extension Scenario {
         guard isUpgraded else { return .only }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix == .returning ? .newest : .older }
-        guard seed % 4 > 0 || incarnation > 1 else { return .newest }
+        guard seed % 4 > 0 || incarnation > 1, mix != .combined || seed % 4 == 1 else { return .newest }
         var random = CoreRandom(seed: seed &* 0x5851_F42D &+ UInt64(replica.index) << 40 &+ UInt64(incarnation))
         switch random.below(4) + UInt64(incarnation / 2) {
         case 0: return .older
-        case 1: return .offering(Versions(level: Versions.newestLevel, machine: 1))
+        case 1: return .offering(Versions(level: Versions.newestLevel - UInt8(random.below(2)), machine: 1))
         default: return random.below(16) == 0 ? Program(knows: Program.newest.knows, offers: .first) : .newest
         }
     }

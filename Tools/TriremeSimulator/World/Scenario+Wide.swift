@@ -15,6 +15,11 @@ package enum Mix: String, CaseIterable, Sendable {
     case partitioned
     /// Disks are replaced by empty ones while everything else goes wrong, too, and the replicas take part again.
     case returning
+    /// Every mechanism of the protocol in each run, with processes that freeze and thaw beside their successors.
+    case combined
+
+    /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
+    var changesMembers: Bool { self == .returning || self == .combined }
 
     package func scenario(seed: UInt64) -> Scenario {
         var scenario =
@@ -32,6 +37,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .announced: .announced(seed: seed)
         case .partitioned: .partitioned(seed: seed)
         case .returning: .returning(seed: seed)
+        case .combined: .combined(seed: seed)
         }
     }
 }
@@ -119,6 +125,29 @@ extension Scenario {
         s.shorten(&random)
         // Each return takes some exchanges with all others.
         s.healAtNanoseconds *= 4
+        return s
+    }
+
+    /// The run that a seed of the combined mix stands for. Its replicas differ in their kinds of round and in whom they announce, and relay
+    /// votes. They lose disks, freeze, move, are evicted and fetch snapshots, while old datagrams come again.
+    package static func combined(seed: UInt64) -> Scenario {
+        var random = CoreRandom(seed: seed &* 0x8CB9_2BA7 &+ 0xC0B)
+        let systems = countingSystems.filter { (3...5).contains($0.members) && $0.mayAnnounce }
+        var s = Scenario.wide(
+            seed: seed, quorums: random.pick(systems.filter { Scenario(seed: 0, quorums: $0).mayLoseAnyOne }))
+        s.mix = .combined
+        s.frail = .first(s.members)
+        s.damage = [.replacement]
+        (s.losesSnapshot, s.healsQuorumFirst, s.isVolatile) = (false, false, false)
+        s.faults = Fault.standard.filter { _ in random.below(2) == 0 } + [.oneWay, .crash, .handOver, .replay]
+        s.orderings = (0..<s.members).map { _ in random.pick([.fast, .fast, .adaptive, .classic]) }
+        s.announced = (0..<s.members).map { _ in random.pick([0, s.quorums.classic]) }
+        s.gathering = true
+        s.shorten(&random)
+        // Logs go round within the run, so that a machine that joins needs a snapshot.
+        s.segments = 8
+        s.healAtNanoseconds *= 8
+        s.faultIntervalNanoseconds *= 2
         return s
     }
 

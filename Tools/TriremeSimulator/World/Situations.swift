@@ -60,6 +60,10 @@ package struct Situations: Sendable {
     package var raises = 0
     /// Changes of the members.
     package var epochs = 0
+    /// Machines that ended because an entry refused them; turns of processes that thawed beside a successor, and how many of those ended.
+    package var evictions = 0
+    package var thawedTurns = 0
+    package var thawedEnds = 0
     /// Batches that members passed on along a ring.
     package var passedOn = 0
     package var refusedVersions = 0
@@ -118,6 +122,7 @@ package struct Situations: Sendable {
     package nonisolated(unsafe) static let ofCircumstances: [(name: String, count: WritableKeyPath<Situations, Int>)] =
         [
             ("replaced disks", \.replacedDisks), ("readmissions", \.readmissions), ("new epochs", \.epochs),
+            ("evictions", \.evictions), ("turns after a thaw", \.thawedTurns), ("ended after a thaw", \.thawedEnds),
             ("batches passed on", \.passedOn),
             ("starts with changed settings", \.changedSettings),
             ("raised versions", \.raises), ("programs too old", \.refusedVersions),

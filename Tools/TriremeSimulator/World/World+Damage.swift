@@ -26,18 +26,25 @@ extension World {
             trace.note(queue.now, node.replica.index, "its disk forgets \(count) writes")
             situations.forgotten += 1
             node.image.forget(count)
-        case .replacement: replaceDisk(of: node)
+        case .replacement:
+            guard mayLoseData(of: node) else { return }
+            if node.isUp { crash(node, .power, restartAfter: downTime()) }
+            replaceDisk(of: node)
         }
     }
-    /// Only while all others have forgotten nothing: else a command may lie on no disk any more.
-    private func replaceDisk(of node: Node) {
-        guard nodes.allSatisfy({ $0.isFormatted && !$0.hasForgotten }) else { return }
-        if node.isUp { crash(node, .power, restartAfter: downTime()) }
+    /// Whether every command stays on some disk without this one. The combined mix goes as far as the quorums allow.
+    func mayLoseData(of node: Node) -> Bool {
+        let lost = nodes.filter { !$0.isFormatted || $0.hasForgotten || $0.isEvicted }
+        guard scenario.mix == .combined, !lost.isEmpty else { return lost.isEmpty }
+        return !lost.contains { $0 === node || $0.incarnation == 0 }
+            && scenario.mayLose(MemberSet((lost + [node]).map(\.replica.index)))
+    }
+    func replaceDisk(of node: Node) {
         trace.note(queue.now, node.replica.index, "gets an empty disk")
         situations.replacedDisks += 1
         node.image.replace()
         node.isFormatted = false
-        node.hasForgotten = true
+        (node.hasForgotten, node.isEvicted) = (true, false)
     }
 
     /// A replica has started and said nothing yet. What it told before must be in what it found, or somebody must remember it: a
@@ -109,6 +116,17 @@ extension World {
 }
 
 extension Scenario {
+    /// An empty disk.
+    func disk(of replica: ReplicaID, queue: EventQueue, random: CoreRandom, referee: Referee) -> DiskImage {
+        let image = DiskImage(
+            replica: replica, queue: queue, random: random, referee: referee, segments: segments,
+            segmentBytes: segmentBytes)
+        image.latencyNanoseconds = diskLatencyNanoseconds
+        image.isFrail = !damage.isEmpty && frail.contains(replica)
+        image.isVolatile = isVolatile
+        return image
+    }
+
     /// Whether the others can elect and decide without these, and these alone decide nothing.
     func mayLose(_ lost: MemberSet) -> Bool {
         var kept = MemberSet()

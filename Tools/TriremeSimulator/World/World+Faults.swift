@@ -9,6 +9,7 @@ extension World {
         guard queue.now >= faultsHeldUntil else { return }
         damageSomething()
         changeMembers()
+        if scenario.mix == .combined { replaceMachine() }
         // Every third time things get better for a while instead.
         if random.below(3) == 0 {
             wire.openAllLinks()
@@ -90,7 +91,7 @@ extension World {
     }
     /// An operator tells some replica of another one's new address: a new epoch begins in the middle of everything.
     private func changeMembers() {
-        guard scenario.mix == .returning, nodes.count > 1, random.below(4) == 0 else { return }
+        guard scenario.mix.changesMembers, nodes.count > 1, random.below(4) == 0 else { return }
         let asked = random.pick(nodes)
         let moved = ReplicaID((asked.replica.index + 1 + Int(random.below(UInt64(nodes.count - 1)))) % nodes.count)
         asked.participant?.change(SeatChange(moved, address: UInt32(random.between(1, 1_000)), keepsData: true))

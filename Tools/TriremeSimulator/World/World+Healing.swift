@@ -39,6 +39,7 @@ extension World {
     }
 
     private func heal() {
+        for member in nodes.indices { endFrozen(member) }
         // Half of the runs end their faults with a loss of power everywhere: what was acknowledged is on the disks.
         if random.below(2) == 0, scenario.faults.contains(where: { $0 == .crash || $0 == .crashAll }) { crashAll() }
         // The exchange of a start that may have forgotten is not disturbed.
@@ -190,7 +191,7 @@ extension World {
             guard let application = node.application, application.count == ledger.items.count else { return }
         }
         // Everybody is up and has kept everything since: nobody stays outside.
-        if scenario.mix == .returning, nodes.contains(where: { $0.hasForgotten && !isExcused($0) }) { return }
+        if scenario.mix.changesMembers, nodes.contains(where: { $0.hasForgotten && !isExcused($0) }) { return }
         // Nobody lacks a disk, and all hear one another: whoever waits for more copies gets them.
         if asked == .all, scenario.frail.bits == 0, scenario.circumstance != .bridgedMember,
             nodes.contains(where: { $0.application?.answers.count != 0 })

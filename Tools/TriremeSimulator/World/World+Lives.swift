@@ -128,6 +128,7 @@ extension World {
             refusesVersions(node, failure)
             return crash(node, .process, restartAfter: 1_000_000)
         }
+        if scenario.mix == .combined, failure == Advice.replaced(node.replica) { return rejoin(node) }
         let isExplained = node.image.hasFailed || node.image.flips > 0
         guard isExplained || isFrail(node) else {
             referee.report("replica \(node.replica) ends itself: \(failure)")

@@ -26,6 +26,8 @@ package final class World {
     let ledger: Ledger
     let entries: DecidedEntries
     let nodes: [Node]
+    /// By member: the process that froze in its place, for as long as it lives (World+Frozen.swift).
+    var frozen: [Int: Node] = [:]
     let factory: ParticipantFactory
     var random: CoreRandom
     var situations = Situations()
@@ -63,13 +65,7 @@ package final class World {
         wire.trace = printed
         var nodes: [Node] = []
         for i in 0..<scenario.members {
-            let image = DiskImage(
-                replica: ReplicaID(i), queue: queue, random: random.fork(), referee: referee,
-                segments: scenario.segments,
-                segmentBytes: scenario.segmentBytes)
-            image.latencyNanoseconds = scenario.diskLatencyNanoseconds
-            image.isFrail = !scenario.damage.isEmpty && scenario.frail.contains(ReplicaID(i))
-            image.isVolatile = scenario.isVolatile
+            let image = scenario.disk(of: ReplicaID(i), queue: queue, random: random.fork(), referee: referee)
             image.trace = printed
             nodes.append(
                 Node(
@@ -86,7 +82,7 @@ package final class World {
     deinit {
         wire.neighbour?.neighbour = nil
         wire.neighbour = nil
-        for node in nodes {
+        for node in nodes + frozen.values {
             clear(node)
             node.image.changed = nil
         }
@@ -140,13 +136,14 @@ package final class World {
     }
 
     private func take(_ event: WorldEvent) {
-        let node = nodes[Int(event.replica)]
+        let node = frozenProcess(of: event) ?? nodes[Int(event.replica)]
         switch event.kind {
         case .turn:
             guard node.ticket == event.index else { return }
             node.wakeAt = .max
             turn(node)
         case .delivery:
+            if !frozen.isEmpty { deliverToThawed(event) }
             if wire.arrive(event.index, at: node.endpoint) { wake(node, after: turnDelay()) }
         case .sent:
             if wire.departed(event.index, endpoint: node.endpoint) { wake(node, after: turnDelay()) }
@@ -172,7 +169,9 @@ package final class World {
         guard time < node.wakeAt else { return }
         node.wakeAt = time
         node.ticket &+= 1
-        queue.schedule(WorldEvent(.turn, at: time, replica: node.replica.index, index: node.ticket))
+        let incarnation = node.frozenHears == nil ? 0 : node.incarnation
+        queue.schedule(
+            WorldEvent(.turn, at: time, replica: node.replica.index, incarnation: incarnation, index: node.ticket))
     }
 
     private func turn(_ node: Node) {
@@ -182,7 +181,7 @@ package final class World {
             return
         }
         let due = participant.turn(now: node.local(queue.now), wallClock: node.wall(queue.now))
-        observe(node, participant)
+        if node.frozenHears == nil { observe(node, participant) } else { observeThawed(node, participant) }
         guard node.isUp else { return }
         if scenario.batchesPerSlowCommand > 0 { executeSlowly(node) }
         // In life a thread that has executed something wakes the reactor.
@@ -204,37 +203,13 @@ package final class World {
     /// The checkers look at a replica that has just run.
     func observe(_ node: Node, _ participant: any Participant) {
         wire.witness.begins(participant.epoch, node.replica)
-        let commit = participant.commitIndex
-        if commit > node.commitIndex {
-            for slot in node.commitIndex + 1...commit {
-                guard let entry = participant.decidedEntry(slot) else { continue }
-                if entries.decided(entry, slot: slot, by: node.replica), participant.keepsLog, scenario.members > 1 {
-                    wire.witness.checkDecided(slot, entry, by: node.replica, quorums: scenario.quorums) {
-                        // A bad disk may have lost it since.
-                        isFrail(node) || node.image.holdsVote(slot, $0, $1)
-                    }
-                }
-            }
-            trace.note(queue.now, node.replica.index, "decided through slot \(commit)")
-            node.commitIndex = commit
-        }
-        referee.demand(
-            commit >= node.commitIndex,
-            "replica \(node.replica) lowers its commit index from \(node.commitIndex) to \(commit)")
+        observeOrder(node, participant)
         wire.witness.checkPossession(
             of: node.replica, passed: { entries.cut($0 - 1) },
             isDurable: {
                 // A disk that stood still may make a vote durable long after the replica let go of the generation.
                 participant.isDurable($0, $1) ?? images.holds($0, $1, at: node.replica)
             })
-        let executed = participant.executedSlot
-        if executed != node.executedSlot, let application = node.application {
-            referee.demand(
-                executed <= commit, "replica \(node.replica) executes slot \(executed) above its commit index \(commit)"
-            )
-            node.executedSlot = executed
-            ledger.observe(slot: executed, count: application.count, digest: application.stateDigest, by: node.replica)
-        }
         if participant.role != node.role {
             node.role = participant.role
             if node.role == .sequencer {
@@ -260,6 +235,37 @@ package final class World {
             trace.note(queue.now, node.replica.index, node.wasStranded ? "is stranded" : "is stranded no more")
         }
         ended(node, participant)
+    }
+
+    /// What a process has decided and executed is held against all others.
+    func observeOrder(_ node: Node, _ participant: any Participant) {
+        let commit = participant.commitIndex
+        if commit > node.commitIndex {
+            for slot in node.commitIndex + 1...commit {
+                guard let entry = participant.decidedEntry(slot) else { continue }
+                if entries.decided(entry, slot: slot, by: node.replica), participant.keepsLog, scenario.members > 1 {
+                    let epoch = max(1, entries.cut(slot - 1).epoch)
+                    wire.witness.checkDecided(slot, entry, by: node.replica, quorums: scenario.quorums, epoch: epoch) {
+                        guard node.frozenHears == nil else { return wire.witness.frozenCounts(node.replica, for: slot) }
+                        // A bad disk may have lost it since.
+                        return isFrail(node) || node.image.holdsVote(slot, $0, $1)
+                    }
+                }
+            }
+            trace.note(queue.now, node.replica.index, "decided through slot \(commit)")
+            node.commitIndex = commit
+        }
+        referee.demand(
+            commit >= node.commitIndex,
+            "replica \(node.replica) lowers its commit index from \(node.commitIndex) to \(commit)")
+        let executed = participant.executedSlot
+        if executed != node.executedSlot, let application = node.application {
+            referee.demand(
+                executed <= commit, "replica \(node.replica) executes slot \(executed) above its commit index \(commit)"
+            )
+            node.executedSlot = executed
+            ledger.observe(slot: executed, count: application.count, digest: application.stateDigest, by: node.replica)
+        }
     }
 
     /// Checks everything that is known only at the end, and counts.
