@@ -16,6 +16,8 @@ ANNOUNCED_SEEDS ?= 150
 # Of partitions that execute side by side.
 PARTITIONED_SEEDS ?= 100
 RETURNING_SEEDS ?= 60
+# Of all mechanisms at once.
+COMBINED_SEEDS ?= 100
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -27,7 +29,7 @@ CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 -include Benchmarks/benchmarks.mk
 -include Tuning/install.mk
 
-.PHONY: help setup test-setup build bench test simulate search explore soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs-check tables fresh-machine-test numa-test mutants mutants-check clean
+.PHONY: help setup test-setup build bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs-check tables fresh-machine-test numa-test mutants mutants-check clean
 
 help:
 	@sed -n '2,5s/^# *//p' Makefile
@@ -53,6 +55,7 @@ simulate: build
 	$(BINARY) simulate --seeds $(ANNOUNCED_SEEDS) --mix announced
 	$(BINARY) simulate --seed 201 --seeds $(PARTITIONED_SEEDS) --mix partitioned
 	$(BINARY) simulate --seed 101 --seeds $(RETURNING_SEEDS) --mix returning
+	$(BINARY) simulate --seed 31 --seeds $(COMBINED_SEEDS) --mix combined
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
 search: build
@@ -74,7 +77,13 @@ explore: build
 	$(BINARY) explore --replicas 3 --quorums 2,2,3 --candidacies 2 --losses 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --crashes 0 --batches 1 --ordering fast
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --crashes 0 --batches 1 --ordering mixed --states 5000000
+	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 1 --replacements 1 --snapshots 1 --batches 1 --states 5000000
+	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --freezes 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 3 --quorums 3,1,2 --candidacies 2 --crashes 0 --batches 1 --announce 1 --states 5000000
+
+# Random walks through the explorer's model, on all cores: make walks SECONDS=3600 [SEED=N]. Two minutes go through every combination.
+walks: build
+	$(BINARY) explore --seconds $(or $(SECONDS),600) --seed $(or $(SEED),1)
 
 # The long forms of tests, then new seeds on all cores for HOURS or SECONDS (600); those that fail are added to the corpus, which make test
 # replays.
@@ -184,7 +193,7 @@ test-of-processes: test-setup
 	$(MAKE) tuning-test
 test-beside-them: test-setup
 	Tests/EndToEnd/run networks
-	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6
+	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10
 
 # The README's two commands, or COMMAND, on a machine with nothing but a Swift toolchain: its head names the variables.
 fresh-machine-test:

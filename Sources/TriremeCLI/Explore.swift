@@ -14,13 +14,18 @@ struct Explore: ParsableCommand {
             possession and what promises bind to must hold. The exit code is 1 if some state breaks them; a shortest path to one is \
             printed, and the command that replays it. docs/TESTING.md says what is checked, and what is not explored.
 
+            With --walks or --seconds it takes random walks through the same model instead, with three to five replicas. They go \
+            hundreds of steps deep. Each seed draws its own bounds, and consecutive seeds go through every combination of mechanisms.
+
             Examples:
               trireme explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1
               trireme explore --replicas 3 --candidacies 1 --batches 1 --json
               trireme explore --grid 2x2 --candidacies 2 --ordering mixed --states 1000000
+              trireme explore --seconds 600
+              trireme explore --walks 1 --seed 4711
             """)
 
-    @Option(help: ArgumentHelp("Replicas, 1 to 4 (default: 3, or as many as the quorums name).", valueName: "n"))
+    @Option(help: ArgumentHelp("Replicas, 1 to 5 (default: 3, or as many as the quorums name).", valueName: "n"))
     var replicas: Int?
     @OptionGroup var quorums: QuorumOptions
     @Option(help: ArgumentHelp("Ballots that are taken, at most, whoever takes them.", valueName: "n"))
@@ -36,6 +41,16 @@ struct Explore: ParsableCommand {
             "Times that a replica is asked for a new epoch: the next one moves, or takes part again if it has lost its disk.",
             valueName: "n"))
     var replacements = 0
+    @Option(
+        help: ArgumentHelp("Times that a replica is asked to refuse the next one's data directory.", valueName: "n"))
+    var evictions = 0
+    @Option(
+        help: ArgumentHelp(
+            "Processes that freeze while another machine joins in their place, and may thaw at any moment.",
+            valueName: "n"))
+    var freezes = 0
+    @Option(help: ArgumentHelp("Snapshots that are taken; any replica that lags may install one.", valueName: "n"))
+    var snapshots = 0
     @Option(help: ArgumentHelp("Batches that are sealed, at most, in whatever lane.", valueName: "n"))
     var batches = 1
     @Option(
@@ -47,6 +62,9 @@ struct Explore: ParsableCommand {
     var announce = 0
     @Flag(help: "The sequencer passes votes on to the others, as where there are many members.")
     var gather = false
+    @Flag(help: "Questions and their answers may be late too; otherwise they arrive at once.")
+    var late = false
+    @OptionGroup(title: "Random walks") var walks: WalkOptions
     @Option(help: ArgumentHelp("Begin where this path ends, in the words of a violation.", valueName: "path"))
     var after = ""
     @Option(help: ArgumentHelp("Stop after so many states (default: all).", valueName: "n"))
@@ -64,12 +82,26 @@ struct Explore: ParsableCommand {
         guard replay == nil || after.isEmpty else {
             throw ValidationError("--replay follows a whole path: leave --after out")
         }
+        if walks.areAsked, replay != nil || !after.isEmpty || states != nil || hasBounds {
+            throw ValidationError(
+                "random walks draw their own bounds: give --walks, --seconds, --seed, --jobs and --json only, or leave those out"
+            )
+        }
         do { _ = try bounds() } catch let error as ValidationError { throw error } catch {
             throw ValidationError("\(error)")
         }
     }
 
+    private var hasBounds: Bool {
+        let counts = [
+            candidacies - 1, batches - 1, crashes, losses, replacements, evictions, freezes, snapshots, announce,
+        ]
+        return counts.contains { $0 != 0 } || replicas != nil || !quorums.isEmpty || ordering != "classic" || gather
+            || late
+    }
+
     func run() throws {
+        if walks.areAsked { throw ExitCode(walks.run(json: json)) }
         do {
             let bounds = try bounds()
             if let replay {
@@ -103,7 +135,8 @@ struct Explore: ParsableCommand {
         return try Bounds(
             quorums: try system.quorums(members: members, allowSingleCopy: true), candidacies: candidacies,
             crashes: crashes, batches: batches, rounds: Bounds.Rounds(rawValue: ordering) ?? .classic,
-            announced: announce, losses: losses, replacements: replacements, isGathered: gather,
+            announced: announce, losses: losses, replacements: replacements, snapshots: snapshots, freezes: freezes,
+            evictions: evictions, isGathered: gather, isLate: late,
             options: quorums.form)
     }
 }

@@ -6,11 +6,14 @@ package.targets.append(
     .executableTarget(
         name: "explorations", dependencies: ["TriremeExplorer"], path: "Tests/Mutants/Explorations",
         swiftSettings: settings))
+package.targets.append(
+    .executableTarget(
+        name: "walks", dependencies: ["TriremeExplorer"], path: "Tests/Mutants/Walks", swiftSettings: settings))
 package.products = []
 do {
     var needed: Set<String> = [
-        "seeds", "explorations", "TriremeCoreTests", "TriremeStorageTests", "TriremeRuntimeTests",
-        "TriremeSimulatorTests", "TriremeTests",
+        "seeds", "explorations", "walks", "TriremeCoreTests", "TriremeStorageTests", "TriremeRuntimeTests",
+        "TriremeSimulatorTests", "TriremeTests", "TriremeExplorerTests",
     ]
     var packages: Set<String> = []
     var before = -1

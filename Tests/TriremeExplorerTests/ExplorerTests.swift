@@ -51,7 +51,7 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
         #expect(exploration.states > 300_000 && exploration.decisions > 0)
     }
 
-    /// Replica 1 has voted, replica 0 may have heard it and decided, and then replica 1 loses its disk. It takes part again in every way there is.
+    /// Replica 1 has voted, replica 0 may have heard it and decided, and then replica 1 loses its disk. `make explore` sees every way in which it takes part again.
     @Test func aReplicaThatLostItsDiskTakesPartAgain() throws {
         let bounds = try Bounds(quorums: try quorums(3, 2, 2), candidacies: 1, crashes: 0, batches: 1, losses: 1)
         let explorer = Explorer(bounds)
@@ -59,9 +59,9 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
             after:
                 "batch@0 durable@0 0>1 durable@1 0>2 durable@2 candidacy@0 durable@0 1>1 durable@1 2>0 durable@0 3>1 durable@1 loss@1"
         )
-        let exploration = explorer.run()
+        let exploration = explorer.run(limit: 500_000)
         #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
-        #expect(exploration.isComplete && exploration.states > 100_000)
+        #expect(exploration.states > 500_000 && exploration.decisions > 0)
     }
 
     /// A member moves: either replica may go on to the next epoch first, and another ballot may be taken at any moment.
@@ -70,6 +70,29 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
         let exploration = Explorer(bounds).run()
         #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
         #expect(exploration.isComplete && exploration.states > 100_000)
+    }
+
+    /// Either replica takes a snapshot at any moment, and the other one may install it, also across a change of epoch.
+    @Test func aSnapshotIsInstalledInEveryWay() throws {
+        func states(snapshots: Int) throws -> Int {
+            let bounds = try Bounds(
+                quorums: try quorums(2, 2, 1), candidacies: 0, crashes: 0, batches: 1, replacements: 1,
+                snapshots: snapshots)
+            let exploration = Explorer(bounds).run()
+            #expect(exploration.isComplete, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
+            return exploration.states
+        }
+        #expect(try states(snapshots: 1) > 2 * states(snapshots: 0))
+    }
+
+    /// The sequencer freezes, and may take turns again at any moment while its successor is readmitted.
+    @Test func aProcessThawsInEveryWayAsFarAsItIsSeen() throws {
+        let bounds = try Bounds(quorums: try quorums(3, 2, 2), candidacies: 1, crashes: 0, batches: 1, freezes: 1)
+        let explorer = Explorer(bounds)
+        try explorer.begin(after: "candidacy@0 durable@0 0>1 durable@1 1>0 freeze@0 batch@0old")
+        let exploration = explorer.run(limit: 100_000)
+        #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
+        #expect(exploration.decisions > 0)
     }
 
     /// The sequencer passes votes on, and another ballot may be taken at any moment.
@@ -127,11 +150,11 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
                 return ""
             } catch { return "\(error)" }
         }
-        #expect(try refusal(8, 0, 1) == "candidacies is 8; 0 to 7 can be explored")
+        #expect(try refusal(16, 0, 1) == "candidacies is 16; 0 to 15 can be explored")
         #expect(try refusal(1, -1, 1) == "crashes is -1; 0 to 7 can be explored")
         #expect(try refusal(1, 0, 16) == "batches is 16; 0 to 15 can be explored")
         #expect(try refusal(4, 0, 8) == "(candidacies + losses) × batches is 32; 0 to 31 can be explored")
-        #expect(try refusal(1, 0, 1, members: 5) == "replicas is 5; 1 to 4 can be explored")
+        #expect(try refusal(1, 0, 1, members: 6) == "replicas is 6; 1 to 5 can be explored")
         #expect(try refusal(3, 1, 2) == "")
     }
 }

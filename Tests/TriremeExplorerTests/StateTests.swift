@@ -8,6 +8,16 @@ import TriremeExplorer
     /// Replicas that are taken back from bytes at each step stay equal to those that live on.
     @Test(arguments: [(2, 2, 1), (3, 2, 2)]) func whatIsTakenBackGoesOnAsBefore(_ n: Int, _ q1: Int, _ q2: Int) throws {
         let bounds = try Bounds(quorums: try quorums(n, q1, q2), candidacies: 3, crashes: 2, batches: 3)
+        try compare(bounds)
+    }
+    @Test func soDoProcessesThatFreezeAndInstallSnapshots() throws {
+        try compare(
+            Bounds(
+                quorums: quorums(3, 2, 2), candidacies: 3, crashes: 1, batches: 3, rounds: .mixed, losses: 1,
+                replacements: 1,
+                snapshots: 2, freezes: 1, evictions: 1))
+    }
+    private func compare(_ bounds: Bounds) throws {
         let comparison = Comparison(bounds)
         var steps = 0
         let seeds = ProcessInfo.processInfo.environment["TRIREME_HUNT"] == nil ? 60 : 200

@@ -25,41 +25,43 @@ package struct Bounds: Sendable {
     package let quorums: Quorums
     /// The options of the command line that say the quorums and how many replicas there are.
     package let options: String
-    /// Ballots taken, whoever takes them.
-    package let candidacies: Int
-    /// Crashes, each followed by a start, whoever it is.
-    package let crashes: Int
-    /// Crashes after which the disk is empty: the replica has forgotten what it said, and the others readmit it.
-    package let losses: Int
-    /// Epochs that an operator asks for: a member moves, or takes part again that has lost its disk.
-    package let replacements: Int
-    /// Batches sealed, in whatever lane.
-    package let batches: Int
+    /// How often each ``Choice`` that costs something may happen, whoever it happens to.
+    let budget: Budget
     package let rounds: Rounds
     /// How many members each ballot names that decide in it (PROTOCOL §14); 0: none.
     package let announced: Int
     /// Whether the sequencer's word of what is decided is heard, too (PROTOCOL §4).
     package let isGathered: Bool
+    /// Whether questions and their answers are in flight like other messages. Otherwise they arrive at once, and so does a
+    /// write after the last crash. That keeps the states few.
+    package let isLate: Bool
 
     /// - Parameter options: as ``options``; needed where sizes do not say the quorums.
     package init(
         quorums: Quorums, candidacies: Int, crashes: Int, batches: Int, rounds: Rounds = .classic,
-        announced: Int = 0, losses: Int = 0, replacements: Int = 0, isGathered: Bool = false, options: String? = nil
+        announced: Int = 0, losses: Int = 0, replacements: Int = 0, snapshots: Int = 0, freezes: Int = 0,
+        evictions: Int = 0, isGathered: Bool = false, isLate: Bool = false, options: String? = nil
     ) throws(BoundsError) {
-        func check(_ name: String, _ value: Int, _ range: ClosedRange<Int>) throws(BoundsError) {
-            guard range.contains(value) else {
-                throw BoundsError(
-                    description: "\(name) is \(value); \(range.lowerBound) to \(range.upperBound) can be explored")
-            }
+        try Self.check("replicas", quorums.members, 1...Self.mostMembers)
+        var budget = Budget()
+        let counts = [batches, candidacies, crashes, losses, replacements, snapshots, freezes, evictions]
+        for (item, count) in zip(Budget.items, counts) {
+            try Self.check(item.name, count, 0...item.most)
+            budget[item.choice] = count
         }
-        try check("replicas", quorums.members, 1...Self.mostMembers)
-        try check("candidacies", candidacies, 0...7)
-        try check("crashes", crashes, 0...7)
-        try check("losses", losses, 0...3)
-        try check("replacements", replacements, 0...3)
-        try check("batches", batches, 0...15)
-        try check("(candidacies + losses) × batches", (candidacies + losses) * batches, 0...(Self.mostSlots - 1))
-        try check("announced", announced, 0...quorums.members)
+        try self.init(
+            quorums: quorums, budget: budget, rounds: rounds, announced: announced, isGathered: isGathered,
+            isLate: isLate, options: options)
+    }
+
+    init(
+        quorums: Quorums, budget: Budget, rounds: Rounds, announced: Int, isGathered: Bool, isLate: Bool,
+        options: String? = nil
+    ) throws(BoundsError) {
+        // Long paths have more ballots and batches than that, and few slots all the same. A walk ends before it fills the window.
+        let slots = isLate ? 0 : (budget[.candidacy] + budget[.loss]) * budget[.batch]
+        try Self.check("(candidacies + losses) × batches", slots, 0...(Self.mostSlots - 1))
+        try Self.check("announced", announced, 0...quorums.members)
         guard announced == 0 || quorums.mayAnnounce else {
             throw BoundsError(
                 description:
@@ -69,27 +71,43 @@ package struct Bounds: Sendable {
         self.quorums = quorums
         self.options =
             options ?? "--replicas \(quorums.members) --quorums \(quorums.phase1),\(quorums.classic),\(quorums.fast)"
-        self.candidacies = candidacies
-        self.crashes = crashes
-        self.losses = losses
-        self.replacements = replacements
-        self.batches = batches
+        self.budget = budget
+        self.isLate = isLate
         self.rounds = rounds
         self.announced = announced
         self.isGathered = isGathered
     }
 
-    package static let mostMembers = 4
+    private static func check(_ name: String, _ value: Int, _ range: ClosedRange<Int>) throws(BoundsError) {
+        guard range.contains(value) else {
+            throw BoundsError(
+                description: "\(name) is \(value); \(range.lowerBound) to \(range.upperBound) can be explored")
+        }
+    }
+
+    package static let mostMembers = 5
     package var members: Int { quorums.members }
+    /// Each member's present process, and where processes freeze a place for its frozen one.
+    var processes: Int { budget[.freeze] > 0 ? 2 * members : members }
+    /// Disks that are lost, whether or not their processes end.
+    var emptyDisks: Int { budget[.loss] + budget[.freeze] }
+    var epochChanges: Int { budget[.replacement] + budget[.eviction] }
+    /// The level in force. The first one keeps the logs short where nothing needs another.
+    var level: UInt8 { emptyDisks + epochChanges > 0 ? Versions.newestLevel : 1 }
+    /// Whether a status also goes out for a new epoch or a new incarnation alone. Readmission by an epoch waits for such statuses.
+    var tellsStarts: Bool { epochChanges > 0 && (isLate || emptyDisks > 0) }
     /// The most slots that a window of the explorer holds.
     private static var mostSlots: Int { 32 }
     /// A classic ballot proposes at most one new slot for each batch, so that no more can be proposed. In a fast one what lost is
     /// proposed again, without an end: there the window is one (nobody proposes slots beyond it).
     var windowSlots: Int {
+        guard !isLate else { return Self.mostSlots }
         var slots = 2
         // A replica that was readmitted takes a ballot by itself.
         // Whoever proposes other members takes a ballot for that, and one in the epoch that follows.
-        while slots <= (candidacies + losses + 2 * replacements) * batches + replacements { slots *= 2 }
+        while slots <= (budget[.candidacy] + emptyDisks + 2 * epochChanges) * budget[.batch] + epochChanges {
+            slots *= 2
+        }
         return rounds == .classic ? slots : max(4, slots)
     }
     /// Clocks stand still, but for the two choices that are about time: what may be done again is done at once, and nobody

@@ -1,7 +1,7 @@
-// What may happen next. One choice is one turn of one replica.
+// What may happen next. One choice is one turn of one process.
 import TriremeCore
 
-/// Something that may happen to a replica.
+/// Something that may happen to a process.
 enum Choice: Equatable {
     /// A message that was sent once arrives; whether for the first time does not matter.
     case deliver(MessageID)
@@ -11,12 +11,18 @@ enum Choice: Equatable {
     case crash
     /// The same, and nothing is left on its disk.
     case loss
+    /// It freezes, and a machine with an empty disk joins in its place. The frozen process may take turns again at any moment.
+    case freeze
     /// Its operator asks for a new epoch: the next member moves, or takes part again if it has forgotten something.
     case replacement
+    /// Its operator asks for a new epoch that refuses the next member's data directory.
+    case eviction
     /// It takes a ballot.
     case candidacy
     /// It seals a batch.
     case batch
+    /// It takes a snapshot of what it has executed, and offers it to the others.
+    case snapshot
     /// It notes in the log what is decided.
     case note
     /// It has waited long enough for the others to say what they remember.
@@ -24,48 +30,41 @@ enum Choice: Equatable {
     /// No further crash will come: the order of what is durable does not matter any more. Nothing happens.
     case forgetOrder
 
+    /// Whether a new incarnation starts with it.
+    var restarts: Bool { self == .crash || self == .loss || self == .freeze }
+
     /// One word for both, for tables.
-    func code(at replica: Int) -> UInt32 { UInt32(replica) << 28 | plainCode }
+    func code(at process: Int) -> UInt32 { UInt32(process) << 28 | plainCode }
     var plainCode: UInt32 {
-        switch self {
-        case .deliver(let message): message
-        case .durable: Self.others
-        case .crash: Self.others + 1
-        case .candidacy: Self.others + 2
-        case .batch: Self.others + 3
-        case .note: Self.others + 4
-        case .patience: Self.others + 5
-        case .forgetOrder: Self.others + 6
-        case .loss: Self.others + 7
-        case .replacement: Self.others + 8
-        }
+        if case .deliver(let message) = self { return message }
+        return Self.firstPlain + UInt32(Self.plain.firstIndex(of: self)!)
     }
     init(plainCode code: UInt32) {
-        switch code {
-        case Self.others: self = .durable
-        case Self.others + 1: self = .crash
-        case Self.others + 2: self = .candidacy
-        case Self.others + 3: self = .batch
-        case Self.others + 4: self = .note
-        case Self.others + 5: self = .patience
-        case Self.others + 6: self = .forgetOrder
-        case Self.others + 7: self = .loss
-        case Self.others + 8: self = .replacement
-        default: self = .deliver(code)
-        }
+        self = code < Self.firstPlain ? .deliver(code) : Self.plain[Int(code - Self.firstPlain)]
     }
+    /// All but deliveries.
+    static let plain: [Choice] = [
+        .durable, .crash, .loss, .replacement, .candidacy, .batch, .note, .patience, .snapshot, .freeze, .eviction,
+        .forgetOrder,
+    ]
     /// Above all messages.
-    private static var others: UInt32 { 0x0FFF_FF00 }
+    private static var firstPlain: UInt32 { 0x0FFF_FF00 }
 }
 
 /// One step of a path: whose turn, and why.
 struct Step: Equatable {
-    var replica: Int
+    /// With n members, process m is member m's present one, and process n + m is the one that froze in its place.
+    var process: Int
     var choice: Choice
-    init(_ replica: Int, _ choice: Choice) {
-        self.replica = replica
+    init(_ process: Int, _ choice: Choice) {
+        self.process = process
         self.choice = choice
     }
     init(code: UInt32) { self.init(Int(code >> 28), Choice(plainCode: code & 0x0FFF_FFFF)) }
-    var code: UInt32 { choice.code(at: replica) }
+
+    /// Whether the processes that exist allow it. A member has one frozen process at most, and that one keeps its disk.
+    func isPossible(members: Int, exists: (Int) -> Bool) -> Bool {
+        guard process < members else { return exists(process) && choice != .loss && choice != .freeze }
+        return choice != .freeze || !exists(process + members)
+    }
 }

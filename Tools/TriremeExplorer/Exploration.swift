@@ -18,7 +18,7 @@ package struct Exploration: Sendable {
 
     package struct Violation: Sendable {
         package var sentence: String
-        /// A shortest path to it, one step a line.
+        /// A path to it, one step a line. An exploration finds a shortest one.
         package var steps: [String]
         /// The same path for `--replay`.
         package var replay: String

@@ -6,28 +6,32 @@ import TriremeCore
 package final class Explorer {
     let bounds: Bounds
     let turns: Turns
-    let judge: Judge
+    private var judge: Judge
     private let states: WordStore
     /// Per state, that from which it was reached first, and by which ``Step``.
     private var parents: [UInt32] = []
     private var codes: [UInt32] = []
-    private var ledgers = Ledgers()
     private var result = Exploration()
     private var finding: (sentence: String, from: UInt32, step: Step)?
 
-    /// The words of a state: the replicas' states, the messages' set, then ``Left``.
+    /// The words of a state: the processes' states, the messages' set, the ``Budget`` that is left, and a number of ``Ledgers``.
     private let members: Int
+    private let processes: Int
+    private var width: Int { processes + 3 }
+    /// The state of a frozen process that does not exist.
+    private static var absent: UInt32 { .max }
     private let here: UnsafeMutablePointer<UInt32>
     private let next: UnsafeMutablePointer<UInt32>
 
     package init(_ bounds: Bounds) {
         self.bounds = bounds
         turns = Turns(bounds)
-        judge = Judge(quorums: bounds.quorums)
+        judge = Judge(quorums: bounds.quorums, vocabulary: turns.vocabulary)
         members = bounds.members
-        states = WordStore(width: members + 2)
-        here = .allocate(capacity: members + 2)
-        next = .allocate(capacity: members + 2)
+        processes = bounds.processes
+        states = WordStore(width: processes + 3)
+        here = .allocate(capacity: processes + 3)
+        next = .allocate(capacity: processes + 3)
     }
     deinit {
         here.deallocate()
@@ -44,7 +48,7 @@ package final class Explorer {
             let step = try replay.step(String(word))
             try replay.take(step)
             let state = UInt32(states.count - 1)
-            here.update(from: states[state], count: members + 2)
+            here.update(from: states[state], count: width)
             take(state, step)
         }
     }
@@ -63,7 +67,7 @@ package final class Explorer {
                 result.depth += 1
                 levelEnd = states.count
             }
-            here.update(from: states[state], count: members + 2)
+            here.update(from: states[state], count: width)
             expand(state)
             state += 1
             if state & 0xF_FFFF == 0 {
@@ -81,9 +85,8 @@ package final class Explorer {
     }
 
     private func begin() {
-        for member in 0..<members { next[member] = turns.founding[member] }
-        next[members] = 0
-        next[members + 1] = Left(bounds).word
+        for process in 0..<processes { next[process] = process < members ? turns.founding[process] : Self.absent }
+        (next[processes], next[processes + 1], next[processes + 2]) = (0, bounds.budget.word, 0)
         add(from: .max, code: 0)
     }
 
@@ -93,7 +96,7 @@ package final class Explorer {
         result.states = states.count
         result.replicaStates = turns.states.count
         result.turns = turns.count
-        result.decisions = ledgers.lists.count - 1
+        result.decisions = judge.ledgers.lists.count - 1
     }
 
     private func add(from parent: UInt32, code: UInt32) {
@@ -105,45 +108,46 @@ package final class Explorer {
     // MARK: From a state to the next ones
 
     private func expand(_ state: UInt32) {
-        let left = Left(here[members + 1])
-        for replica in 0..<members {
-            let open = turns.open(replica, here[replica], here[members])
-            for place in open {
-                let turn = turns.opened[place]
-                go(state, replica, turn, left)
+        let left = Budget(word: here[processes + 1])
+        for process in 0..<processes where here[process] != Self.absent {
+            for place in turns.open(process % members, here[process], here[processes]) {
+                go(state, process, turns.opened[place], left)
                 if finding != nil { return }
             }
-            for choice in [Choice.batch, .candidacy, .crash, .loss, .replacement] { take(state, Step(replica, choice)) }
+            for choice in costly { take(state, Step(process, choice)) }
         }
     }
+    /// The choices that the bounds pay for at all.
+    private lazy var costly = Budget.items.map(\.choice).filter { bounds.budget[$0] > 0 }
 
     /// Takes a choice, if what is left of the bounds pays for it.
     private func take(_ state: UInt32, _ step: Step) {
-        var left = Left(here[members + 1])
+        var left = Budget(word: here[processes + 1])
         guard finding == nil, left.pay(step.choice),
-            let turn = turns.turn(step.replica, here[step.replica], step.choice)
+            step.isPossible(members: members, exists: { here[$0] != Self.absent }),
+            let turn = turns.turn(step.process % members, here[step.process], step.choice)
         else { return }
-        go(state, step.replica, turn, left)
+        go(state, step.process, turn, left)
     }
 
-    private func go(_ state: UInt32, _ replica: Int, _ turn: Turn, _ left: Left) {
+    private func go(_ state: UInt32, _ process: Int, _ turn: Turn, _ left: Budget) {
+        let choice = Choice(plainCode: turn.choice)
         result.steps += 1
-        next.update(from: here, count: members + 2)
-        next[replica] = turn.state
-        var left = left
+        next.update(from: here, count: width)
+        if choice == .freeze { next[members + process] = here[process] }
+        next[process] = turn.state
+        next[processes + 1] = left.word
         asked.removeAll(keepingCapacity: true)
         answers = (false, -1)
         send(turn.sent)
-        let isCrash = turn.choice == Choice.crash.plainCode || turn.choice == Choice.loss.plainCode
-        if isCrash, left.crashes + left.losses == 0 { forgetOrder() }
+        if choice.restarts, left.restarts == 0, !bounds.isLate { forgetOrder() }
         let found = turn.finding >= 0 ? turn.finding : answers.finding
         if found >= 0 {
-            finding = (turns.findings[Int(found)], state, Step(replica, Choice(plainCode: turn.choice)))
-        } else if turn.matters || answers.matter, let sentence = judge(&left) {
-            finding = (sentence, state, Step(replica, Choice(plainCode: turn.choice)))
+            finding = (turns.findings[Int(found)], state, Step(process, choice))
+        } else if turn.matters || answers.matter, let sentence = judgeNext() {
+            finding = (sentence, state, Step(process, choice))
         }
-        next[members + 1] = left.word
-        add(from: state, code: Choice(plainCode: turn.choice).code(at: replica))
+        add(from: state, code: choice.code(at: process))
     }
 
     private var asked: [UInt32] = []
@@ -152,13 +156,13 @@ package final class Explorer {
     /// What is sent is under way from now on; but for questions, and what a start is told, which are heard at once.
     private func send(_ sent: UInt32) {
         guard turns.hasQuestion(sent) else {
-            next[members] = turns.union(next[members], sent)
+            next[processes] = turns.union(next[processes], sent)
             return
         }
         var underWay: [UInt32] = []
         for number in turns.messages(of: sent) {
             let message = turns.vocabulary.messages[Int(number)]
-            guard message.isHeardAtOnce else {
+            guard message.isHeardAtOnce(bounds) else {
                 underWay.append(number)
                 continue
             }
@@ -169,13 +173,13 @@ package final class Explorer {
                 answer(member, .deliver(number))
             }
         }
-        next[members] = turns.union(next[members], turns.set(underWay))
+        next[processes] = turns.union(next[processes], turns.set(underWay))
     }
 
     /// A turn that belongs to another one's step.
-    private func answer(_ member: Int, _ choice: Choice) {
-        guard let turn = turns.turn(member, next[member], choice) else { return }
-        next[member] = turn.state
+    private func answer(_ process: Int, _ choice: Choice) {
+        guard let turn = turns.turn(process % members, next[process], choice) else { return }
+        next[process] = turn.state
         answers.matter = answers.matter || turn.matters
         if answers.finding < 0 { answers.finding = turn.finding }
         send(turn.sent)
@@ -184,18 +188,19 @@ package final class Explorer {
     /// After the last crash the order in which things became durable is of no account, and what is not durable yet becomes so: what
     /// waited for it leaves.
     private func forgetOrder() {
-        for member in 0..<members { answer(member, .forgetOrder) }
+        for process in 0..<processes where next[process] != Self.absent { answer(process, .forgetOrder) }
     }
 
     // MARK: Whether the whole is as it must be
 
-    private func judge(_ left: inout Left) -> String? {
+    private func judgeNext() -> String? {
         func proposals(_ set: UInt32) -> [Proposed] {
             turns.messages(of: set).compactMap { turns.vocabulary.messages[Int($0)].proposal }
         }
-        let facts = (0..<members).map { turns.facts(of: next[$0]) }
-        return judge.judge(proposals(next[members]), proposals(here[members]), facts)
-            ?? judge.judgeDecided(facts, &ledgers, &left.ledger)
+        let facts = (0..<processes).filter { next[$0] != Self.absent }.map { turns.facts(of: next[$0]) }
+        var ledger = Int(next[processes + 2])
+        defer { next[processes + 2] = UInt32(ledger) }
+        return judge.judge(proposals(next[processes]), proposals(here[processes]), facts, ledger: &ledger)
     }
 
     private func path(to state: UInt32) -> [Step] {
@@ -206,50 +211,5 @@ package final class Explorer {
             state = parents[Int(state)]
         }
         return steps.reversed()
-    }
-}
-
-/// What is left of the bounds, and what was ever decided: one word of a state.
-struct Left {
-    var candidacies: Int
-    var crashes: Int
-    var losses: Int
-    var replacements: Int
-    var batches: Int
-    /// A number of ``Ledgers``.
-    var ledger: Int
-
-    private init(candidacies: Int, crashes: Int, losses: Int, replacements: Int, batches: Int, ledger: Int) {
-        (self.candidacies, self.crashes, self.losses) = (candidacies, crashes, losses)
-        (self.replacements, self.batches, self.ledger) = (replacements, batches, ledger)
-    }
-    init(_ bounds: Bounds) {
-        self.init(
-            candidacies: bounds.candidacies, crashes: bounds.crashes, losses: bounds.losses,
-            replacements: bounds.replacements, batches: bounds.batches, ledger: 0)
-    }
-    /// False where nothing is left for the choice.
-    mutating func pay(_ choice: Choice) -> Bool {
-        func spend(_ count: inout Int) -> Bool {
-            count -= 1
-            return count >= 0
-        }
-        switch choice {
-        case .candidacy: return spend(&candidacies)
-        case .crash: return spend(&crashes)
-        case .loss: return spend(&losses)
-        case .replacement: return spend(&replacements)
-        case .batch: return spend(&batches)
-        case .deliver, .durable, .note, .patience, .forgetOrder: return true
-        }
-    }
-    var word: UInt32 {
-        UInt32(candidacies | crashes << 3 | batches << 6 | losses << 10 | replacements << 12 | ledger << 14)
-    }
-    init(_ word: UInt32) {
-        self.init(
-            candidacies: Int(word & 7), crashes: Int(word >> 3 & 7), losses: Int(word >> 10 & 3),
-            replacements: Int(word >> 12 & 3), batches: Int(word >> 6 & 15), ledger: Int(word >> 14)
-        )
     }
 }

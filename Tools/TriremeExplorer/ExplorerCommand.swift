@@ -4,33 +4,41 @@ import TriremeCore
 package enum ExplorerCommand {
     /// The command that says these bounds, without the program's name.
     package static func arguments(_ bounds: Bounds) -> String {
-        "explore \(bounds.options) --candidacies \(bounds.candidacies) --crashes \(bounds.crashes) --batches \(bounds.batches)"
-            + (bounds.losses == 0 ? "" : " --losses \(bounds.losses)")
-            + (bounds.replacements == 0 ? "" : " --replacements \(bounds.replacements)")
-            + (bounds.rounds == .classic ? "" : " --ordering \(bounds.rounds)")
+        let counts = counts(bounds).map { " --\($0.name) \($0.count)" }.joined()
+        return "explore \(bounds.options)\(counts)" + (bounds.rounds == .classic ? "" : " --ordering \(bounds.rounds)")
             + (bounds.announced == 0 ? "" : " --announce \(bounds.announced)") + (bounds.isGathered ? " --gather" : "")
+            + (bounds.isLate ? " --late" : "")
+    }
+    /// The three usual counts, and the others where they are not 0.
+    private static func counts(_ bounds: Bounds) -> [(name: String, count: Int)] {
+        let usual = [Choice.candidacy, .crash, .batch]
+        let others = Budget.items.map(\.choice).filter { !usual.contains($0) && bounds.budget[$0] > 0 }
+        return (usual + others).map { (Budget.name(of: $0)!, bounds.budget[$0]) }
     }
 
     /// What was found, in lines; the last one says whether everything held.
     package static func lines(_ exploration: Exploration, _ bounds: Bounds) -> [String] {
         var lines = [
-            "\(bounds.members) replicas, quorums \(bounds.quorums), \(bounds.rounds) rounds\(bounds.announced == 0 ? "" : " that name \(bounds.announced)"), \(bounds.candidacies) candidacies, \(bounds.crashes) "
-                + "crashes, \(bounds.losses == 0 ? "" : "\(bounds.losses) lost disks, ")"
-                + "\(bounds.replacements == 0 ? "" : "\(bounds.replacements) replacements, ")\(bounds.batches) batches",
+            "\(bounds.members) replicas, quorums \(bounds.quorums), \(bounds.rounds) rounds\(bounds.announced == 0 ? "" : " that name \(bounds.announced)"), "
+                + counts(bounds).map { "\($0.count) \($0.name)" }.joined(separator: ", "),
             "\(exploration.states) states, depth \(exploration.depth), \(exploration.steps) steps; "
                 + "\(exploration.replicaStates) states of one replica, \(exploration.turns) turns of the core",
             "\(tenths(exploration.seconds)) s, \(exploration.statesPerSecond) states/s",
         ]
         if let violation = exploration.violation {
-            lines += numbered(violation.steps)
-            lines.append("violation: \(violation.sentence)")
-            lines.append("replay: trireme \(arguments(bounds)) --replay \"\(violation.replay)\"")
+            lines += self.lines(violation, bounds)
         } else if exploration.isComplete {
             lines.append("all states seen, no violation")
         } else {
             lines.append("not all states seen; none of these is a violation")
         }
         return lines
+    }
+
+    static func lines(_ violation: Exploration.Violation, _ bounds: Bounds) -> [String] {
+        numbered(violation.steps) + [
+            "violation: \(violation.sentence)", "replay: trireme \(arguments(bounds)) --replay \"\(violation.replay)\"",
+        ]
     }
 
     /// Follows a path and tells it. Returns the exit code: 1 where something is wrong at its end.

@@ -10,16 +10,14 @@ enum Founding {
             node.finishTurn(node.whatIsTold)
             messages += node.sent
         }
-        while !messages.isEmpty {
-            var answers: [MessageID] = []
-            for message in messages {
-                for node in nodes where vocabulary.messages[Int(message)].to.contains(node.id) {
-                    let before = Array(node.save())
-                    node.take(.deliver(message))
-                    if !before.elementsEqual(node.save()) { answers += node.sent }
-                }
+        var next = 0
+        while next < messages.count {
+            let message = messages[next]
+            next += 1
+            for node in nodes where vocabulary.messages[Int(message)].to.contains(node.id) {
+                node.take(.deliver(message))
+                messages += node.sent.filter { !messages.contains($0) }
             }
-            messages = answers
         }
         for node in nodes {
             while node.durable < node.log.count { node.take(.durable) }

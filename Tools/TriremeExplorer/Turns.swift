@@ -11,7 +11,7 @@ struct Turn {
     var sent: UInt32
     /// A number of ``Turns/findings``, or -1.
     var finding: Int32
-    /// Whether what it takes for decided has changed, or a proposal was sent: then the whole is judged.
+    /// Whether what it takes for decided has changed, votes have become void, or a proposal was sent: then the whole is judged.
     var matters: Bool
 }
 
@@ -25,7 +25,7 @@ final class Turns {
     /// Of every replica at the beginning.
     private(set) var founding: [UInt32] = []
     private(set) var findings: [String] = []
-    private let hasCrashes: Bool
+    private let bounds: Bounds
 
     private var known = PairTable()
     private var turns: [Turn] = []
@@ -37,7 +37,7 @@ final class Turns {
         vocabulary = Vocabulary(members: bounds.members)
         nodes = Founding.nodes(bounds, vocabulary)
         held = Array(repeating: nil, count: bounds.members)
-        hasCrashes = bounds.crashes + bounds.losses > 0
+        self.bounds = bounds
         _ = sets.insert([])
         for node in nodes { founding.append(number(node)) }
     }
@@ -90,7 +90,9 @@ final class Turns {
         var turn = Turn(
             choice: choice.plainCode, state: after, sent: set(node.sent.sorted()), finding: -1, matters: false)
         turn.matters =
-            facts(of: after).decided != facts(of: state).decided
+            facts(of: after).decided != facts(of: state).decided || node.isReplaced
+            || facts(of: after).votes.count < facts(of: state).votes.count
+            || facts(of: after).frozenCountsThrough < facts(of: state).frozenCountsThrough
             || node.sent.contains { vocabulary.messages[Int($0)].proposal != nil }
         if let finding = node.finding {
             turn.finding = Int32(findings.count)
@@ -113,7 +115,7 @@ final class Turns {
             where vocabulary.messages[Int(message)].to.contains(ReplicaID(replica)) {
                 if let turn = turn(replica, state, .deliver(message)) { opened.append(turn) }
             }
-            for choice in hasCrashes ? [Choice.durable, .note, .patience] : [] {
+            for choice in bounds.budget.restarts > 0 ? [Choice.durable, .note, .patience] : [] {
                 if let turn = turn(replica, state, choice) { opened.append(turn) }
             }
             ends.append(opened.count)
@@ -147,7 +149,7 @@ final class Turns {
     func hasQuestion(_ set: UInt32) -> Bool {
         while questions.count < sets.count {
             let messages = messages(of: UInt32(questions.count))
-            questions.append(messages.contains { vocabulary.messages[Int($0)].isHeardAtOnce })
+            questions.append(messages.contains { vocabulary.messages[Int($0)].isHeardAtOnce(bounds) })
         }
         return questions[Int(set)]
     }

@@ -16,38 +16,37 @@ struct DurableVow: Hashable {
 }
 
 struct Facts: Hashable {
+    var member: ReplicaID
     /// Vowed durably, by a promise or a vote. Above all ballots as long as a replica that has forgotten takes part in none.
     var promise: Ballot
-    var votes: Set<DurableVote>
-    var vows: Set<DurableVow>
-    /// Votes of a replica that has forgotten them and takes part again. Whoever heard them before may decide by them; nobody hears them any more.
-    var forgotten: Set<DurableVote>
-    /// The entries of the slots 1, 2, 3 … as this replica takes them for decided.
+    /// With those of lost disks that may still count.
+    var votes: Set<DurableVote> = []
+    var vows: Set<DurableVow> = []
+    /// The entries of the slots 1, 2, 3 … as this process takes them for decided; 0 where an installed snapshot covers one.
     var decided: [UInt16]
+    /// The highest slot for which the votes of this member's frozen process may count.
+    var frozenCountsThrough: UInt64
+    /// Its generation, if it has ended because another machine has its place.
+    var replacedAs: Generation?
 }
 
 extension Node {
-    private var lostRecords: [Record] { lost.map { vocabulary.records[Int($0)] } }
-
     var facts: Facts {
-        var votes: Set<DurableVote> = []
-        // What it has forgotten was said all the same, and may be heard until all others have closed its earlier starts.
-        let said = durableRecords + (isForgetful ? lostRecords : [])
-        for case .item(.vote(let slot, let ballot, let half, let entry)) in said {
-            votes.insert(DurableVote(slot: slot, ballot: ballot, half: half, entry: vocabulary.number(entry)))
-        }
-        var vows: Set<DurableVow> = []
-        for case .item(.closed(let slot, let ballot)) in said {
-            vows.insert(DurableVow(slot: slot, ballot: ballot))
-        }
-        var forgotten: Set<DurableVote> = []
-        for case .item(.vote(let slot, let ballot, let half, let entry)) in isForgetful ? [] : lostRecords {
-            forgotten.insert(DurableVote(slot: slot, ballot: ballot, half: half, entry: vocabulary.number(entry)))
-        }
         let decided = (0..<core.learner.commitIndex).map {
             core.decidedEntry($0 + 1).map { vocabulary.number($0) } ?? 0
         }
         let promise = isForgetful ? Ballot(epoch: .max, round: .max, owner: id) : max(durablePromise, durableEpoch)
-        return Facts(promise: promise, votes: votes, vows: vows, forgotten: forgotten, decided: decided)
+        var facts = Facts(
+            member: id, promise: promise, decided: decided, frozenCountsThrough: frozenCountsThrough,
+            replacedAs: isReplaced ? generation : nil)
+        for record in log[..<durable] + lost {
+            switch vocabulary.records[Int(record)] {
+            case .item(.vote(let slot, let ballot, let half, let entry)):
+                facts.votes.insert(DurableVote(slot: slot, ballot: ballot, half: half, entry: vocabulary.number(entry)))
+            case .item(.closed(let slot, let ballot)): facts.vows.insert(DurableVow(slot: slot, ballot: ballot))
+            default: break
+            }
+        }
+        return facts
     }
 }

@@ -13,19 +13,58 @@ struct Ledgers {
     }
 }
 
+/// Holds the facts of all processes against each other: first the members' present ones, then those that froze.
 struct Judge {
     let quorums: Quorums
+    let vocabulary: Vocabulary
+    private(set) var ledgers = Ledgers()
 
-    /// Judges what is new among all proposals beside those that were there before.
-    func judge(_ all: [Proposed], _ before: [Proposed], _ facts: [Facts]) -> String? {
+    init(quorums: Quorums, vocabulary: Vocabulary) {
+        self.quorums = quorums
+        self.vocabulary = vocabulary
+    }
+
+    /// Judges a state, and enters its decisions into the ledger of this number.
+    ///
+    /// - Parameters:
+    ///   - all: every proposal that was ever sent.
+    ///   - before: those that were judged already.
+    mutating func judge(_ all: [Proposed], _ before: [Proposed], _ facts: [Facts], ledger: inout Int) -> String? {
+        var decided = ledgers[ledger]
+        if let sentence = judgeDecided(facts, &decided) ?? judgeReplaced(facts, decided) { return sentence }
+        ledger = ledgers.number(decided)
         var proposals = before
         for proposal in all where !proposals.contains(proposal) {
-            for other in proposals {
+            let epoch = epoch(of: proposal.slot, decided)
+            guard proposal.ballot.epoch <= epoch else {
+                return "ballot \(proposal.ballot) proposes slot \(proposal.slot), which lies before its epoch"
+            }
+            // §10: what a ballot proposes above the end of its epoch is void.
+            for other in proposals where other.ballot.epoch == epoch && proposal.ballot.epoch == epoch {
                 if let sentence = judge(proposal, beside: other, facts) { return sentence }
             }
             proposals.append(proposal)
         }
         return nil
+    }
+
+    /// §10: the epoch whose ballots may decide a slot, as far as the slots below it are decided.
+    func epoch(of slot: UInt64, _ ledger: [UInt16]) -> UInt32 {
+        ledger.prefix(Int(slot) - 1).reduce(1) { epoch, number in
+            let entry = vocabulary.entries[Int(number)]
+            return entry.kind == .members && entry.cut.epoch == epoch + 1 ? epoch + 1 : epoch
+        }
+    }
+
+    /// The members of which some process that counts for the slot meets the condition (§9: a frozen one counts only for the slots that
+    /// its successor held when it was readmitted).
+    private func members(_ facts: [Facts], at slot: UInt64, where meets: (Facts) -> Bool) -> MemberSet {
+        var found = MemberSet()
+        for (place, own) in facts.enumerated()
+        where place < quorums.members || slot <= facts[own.member.index].frozenCountsThrough {
+            if meets(own) { found.insert(own.member) }
+        }
+        return found
     }
 
     /// §12: in every state, if an entry is proposed for a slot, no other can be decided, or have been decided, in a lower ballot:
@@ -40,8 +79,7 @@ struct Judge {
         }
         let isFirst = (proposal.ballot, proposal.half) < (other.ballot, other.half)
         let (lower, higher) = isFirst ? (proposal, other) : (other, proposal)
-        var may = MemberSet()
-        for (member, facts) in facts.enumerated() where mayVote(facts, lower) { may.insert(ReplicaID(member)) }
+        let may = members(facts, at: lower.slot) { mayVote($0, lower) }
         guard lower.half == .fast ? quorums.isFast(may) : quorums.isClassic(may, in: lower.ballot) else { return nil }
         return
             "ballot \(higher.ballot) proposes an entry for slot \(lower.slot) in half \(higher.half.rawValue), and \(may) may decide another "
@@ -61,43 +99,45 @@ struct Judge {
     }
 
     /// Judges what replicas take for decided, and enters it into the ledger.
-    func judgeDecided(_ facts: [Facts], _ ledgers: inout Ledgers, _ number: inout Int) -> String? {
-        var ledger = ledgers[number]
-        for (replica, own) in facts.enumerated() {
-            for (place, entry) in own.decided.enumerated() {
-                if place < ledger.count {
-                    if ledger[place] != entry { return "slot \(place + 1) is decided twice, with different entries" }
-                    continue
-                }
-                guard isDecided(UInt64(place + 1), entry, facts) else {
-                    return
-                        "replica \(replica) takes slot \(place + 1) for decided, and no Q2 has durable votes for that entry "
-                        + "in one ballot"
-                }
-                ledger.append(entry)
+    private func judgeDecided(_ facts: [Facts], _ ledger: inout [UInt16]) -> String? {
+        for own in facts {
+            for (place, entry) in own.decided.enumerated() where entry != 0 {
+                if place == ledger.count { ledger.append(entry) }
+                if ledger[place] != entry { return "slot \(place + 1) is decided twice, with different entries" }
             }
         }
-        number = ledgers.number(ledger)
+        // Of old decisions too: a readmission must not make a vote void that one of them has used.
+        for (slot, entry) in zip(UInt64(1)..., ledger) where !isDecided(slot, entry, in: epoch(of: slot, ledger), facts)
+        {
+            return
+                "slot \(slot) is taken for decided, and no Q2 has durable votes that count for that entry in one ballot"
+        }
         return nil
     }
 
-    /// §4, §7: what somebody takes for decided has a `Q2` of durable votes for it in one ballot, or a `QF` in a half 0.
-    private func isDecided(_ slot: UInt64, _ entry: UInt16, _ facts: [Facts]) -> Bool {
-        var ballots: Set<Ballot> = []
-        for facts in facts {
-            for vote in facts.votes.union(facts.forgotten) where vote.slot == slot { ballots.insert(vote.ballot) }
-        }
-        return ballots.contains { ballot in
-            func voters(_ half: Half) -> MemberSet {
-                let wanted = DurableVote(slot: slot, ballot: ballot, half: half, entry: entry)
-                var voters = MemberSet()
-                for (member, facts) in facts.enumerated()
-                where facts.votes.contains(wanted) || facts.forgotten.contains(wanted) {
-                    voters.insert(ReplicaID(member))
-                }
-                return voters
+    /// §4, §7: what somebody takes for decided has a `Q2` of durable votes for it in one ballot of its epoch, or a `QF` in a half 0.
+    private func isDecided(_ slot: UInt64, _ entry: UInt16, in epoch: UInt32, _ facts: [Facts]) -> Bool {
+        facts.contains { own in
+            own.votes.contains {
+                $0.slot == slot && $0.entry == entry && $0.ballot.epoch == epoch && hasQuorum($0, facts)
             }
-            return quorums.isClassic(voters(.classic), in: ballot) || quorums.isFast(voters(.fast))
         }
+    }
+    /// Whether enough members have cast this vote to decide.
+    func hasQuorum(_ vote: DurableVote, _ facts: [Facts]) -> Bool {
+        let voters = members(facts, at: vote.slot) { $0.votes.contains(vote) }
+        return vote.half == .fast ? quorums.isFast(voters) : quorums.isClassic(voters, in: vote.ballot)
+    }
+
+    /// §10: only a decided entry takes a member's place from its present process.
+    private func judgeReplaced(_ facts: [Facts], _ ledger: [UInt16]) -> String? {
+        for own in facts.prefix(quorums.members) {
+            guard let generation = own.replacedAs else { continue }
+            let isEvicted = ledger.lazy.map { vocabulary.entries[Int($0)] }.contains {
+                $0.kind == .members && $0.membership(at: 0).seats[own.member.index].since > generation
+            }
+            if !isEvicted { return "replica \(own.member) ends as if it was replaced, and no entry says so" }
+        }
+        return nil
     }
 }

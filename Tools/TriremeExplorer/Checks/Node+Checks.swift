@@ -25,6 +25,7 @@ extension Node {
             if ballot < appendedPromise {
                 find("votes for slot \(slot) in ballot \(ballot) after it promised \(appendedPromise)")
             }
+            if ballot < durableEpoch { find("votes for slot \(slot) in ballot \(ballot), whose epoch it has left") }
             if half == .fast, isClosed(slot, ballot) {
                 find("votes in half 0 of slot \(slot) in ballot \(ballot), which it has closed or voted in before")
             }
@@ -54,7 +55,9 @@ extension Node {
         for lane in 0..<bounds.members {
             let position = entry.cut[lane]
             guard !position.isEmpty, !isPassed(position.generation, lane, below: slot) else { continue }
-            for sequence in 1...position.sequence where !holds(ReplicaID(lane), position.generation, sequence) {
+            let covered = snapshotCut[lane].generation == position.generation ? snapshotCut[lane].sequence : 0
+            for sequence in 1...position.sequence
+            where sequence > covered && !holds(ReplicaID(lane), position.generation, sequence) {
                 find(
                     "votes for slot \(slot), which covers batch \(lane)/\(position.generation):\(sequence), and does not "
                         + "hold that")
@@ -62,6 +65,7 @@ extension Node {
         }
     }
     private func isPassed(_ generation: Generation, _ lane: Int, below slot: UInt64) -> Bool {
+        if generation < snapshotCut[lane].generation { return true }
         for lower in 1..<max(slot, 1) {
             if let entry = core.decidedEntry(lower), entry.kind == .cut, generation < entry.cut[lane].generation {
                 return true
@@ -110,9 +114,10 @@ extension Node {
     }
 
     /// §4: only the owner of a ballot proposes in it, and only once its own promise is durable.
-    func checkProposal(_ proposal: Propose, isOwn: Bool) {
-        // One that has forgotten passes on what it proposed before, as anybody does.
-        if isOwn, !isForgetful { checkReported(proposal.ballot, in: "proposal") }
+    func checkProposal(_ proposal: Propose) {
+        // A follower passes on what another process of its member proposed, as anybody does.
+        guard proposal.ballot.owner == id, core.election.role != .follower else { return }
+        checkReported(proposal.ballot, in: "proposal")
     }
 
     /// §2: a promise binds beyond a restart.
@@ -124,22 +129,22 @@ extension Node {
 
     /// Nothing is lost here that the core does not know of, so that whatever ends it is the protocol's fault.
     func checkCore() {
-        if let fatal = core.fatal { find("ends itself: \(fatal)") }
+        if let fatal = core.fatal, !isReplaced { find("ends itself: \(fatal)") }
         if core.isForgetful, !isForgetful {
             find("takes itself for a forgetful one: \(core.recalling.exposure?.sentence ?? "no reason")")
         }
-        for slot in 0..<core.learner.commitIndex where core.decidedEntry(slot + 1) == nil {
+        for slot in snapshotSlot..<core.learner.commitIndex where core.decidedEntry(slot + 1) == nil {
             find("has slot \(core.learner.commitIndex) decided and does not know the entry of slot \(slot + 1)")
         }
     }
 }
 
 extension Record {
-    /// A vote or a vow: what others may count on.
-    var isVote: Bool {
+    /// The slot of a vote or a vow: what others may count on.
+    var votedSlot: UInt64? {
         switch self {
-        case .item(.vote), .item(.closed): true
-        default: false
+        case .item(.vote(let slot, _, _, _)), .item(.closed(let slot, _)): slot
+        default: nil
         }
     }
     /// The ballot below which a record takes no part any more.

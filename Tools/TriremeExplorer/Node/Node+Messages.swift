@@ -17,12 +17,13 @@ extension Node {
         if !sent.contains(number) { sent.append(number) }
     }
     private func send(_ kind: DatagramKind, to: MemberSet, _ fill: (inout WireWriter) -> Void) {
-        send(vocabulary.message(kind, from: id, to: to, fill))
+        send(vocabulary.message(kind, from: id, to: to, level: bounds.level, fill))
     }
 
     func send(_ batch: BatchDescriptor) {
         // A replica that has lost its own gets them from others.
-        var message = vocabulary.message(.batch, from: id, to: bounds.losses > 0 ? .first(bounds.members) : others) {
+        var message = vocabulary.message(.batch, from: id, to: bounds.emptyDisks > 0 ? .first(bounds.members) : others)
+        {
             $0.put(batch.lane.rawValue)
             $0.put(batch.generation.rawValue)
             $0.put(batch.sequence)
@@ -32,12 +33,17 @@ extension Node {
         send(message)
     }
 
+    func send(_ offer: SnapshotOffer) {
+        // A replica that has lost its own may get it back from one that installed it.
+        send(.snapshotOffer, to: .first(bounds.members)) { offer.encode(into: &$0, members: bounds.members) }
+    }
+
     func send(_ free: FreeMessage, to destination: Destination) {
         let to = targets(destination)
         let members = bounds.members
         switch free {
         case .propose(let proposal):
-            checkProposal(proposal, isOwn: proposal.ballot.owner == id)
+            checkProposal(proposal)
             // Whoever passes one on sends the same bytes, and nobody minds whose they are: it is the owner's message still.
             let owner = proposal.half == .fast ? id : proposal.ballot.owner
             let isBack = to.contains(owner)
@@ -94,26 +100,30 @@ extension Node {
         }
     }
 
-    /// A status of votes and of what is decided. What is left out decides nothing: ballots also come with prepares and proposals,
-    /// and no rule by which anything is voted for, decided or proposed reads positions or echoes.
+    /// A status of votes, of what is decided, and of the members' incarnations. What is left out decides nothing: ballots also come with
+    /// prepares and proposals, and no rule by which anything is voted for, decided or proposed reads positions or the counters of echoes.
     func sendStatus(ifMoreThan told: Told) {
         guard core.isStatusDue else { return }
         let status = core.takeStatusByProgress()
         checkStatus(status)
         let tells =
             !status.votes.isEmpty || status.commitIndex > 0 || status.marks.count > 0 || status.anyFrom > 0
+            || bounds.tellsStarts
         guard told != whatIsTold, tells else { return }
         var said = StatusMessage()
         (said.number, said.epoch, said.flags) = (status.number, status.epoch, status.flags)
         (said.votes, said.commitIndex, said.oldestEntry) = (status.votes, status.commitIndex, status.oldestEntry)
         (said.marks, said.anyFrom) = (status.marks, status.anyFrom)
-        if status.anyFrom > 0 { (said.sequencing, said.firstProposed) = (status.sequencing, status.firstProposed) }
+        if status.anyFrom > 0 || bounds.tellsStarts {
+            (said.sequencing, said.firstProposed) = (status.sequencing, status.firstProposed)
+        }
         if status.passedVotes.slots > 0 {
             (said.sequencing, said.firstProposed) = (status.sequencing, status.firstProposed)
             said.passedVotes = status.passedVotes
         }
         let members = bounds.members
-        let level = bounds.isGathered ? Versions.ringLevel : 1
+        for member in 0..<members { said.echoes[member].generation = status.echoes[member].generation }
+        let level = max(bounds.level, bounds.isGathered ? Versions.ringLevel : 1)
         var message = vocabulary.message(.status, from: id, to: others, level: level) {
             said.encode(into: &$0, members: members)
         }

@@ -30,19 +30,19 @@ extension Node {
         w.visit(&starts)
         w.visit(&sealed)
         w.visit(&durable)
-        var count = log.count
-        w.visit(&count)
-        if w.isReading { log = [UInt16](repeating: 0, count: count) }
-        for place in 0..<count { w.visit(&log[place]) }
-        count = lost.count
-        w.visit(&count)
-        if w.isReading { lost = [UInt16](repeating: 0, count: count) }
-        for place in 0..<count { w.visit(&lost[place]) }
+        w.visit(&log)
+        w.visit(&lost)
+        w.visit(&void)
+        w.visit(&hasLostDisk)
+        w.visit(&frozenCountsThrough)
         w.visit(&isForgetful)
+        w.visit(&snapshotSlot)
+        w.visit(&snapshotEntry)
+        w.visit(&joinedAs)
 
         // Places in the log count from its durable end on.
-        var ahead = gate.map { $0.index - core.durable }
-        count = gate.count
+        var ahead = gate.map { $0.index - min($0.index, core.durable) }
+        var count = gate.count
         w.visit(&count)
         if w.isReading {
             let blank = Gated(index: 0, message: .promise(ballot: .none, from: 0), destination: .all)
@@ -51,11 +51,19 @@ extension Node {
         }
         for place in 0..<count {
             w.visit(&ahead[place])
-            gate[place].index = ahead[place]
+            if w.isReading { gate[place].index = ahead[place] }
             gate[place].walk(&w)
         }
-        if !w.isReading { for place in 0..<count { gate[place].index += core.durable } }
         core.walk(&w)
+    }
+}
+
+extension StateWalk {
+    fileprivate mutating func visit(_ numbers: inout [UInt16]) {
+        var count = numbers.count
+        visit(&count)
+        if isReading { numbers = [UInt16](repeating: 0, count: count) }
+        for place in 0..<count { visit(&numbers[place]) }
     }
 }
 
@@ -63,11 +71,12 @@ extension Gated {
     fileprivate mutating func walk(_ w: inout StateWalk) {
         var ballot = Ballot.none
         var from: UInt64 = 0
+        var start = Generation.zero
         var question = Readmit(.close, generation: .zero, epoch: 0, attempt: 0)
         // One byte for the kind, one for the destination: 0xFF is everybody.
         var kind: UInt8 = 0
         switch message {
-        case .prepare(let prepare): (ballot, from) = (prepare.ballot, prepare.from)
+        case .prepare(let prepare): (ballot, from, start) = (prepare.ballot, prepare.from, prepare.start)
         case .promise(let promised, let first): (kind, ballot, from) = (1, promised, first)
         case .readmitAnswer(let asked): (kind, question) = (2, asked)
         }
@@ -76,12 +85,13 @@ extension Gated {
         w.visit(&kind)
         w.visit(&ballot)
         w.visit(&from)
+        w.visit(&start)
         question.walk(&w)
         w.visit(&target)
         guard w.isReading else { return }
         message =
             switch kind {
-            case 0: .prepare(Prepare(ballot: ballot, from: from))
+            case 0: .prepare(Prepare(ballot: ballot, from: from, start: start))
             case 1: .promise(ballot: ballot, from: from)
             default: .readmitAnswer(question)
             }

@@ -7,6 +7,7 @@ extension Node {
 
     func receive(_ message: Message) {
         if let batch = message.batch { return receive(batch) }
+        if message.kind == .snapshotOffer { return install(message) }
         message.body.withUnsafeBytes {
             core.step(.message(message.kind, from: message.from, body: $0), into: &effects)
         }
@@ -27,6 +28,8 @@ extension Node {
         carryOut()
         core.endTurn(into: &effects)
         carryOut()
+        // The same moment as before, as for everybody else.
+        reload()
     }
 
     /// What makes a status worth sending: its votes, what is decided, and that it may be sent at all.
@@ -37,38 +40,71 @@ extension Node {
         var commitIndex: UInt64
         var isProven: Bool
         var isForgetful: Bool
+        /// Where ``Bounds/tellsStarts``.
+        var epoch: UInt32
+        var knownStarts: UInt64
     }
     var whatIsTold: Told {
         Told(
             votes: core.reportedVotes, marks: core.ownMarks(), anyFrom: core.anyFrom,
             commitIndex: core.learner.commitIndex,
-            isProven: core.recalling.isProven, isForgetful: core.isForgetful)
+            isProven: core.recalling.isProven, isForgetful: core.isForgetful,
+            epoch: bounds.tellsStarts ? core.epochs.current.epoch : 0,
+            knownStarts: bounds.tellsStarts ? core.knownStarts : 0)
     }
 
-    /// Turns until nothing changes any more; then a status, if it would tell more than `told`.
+    /// What shows that a round of a turn has done something.
+    private struct Activity: Equatable {
+        var appended: LogIndex
+        var durable: LogIndex
+        var sent: Int
+        var commitIndex: UInt64
+        var executed: UInt64
+        var role: Role
+        var step: Readmission.Step
+        var isProven: Bool
+    }
+    private var activity: Activity {
+        Activity(
+            appended: core.appended, durable: core.durable, sent: sent.count, commitIndex: core.learner.commitIndex,
+            executed: core.executor.slot, role: core.election.role, step: core.readmission.step,
+            isProven: core.recalling.isProven)
+    }
+
+    /// Turns until two rounds in a row do nothing; then a status, if it would tell more than `told`.
     func finishTurn(_ told: Told) {
-        var before: [UInt8] = []
-        for round in 0... {
-            precondition(round < 16, "a replica that finds no rest")
+        var (rounds, idle) = (0, 0)
+        while idle < 2, core.fatal == nil {
+            rounds += 1
+            precondition(rounds < 64, "a replica that finds no rest")
+            let before = activity
             core.step(.tick(now: core.now, wallClock: wallClock), into: &effects)
             carryOut()
             core.endTurn(into: &effects)
             carryOut()
             execute()
-            if core.readmission.step == .recorded {
-                // The superblock is written at once: a crash before that is one before the record was durable.
-                isForgetful = false
-                core.step(.readmitted, into: &effects)
-                carryOut()
-            }
+            writeSuperblock()
             // Without a crash to come nobody sees that a record is not durable yet.
             while !keepsOrder, durable < log.count { advance() }
-            let after = save()
-            if before.elementsEqual(after) { break }
-            before = Array(after)
+            idle = activity == before ? idle + 1 : 0
         }
         sendStatus(ifMoreThan: told)
         checkCore()
+    }
+
+    /// The superblock is written at once: a crash before that is one before the record was durable.
+    private func writeSuperblock() {
+        // A member that missed the status of its readmission still remembers what it lost, and costs it another one.
+        if hasLostDisk, let exposure = core.recalling.exposure, exposure.usedGeneration == nil { isForgetful = true }
+        guard core.readmission.step == .recorded else { return }
+        // §9: it holds every slot that a forgotten vote may have decided. Above that, no such vote counts any more.
+        let held = core.learner.commitIndex
+        void = Set(void + lost.filter { vocabulary.records[Int($0)].votedSlot ?? 0 > held }).sorted()
+        lost.removeAll(where: void.contains)
+        if frozenCountsThrough == .max { frozenCountsThrough = held }
+        isForgetful = false
+        core.step(.readmitted, into: &effects)
+        carryOut()
     }
 
     func carryOut() {
@@ -93,7 +129,7 @@ extension Node {
     private func execute() {
         while let entry = core.decidedEntry(core.executor.slot + 1) {
             if entry.kind == .cut,
-                core.lanes.possesses(entry.cut, snapshot: Cut(), passed: core.executor.cut) != .held
+                core.lanes.possesses(entry.cut, snapshot: snapshotCut, passed: core.executor.cut) != .held
             {
                 return
             }
@@ -125,6 +161,27 @@ extension Node {
         let settled = Set(kept).sorted()
         log.replaceSubrange(..<durable, with: settled)
         durable = settled.count
+    }
+
+    // MARK: Snapshots
+
+    /// It is durable at once. The log keeps all its records, as it may until their segments are used again.
+    func takeSnapshot() {
+        let (slot, cut) = (core.executor.slot, core.executor.cut)
+        (snapshotSlot, snapshotEntry) = (slot, vocabulary.number(Entry(cut)))
+        core.step(.snapshotDurable(slot: slot, cut: cut), into: &effects)
+        carryOut()
+        let name = SnapshotName(origin: id, generation: generation, slot: slot)
+        send(SnapshotOffer(name: name, lengthBytes: 0, blockBytes: 0, checksum: 0, cut: cut))
+    }
+    /// The offer stands for the whole transfer, and may arrive whether or not this replica needs it.
+    private func install(_ message: Message) {
+        guard let offer = message.body.withUnsafeBytes({ SnapshotOffer.decode($0, members: bounds.members) }),
+            offer.name.slot > core.executor.slot
+        else { return }
+        (snapshotSlot, snapshotEntry) = (offer.name.slot, vocabulary.number(Entry(offer.cut)))
+        core.step(.snapshotInstalled(slot: offer.name.slot, cut: offer.cut), into: &effects)
+        carryOut()
     }
 
     // MARK: Batches

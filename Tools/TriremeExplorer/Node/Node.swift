@@ -16,16 +16,23 @@ final class Node {
     let id: ReplicaID
     let bounds: Bounds
     let vocabulary: Vocabulary
-    var core: ReplicaCore
-    var effects = Effects()
+    @exclusivity(unchecked) var core: ReplicaCore
+    @exclusivity(unchecked) var effects = Effects()
 
     /// What was appended, as numbers of records; durable up to `durable`.
     var log: [UInt16] = []
     var durable = 0
-    /// Votes and vows that were on the disk before that was lost.
+    /// Votes and vows that were on the disk before that was lost: those that may still count, and those that a readmission has made void.
     var lost: [UInt16] = []
-    /// What the superblock says.
+    var void: [UInt16] = []
+    var hasLostDisk = false
+    /// See ``Facts/frozenCountsThrough``; `.max` until this process is readmitted in the frozen one's place.
+    var frozenCountsThrough: UInt64 = 0
+    /// What the superblock says: whether something is forgotten, the snapshot, and the epoch of this machine's generations.
     var isForgetful = false
+    var snapshotSlot: UInt64 = 0
+    var snapshotEntry: UInt16 = 0
+    var joinedAs: UInt32 = 1
     /// Whether a crash may still come. If not, what is durable is a set.
     var keepsOrder: Bool
     var gate: [Gated] = []
@@ -49,7 +56,7 @@ final class Node {
         self.id = id
         self.bounds = bounds
         self.vocabulary = vocabulary
-        keepsOrder = bounds.crashes + bounds.losses > 0
+        keepsOrder = bounds.budget.restarts > 0
         core = ReplicaCore(bounds.configuration(id), seed: 0, windowSlots: bounds.windowSlots)
         page = .allocate(capacity: 1 << 16)
         var walk = StateWalk(writingInto: page)
@@ -60,7 +67,10 @@ final class Node {
     deinit { page.deallocate() }
 
     private var next: ReplicaID { ReplicaID((id.index + 1) % bounds.members) }
-    var generation: Generation { Generation(epoch: 1, counter: starts) }
+    var generation: Generation { Generation(epoch: joinedAs, counter: starts) }
+    var snapshotCut: Cut { vocabulary.entries[Int(snapshotEntry)].cut }
+    /// It has ended, because another machine has its place.
+    var isReplaced: Bool { core.fatal.map { $0 == Advice.replaced(id) } ?? false }
     func record(_ place: Int) -> Record { vocabulary.records[Int(log[place])] }
     var durableRecords: some Sequence<Record> { log[..<durable].lazy.map { self.vocabulary.records[Int($0)] } }
 
@@ -75,10 +85,8 @@ final class Node {
             var walk = StateWalk(reading: $0)
             core.walk(&walk)
         }
-        // All programs know epochs.
-        if bounds.replacements > 0 {
-            core.recover(.versions(Versions(level: Versions.membershipLevel, machine: 1)))
-        }
+        if snapshotSlot > 0 { core.recover(snapshotSlot: snapshotSlot, cut: snapshotCut) }
+        core.recover(.versions(Versions(level: bounds.level, machine: 1)))
         for place in log.indices {
             switch record(place) {
             case .batch(let batch): _ = core.recover(batch)
@@ -86,15 +94,25 @@ final class Node {
             }
         }
         if isForgetful { core.becomeForgetful() }
-        core.readmission.isAllowed = isForgetful
+        core.readmission.isAllowed = hasLostDisk
         core.finishRecovery(generation: generation)
     }
 
     private func loseDisk() {
-        lost = Array(Set(lost + log[..<durable].filter { vocabulary.records[Int($0)].isVote })).sorted()
-        log = []
-        durable = 0
-        isForgetful = true
+        lost = Array(Set(lost + log[..<durable].filter { vocabulary.records[Int($0)].votedSlot != nil })).sorted()
+        startEmpty()
+    }
+    /// This node becomes the machine that joins. Whoever runs it has kept a copy of the process that froze.
+    private func join() {
+        (lost, void) = ([], [])
+        frozenCountsThrough = .max
+        // Above what any number of evictions names.
+        joinedAs += 4
+        startEmpty()
+    }
+    private func startEmpty() {
+        (log, durable, snapshotSlot, snapshotEntry) = ([], 0, 0, 0)
+        (isForgetful, hasLostDisk) = (true, true)
         start()
     }
 
@@ -112,6 +130,11 @@ final class Node {
             start()
             checkRestart(promised)
         case .loss: loseDisk()
+        case .freeze: join()
+        case .snapshot: takeSnapshot()
+        case .eviction:
+            core.step(.change(SeatChange(next)), into: &effects)
+            carryOut()
         case .replacement:
             // One that has forgotten nothing moves, so that a new epoch begins all the same.
             let hasForgotten = core.status(of: next).pointee.flags.contains(.hasForgotten)
@@ -123,10 +146,7 @@ final class Node {
             carryOut()
         case .batch: seal()
         case .note: pass(Bounds.timing.decidedNoteNanoseconds)
-        case .patience:
-            pass(Bounds.timing.recallNanoseconds)
-            // The same moment as before, as for everybody else.
-            reload()
+        case .patience: pass(Bounds.timing.recallNanoseconds)
         case .forgetOrder:
             keepsOrder = false
             settle()
@@ -136,14 +156,17 @@ final class Node {
 
     /// Whether a choice is open to this replica, as far as its own state says; messages and bounds are the explorer's.
     func allows(_ choice: Choice) -> Bool {
-        switch choice {
+        guard !isReplaced else { return choice.restarts || choice == .forgetOrder }
+        return switch choice {
         case .durable: durable < log.count
         case .batch: core.recalling.isProven
-        case .note: keepsOrder && core.learner.commitIndex > core.learner.noted
+        case .snapshot: core.executor.slot > snapshotSlot
+        // Without a crash to come, only a readmission waits for notes.
+        case .note: (keepsOrder || isForgetful) && core.learner.commitIndex > core.learner.noted
         case .patience: !core.recalling.isProven
         // Two that have forgotten at once cannot tell each other anything: that is for the operator.
         case .loss: core.recalling.isProven && !isForgetful
-        case .deliver, .crash, .candidacy, .replacement, .forgetOrder: true
+        case .deliver, .crash, .freeze, .candidacy, .replacement, .eviction, .forgetOrder: true
         }
     }
 }

@@ -17,7 +17,9 @@ struct Message {
     var status: StatusNumber?
 
     /// Questions that change nothing with whoever answers, the exchange of a start, and answers that only let the asker go on.
-    var isHeardAtOnce: Bool { kind == .entryRequest || kind == .recall || kind == .memory || kind == .readmitAnswer }
+    func isHeardAtOnce(_ bounds: Bounds) -> Bool {
+        !bounds.isLate && (kind == .entryRequest || kind == .recall || kind == .memory || kind == .readmitAnswer)
+    }
 }
 
 /// A proposal, with its entry's number.

@@ -16,21 +16,20 @@ package struct Comparison {
     /// were taken.
     package func walk(seed: UInt64, length: Int) -> (difference: String?, steps: Int) {
         let live = Replay(bounds, turns.vocabulary)
-        var states = turns.founding
+        var states = Dictionary(uniqueKeysWithValues: turns.founding.enumerated().map { ($0, $1) })
         var random = CoreRandom(seed: seed)
         for taken in 0..<length {
             let steps = open(states, live)
             guard !steps.isEmpty else { return (nil, taken) }
             let step = steps[Int(random.below(UInt64(steps.count)))]
-            let before = live.nodes.map { $0.core.account }
             do { try live.take(step) } catch { return ("\(error)", taken) }
             if let finding = live.finding { return (finding, taken) }
-            follow(step, live, &states)
-            for (replica, node) in live.nodes.enumerated()
-            where !node.save().elementsEqual(turns.states[states[replica]]) {
+            follow(live, &states)
+            for (process, state) in states {
+                guard let node = live.nodes[process], !node.save().elementsEqual(turns.states[state]) else { continue }
                 return (
-                    "after \(live.words) replica \(replica) is \(node.core.account), and from bytes it differs; before: "
-                        + before[replica], taken
+                    "after \(live.words) \(live.name(process)) is \(node.core.account), and from bytes it differs",
+                    taken
                 )
             }
         }
@@ -38,29 +37,24 @@ package struct Comparison {
     }
 
     /// What leads anywhere, in the states from bytes.
-    private func open(_ states: [UInt32], _ live: Replay) -> [Step] {
-        var steps: [Step] = []
-        for replica in states.indices {
-            func consider(_ choice: Choice) {
-                if turns.turn(replica, states[replica], choice) != nil { steps.append(Step(replica, choice)) }
-            }
-            for message in live.underWay
-            where turns.vocabulary.messages[Int(message)].to.contains(ReplicaID(replica)) {
-                consider(.deliver(message))
-            }
-            for choice in [Choice.durable, .note, .patience] { consider(choice) }
-            if live.left.batches > 0 { consider(.batch) }
-            if live.left.candidacies > 0 { consider(.candidacy) }
-            if live.left.crashes > 0 { consider(.crash) }
-            if live.left.losses > 0 { consider(.loss) }
+    private func open(_ states: [Int: UInt32], _ live: Replay) -> [Step] {
+        states.sorted { $0.key < $1.key }.flatMap { process, state in
+            let member = process % bounds.members
+            let messages = live.underWay.filter { turns.vocabulary.messages[Int($0)].to.contains(ReplicaID(member)) }
+            let costly = Budget.items.map(\.choice).filter { live.left[$0] > 0 }
+            return (messages.map(Choice.deliver) + [.durable, .note, .patience] + costly).map { Step(process, $0) }
+                .filter { live.allows($0) && turns.turn(member, state, $0.choice) != nil }
         }
-        return steps
     }
 
     /// The same choices, in the same order, as the live replicas took.
-    private func follow(_ step: Step, _ live: Replay, _ states: inout [UInt32]) {
-        for (replica, choice) in live.taken {
-            if let turn = turns.turn(replica, states[replica], choice) { states[replica] = turn.state }
+    private func follow(_ live: Replay, _ states: inout [Int: UInt32]) {
+        for step in live.taken {
+            guard let state = states[step.process] else { continue }
+            if step.choice == .freeze { states[bounds.members + step.process] = state }
+            if let turn = turns.turn(step.process % bounds.members, state, step.choice) {
+                states[step.process] = turn.state
+            }
         }
     }
 }

@@ -1,13 +1,9 @@
-// Paths as words, and back: `batch@0 candidacy@1 durable@1 3>0`, where 3 is the fourth message that was sent.
+// Paths as words, and back: `batch@0 candidacy@1 durable@1 3>0`, where 3 is the fourth message that was sent. `0old` is the process that
+// froze as member 0.
 import TriremeCore
 
 extension Choice {
-    fileprivate static let named: [(String, Choice)] = [
-        ("durable", .durable), ("crash", .crash), ("loss", .loss), ("replacement", .replacement),
-        ("candidacy", .candidacy), ("batch", .batch),
-        ("note", .note),
-        ("patience", .patience),
-    ]
+    fileprivate static let named = plain.filter { $0 != .forgetOrder }.map { ("\($0)", $0) }
 }
 
 extension Replay {
@@ -29,20 +25,28 @@ extension Replay {
             sentence: sentence, steps: replay.lines, replay: replay.words)
     }
 
+    /// The path so far.
+    var words: String { path.map(word).joined(separator: " ") }
+    private static var frozenSuffix: String { "old" }
+
     func word(_ step: Step) -> String {
+        let process = "\(step.process % bounds.members)" + (step.process < bounds.members ? "" : Self.frozenSuffix)
         if case .deliver(let message) = step.choice {
             let place = underWay.firstIndex(of: message).map { "\($0)" } ?? "?"
-            return "\(place)>\(step.replica)"
+            return "\(place)>\(process)"
         }
-        return "\(Choice.named.first { $0.1 == step.choice }?.0 ?? "?")@\(step.replica)"
+        return "\(step.choice)@\(process)"
     }
 
     func step(_ word: String) throws(ReplayError) -> Step {
         func replica(_ text: Substring) throws(ReplayError) -> Int {
-            guard let replica = Int(text), nodes.indices.contains(replica) else {
-                throw ReplayError(description: "\(word) names no replica; they are 0 to \(nodes.count - 1)")
+            let isFrozen = text.hasSuffix(Self.frozenSuffix)
+            guard let member = Int(text.dropLast(isFrozen ? Self.frozenSuffix.count : 0)),
+                (0..<bounds.members).contains(member)
+            else {
+                throw ReplayError(description: "\(word) names no replica; they are 0 to \(bounds.members - 1)")
             }
-            return replica
+            return isFrozen ? bounds.members + member : member
         }
         if let mark = word.firstIndex(of: "@") {
             let name = word[..<mark]
@@ -62,8 +66,8 @@ extension Replay {
             throw ReplayError(description: "\(word) names no message; \(underWay.count) were sent before it")
         }
         let message = underWay[place]
-        guard vocabulary.messages[Int(message)].to.contains(ReplicaID(target)) else {
-            throw ReplayError(description: "\(word): that message was not sent to replica \(target)")
+        guard vocabulary.messages[Int(message)].to.contains(ReplicaID(target % bounds.members)) else {
+            throw ReplayError(description: "\(word): that message was not sent to \(name(target))")
         }
         return Step(target, .deliver(message))
     }

@@ -6,108 +6,150 @@ package struct ReplayError: Error, CustomStringConvertible {
     package let description: String
 }
 
-/// Replicas that take one step after another. What is heard at once in an exploration is heard at once here.
+/// Processes that take one step after another. What is heard at once in an exploration is heard at once here.
 package final class Replay {
     let bounds: Bounds
     let vocabulary: Vocabulary
-    let nodes: [Node]
-    private let judge: Judge
-    private var ledgers = Ledgers()
-    private(set) var left: Left
-    /// What is under way, in the order in which it was first sent: its place here is what the words of a path name.
+    /// By ``Step/process``; `nil` for a frozen one that does not exist.
+    private(set) var nodes: [Node?]
+    private(set) var judge: Judge
+    private var ledger = 0
+    private(set) var left: Budget
+    /// What is in flight, in the order in which it was first sent: its place here is what the words of a path name.
     private(set) var underWay: [MessageID] = []
+    private var isUnderWay: Set<MessageID> = []
+    private var proposals: [Proposed] = []
     private var asked: [MessageID] = []
     /// The turns that the last step consisted of, answers included.
-    private(set) var taken: [(replica: Int, choice: Choice)] = []
-    /// The path so far, in words.
-    private(set) var words = ""
+    private(set) var taken: [Step] = []
+    /// Whether one of them decided a slot, readmitted its process or ended it.
+    private var matters = false
+    private(set) var path: [Step] = []
     /// The first thing that is wrong, if anything is.
     package private(set) var finding: String?
-    /// What happened, one step a line.
+    /// What happened, one step a line, if this replay narrates.
     package private(set) var lines: [String] = []
+    private let narrates: Bool
 
     package convenience init(_ bounds: Bounds) { self.init(bounds, Vocabulary(members: bounds.members)) }
 
     /// With the numbers of an exploration.
-    init(_ bounds: Bounds, _ vocabulary: Vocabulary) {
+    init(_ bounds: Bounds, _ vocabulary: Vocabulary, narrates: Bool = true) {
         self.bounds = bounds
         self.vocabulary = vocabulary
-        nodes = Founding.nodes(bounds, vocabulary)
-        judge = Judge(quorums: bounds.quorums)
-        left = Left(bounds)
+        self.narrates = narrates
+        nodes = Founding.nodes(bounds, vocabulary) + Array(repeating: nil, count: bounds.members)
+        judge = Judge(quorums: bounds.quorums, vocabulary: vocabulary)
+        left = bounds.budget
+    }
+
+    /// The numbers of the entries that were decided so far.
+    var decided: [UInt16] { judge.ledgers[ledger] }
+
+    /// Whether the replicas' windows hold what the next steps may propose.
+    var hasRoom: Bool { proposals.last?.slot ?? 0 < bounds.windowSlots / 2 }
+    var facts: [Facts] { nodes.compactMap { $0?.facts } }
+
+    /// Whether the processes and the messages in flight allow a step, whatever it costs.
+    func allows(_ step: Step) -> Bool {
+        if case .deliver(let message) = step.choice, !isUnderWay.contains(message) { return false }
+        return step.isPossible(members: bounds.members) { nodes[$0] != nil }
+            && nodes[step.process]?.allows(step.choice) == true
     }
 
     func take(_ step: Step) throws(ReplayError) {
-        let node = nodes[step.replica]
-        try pay(step)
-        guard node.allows(step.choice) else {
-            throw ReplayError(description: "replica \(step.replica) cannot do this now: \(word(step))")
+        var left = left
+        guard left.pay(step.choice) else {
+            throw ReplayError(description: "the path has more \(Budget.name(of: step.choice)!) than its bounds allow")
         }
-        let title = title(step)
-        let before = underWay.compactMap { vocabulary.messages[Int($0)].proposal }
-        let decided = node.core.learner.commitIndex
-        let role = node.core.election.role
-        words += (words.isEmpty ? "" : " ") + word(step)
-        taken = []
-        take(step.choice, node)
-        finding = finding ?? node.finding
-        var line = title
-        for record in node.appended { line += "; logs \(vocabulary.records[Int(record)].text(bounds.members))" }
-        if node.core.election.role != role { line += "; is \(node.core.election.role)" }
-        if node.core.learner.commitIndex > decided {
-            for slot in decided + 1...node.core.learner.commitIndex {
-                line += "; slot \(slot) is decided: \(node.core.decidedEntry(slot)?.text(bounds.members) ?? "unknown")"
-            }
+        guard allows(step), let node = nodes[step.process] else {
+            throw ReplayError(description: "\(name(step.process)) cannot do this now: \(word(step))")
         }
-        let first = underWay.count
-        asked = []
+        self.left = left
+        path.append(step)
+        var line = narrates ? title(step) : ""
+        let (role, commitIndex) = (node.core.election.role, node.core.learner.commitIndex)
+        let (firstSent, judged) = (underWay.count, proposals.count)
+        (taken, asked, matters) = ([], [], false)
+        if step.choice == .freeze { nodes[bounds.members + step.process] = copy(node) }
+        turn(step)
+        if narrates { line += outcome(at: node, role: role, commitIndex: commitIndex) }
         send(node.sent)
-        if step.choice == .crash || step.choice == .loss, left.crashes + left.losses == 0 {
-            for node in nodes { answer(node, .forgetOrder) }
+        if step.choice.restarts, left.restarts == 0, !bounds.isLate {
+            for process in nodes.indices { answer(Step(process, .forgetOrder)) }
         }
-        for place in first..<underWay.count {
-            let message = vocabulary.messages[Int(underWay[place])]
-            line += "; sends #\(place) to \(message.to): \(message.text(bounds.members))"
-        }
-        lines.append(line)
-        let facts = nodes.map(\.facts)
-        finding =
-            finding ?? judge.judge(underWay.compactMap { vocabulary.messages[Int($0)].proposal }, before, facts)
-            ?? judge.judgeDecided(facts, &ledgers, &left.ledger)
+        if narrates { lines.append(line + sentText(from: firstSent)) }
+        guard finding == nil, matters || proposals.count > judged else { return }
+        finding = judge.judge(proposals, Array(proposals[..<judged]), facts, ledger: &ledger)
     }
 
-    private func take(_ choice: Choice, _ node: Node) {
-        node.take(choice)
-        taken.append((node.id.index, choice))
+    // MARK: Going back
+
+    /// A point of the path, with the states that the processes had there. A state is saved before its first turn after that point.
+    private struct Mark {
+        var states: [Int: [UInt8]] = [:]
+        let nodes: [Node?]
+        let left: Budget
+        let ledger: Int
+        let counts: (steps: Int, messages: Int, proposals: Int)
+    }
+    private var mark: Mark?
+
+    /// ``rewind()`` comes back to here from now on.
+    func setMark() {
+        mark = Mark(nodes: nodes, left: left, ledger: ledger, counts: (path.count, underWay.count, proposals.count))
+    }
+    func rewind() {
+        guard let mark else { return }
+        (nodes, left, ledger) = (mark.nodes, mark.left, mark.ledger)
+        for (process, state) in mark.states { state.withUnsafeBufferPointer { nodes[process]?.load($0) } }
+        isUnderWay.subtract(underWay[mark.counts.messages...])
+        underWay.removeSubrange(mark.counts.messages...)
+        proposals.removeSubrange(mark.counts.proposals...)
+        path.removeSubrange(mark.counts.steps...)
+    }
+
+    // MARK: Turns
+
+    private func copy(_ node: Node) -> Node {
+        let copy = Node(node.id, bounds, vocabulary)
+        copy.load(node.save())
+        return copy
+    }
+
+    private func turn(_ step: Step) {
+        guard let node = nodes[step.process] else { return }
+        let (commitIndex, wasForgetful) = (node.core.learner.commitIndex, node.isForgetful)
+        if mark?.states[step.process] == nil { mark?.states[step.process] = Array(node.save()) }
+        node.take(step.choice)
+        taken.append(step)
+        finding = finding ?? node.finding
+        matters =
+            matters || node.core.learner.commitIndex != commitIndex || node.isReplaced
+            || (wasForgetful && !node.isForgetful)
     }
 
     /// A turn that belongs to another one's step.
-    private func answer(_ node: Node, _ choice: Choice) {
-        take(choice, node)
-        finding = finding ?? node.finding
+    private func answer(_ step: Step) {
+        guard let node = nodes[step.process], node.allows(step.choice) else { return }
+        turn(step)
         send(node.sent)
-    }
-
-    private func pay(_ step: Step) throws(ReplayError) {
-        guard !left.pay(step.choice) else { return }
-        let what = step.choice == .candidacy ? "candidacies" : step.choice == .crash ? "crashes" : "batches"
-        throw ReplayError(description: "the path has more \(what) than its bounds allow")
     }
 
     private func send(_ messages: [MessageID]) {
         // In the order in which they were sent: numbers may be those of an exploration, which met some of them before.
-        for number in messages where !vocabulary.messages[Int(number)].isHeardAtOnce && !underWay.contains(number) {
+        for number in messages where !vocabulary.messages[Int(number)].isHeardAtOnce(bounds) {
+            guard isUnderWay.insert(number).inserted else { continue }
             underWay.append(number)
+            if let proposal = vocabulary.messages[Int(number)].proposal { proposals.append(proposal) }
         }
+        guard !bounds.isLate else { return }
         // In the order of their numbers, as a set has them.
         for number in messages.sorted() {
             let message = vocabulary.messages[Int(number)]
-            guard message.isHeardAtOnce else { continue }
-            if asked.contains(number) { continue }
+            guard message.isHeardAtOnce(bounds), !asked.contains(number) else { continue }
             asked.append(number)
-            for node in nodes where message.to.contains(node.id) {
-                answer(node, .deliver(number))
-            }
+            for member in message.to.members { answer(Step(member, .deliver(number))) }
         }
     }
 }

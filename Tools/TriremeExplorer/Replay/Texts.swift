@@ -2,19 +2,43 @@
 import TriremeCore
 
 extension Replay {
+    func name(_ process: Int) -> String {
+        (process < bounds.members ? "" : "the thawed ") + "replica \(process % bounds.members)"
+    }
+
+    /// What a turn did at a node that had this role and this commit index before.
+    func outcome(at node: Node, role: Role, commitIndex: UInt64) -> String {
+        var text = node.appended.map { "; logs \(vocabulary.records[Int($0)].text(bounds.members))" }.joined()
+        if node.core.election.role != role { text += "; is \(node.core.election.role)" }
+        for slot in stride(from: commitIndex + 1, through: node.core.learner.commitIndex, by: 1) {
+            text +=
+                "; slot \(slot) is decided: \(node.core.decidedEntry(slot)?.text(bounds.members) ?? "in a snapshot")"
+        }
+        return text + (node.isReplaced ? "; ends, since it was replaced" : "")
+    }
+    /// The messages in flight from this place on.
+    func sentText(from first: Int) -> String {
+        (first..<underWay.count).map { place in
+            let message = vocabulary.messages[Int(underWay[place])]
+            return "; sends #\(place) to \(message.to): \(message.text(bounds.members))"
+        }.joined()
+    }
+
     func title(_ step: Step) -> String {
-        let replica = "replica \(step.replica)"
+        let replica = name(step.process)
         switch step.choice {
         case .deliver(let number):
             let message = vocabulary.messages[Int(number)]
             return "\(replica) receives \(message.text(bounds.members)) from \(message.from)"
         case .durable:
-            let node = nodes[step.replica]
-            let record = node.durable < node.log.count ? node.record(node.durable).text(bounds.members) : "nothing"
+            let record = nodes[step.process].map { $0.record($0.durable).text(bounds.members) } ?? "nothing"
             return "\(replica) has on its disk: \(record)"
         case .crash: return "\(replica) crashes and starts again"
         case .loss: return "\(replica) crashes, loses its disk and starts again"
         case .replacement: return "\(replica) is asked for a new epoch"
+        case .freeze: return "\(replica) freezes, and another machine joins in its place"
+        case .eviction: return "\(replica) is asked to replace the next member"
+        case .snapshot: return "\(replica) takes a snapshot"
         case .candidacy: return "\(replica) takes a ballot"
         case .batch: return "\(replica) seals a batch"
         case .note: return "\(replica) notes what is decided"
@@ -81,6 +105,9 @@ extension Message {
             case .entries:
                 return EntriesHeader.decode(&reader).map { "entries of \($0.count) slots from \($0.first) on" }
                     ?? "malformed entries"
+            case .snapshotOffer:
+                return SnapshotOffer.decode(bytes, members: members).map { "snapshot of slot \($0.name.slot)" }
+                    ?? "a malformed snapshot"
             case .readmit: return Readmit.decode(bytes).map { "question: \($0.question)" } ?? "a malformed question"
             case .readmitAnswer:
                 return ReadmitAnswer.decode(bytes, members: members).map {

@@ -1,0 +1,34 @@
+// What random walks have met: a mechanism that never acts is not searched.
+
+package struct WalkCounts: Sendable, Equatable {
+    package private(set) var walks = 0
+    package private(set) var steps = 0
+    /// The steps of the longest path. Stretches that were taken back are not part of it.
+    package private(set) var depth = 0
+    /// Each of these counts the processes that it happened at.
+    package private(set) var slots = 0
+    package private(set) var epochs = 0
+    package private(set) var readmissions = 0
+    package private(set) var installs = 0
+    /// Turns of processes that thawed beside a successor.
+    package private(set) var thawedTurns = 0
+    /// Processes that ended because another machine had their place.
+    package private(set) var replaced = 0
+
+    mutating func add(_ step: Step, isFrozen: Bool, from before: Milestone, to after: Milestone) {
+        steps += 1
+        if after.commitIndex > before.commitIndex { slots += Int(after.commitIndex - before.commitIndex) }
+        if after.epoch > before.epoch { epochs += 1 }
+        if isFrozen { thawedTurns += 1 }
+        if before.isForgetful, !after.isForgetful { readmissions += 1 }
+        if !before.isReplaced, after.isReplaced { replaced += 1 }
+        if step.choice != .snapshot, after.snapshotSlot > before.snapshotSlot { installs += 1 }
+    }
+    mutating func reach(_ replay: Replay) { depth = max(depth, replay.path.count) }
+    mutating func end() { walks += 1 }
+    mutating func add(_ other: WalkCounts) {
+        let sums = [\Self.walks, \.steps, \.slots, \.epochs, \.readmissions, \.installs, \.thawedTurns, \.replaced]
+        for sum in sums { self[keyPath: sum] += other[keyPath: sum] }
+        depth = max(depth, other.depth)
+    }
+}
