@@ -23,7 +23,6 @@ struct WalkOptions: ParsableArguments {
         if let walks, walks < 1 { throw ValidationError("--walks is \(walks); 1 or more are needed") }
         if let seconds, seconds < 1 { throw ValidationError("--seconds is \(seconds); 1 or more are needed") }
         if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs is \(jobs); 1 to 256 are possible") }
-        if jobs != nil, !areAsked { throw ValidationError("--jobs is for random walks: add --walks or --seconds") }
     }
 
     /// Returns the exit code: 1 where a walk found a violation.

@@ -102,6 +102,8 @@ struct Explore: ParsableCommand {
 
     func run() throws {
         if walks.areAsked { throw ExitCode(walks.run(json: json)) }
+        // Not in `validate`: that would hide a mistyped --walks.
+        if walks.jobs != nil { throw ValidationError("--jobs is for random walks: add --walks or --seconds") }
         do {
             let bounds = try bounds()
             if let replay {

@@ -41,7 +41,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning or combined (default: standard; --soak: all by turns).",
+            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning or combined (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(
