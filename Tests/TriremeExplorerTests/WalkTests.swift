@@ -15,6 +15,11 @@ import TriremeExplorer
             })
     }
 
+    /// A thawed candidate has taken its successor's ballot, and proposes in its half 0 as anybody may.
+    @Test func aSeedThatTheJudgeOnceObjectedToHolds() {
+        #expect(WalkSearch.run(firstSeed: 72_427, walks: 1).finding == nil)
+    }
+
     @Test func aSeedWalksTheSameOnAnyNumberOfThreads() {
         #expect(WalkSearch.run(firstSeed: 7, walks: 6).counts == WalkSearch.run(firstSeed: 7, walks: 6, jobs: 2).counts)
     }

@@ -55,7 +55,8 @@ package struct Soak: Sendable {
             write(
                 "never happened: " + missing.joined(separator: ", ")
                     + (isEnough ? "" : " (\(needed) seeds would have to show it)"))
-            if isEnough { failed = true }
+            // One mix alone leaves some faults out.
+            if isEnough, mixes == Mix.allCases { failed = true }
         }
         return failed || !summary.violations.isEmpty ? 1 : 0
     }

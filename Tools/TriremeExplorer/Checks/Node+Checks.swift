@@ -115,8 +115,8 @@ extension Node {
 
     /// §4: only the owner of a ballot proposes in it, and only once its own promise is durable.
     func checkProposal(_ proposal: Propose) {
-        // A follower passes on what another process of its member proposed, as anybody does.
-        guard proposal.ballot.owner == id, core.election.role != .follower else { return }
+        // The ballot may be that of another process of this member. Anybody passes its proposals on, and proposes in its half 0.
+        guard proposal.ballot.owner == id, core.election.role == .sequencer else { return }
         checkReported(proposal.ballot, in: "proposal")
     }
 
