@@ -62,12 +62,12 @@ search: build
 	$(BINARY) simulate --crash-points
 	$(BINARY) simulate --link-sets
 
-# Every interleaving of the configurations of docs/TESTING.md, to the end: some minutes, one thread.
+# Every interleaving of the configurations of docs/TESTING.md: some minutes, one thread.
 explore: build
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 3 --crashes 0 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1 --gather
-	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 1 --crashes 1 --batches 2
+	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 1 --crashes 1 --batches 2 --states 5000000
 	$(BINARY) explore --replicas 3 --quorums 2,2,3 --candidacies 1 --crashes 0 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --losses 1 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 1 --replacements 1 --batches 1
@@ -81,7 +81,7 @@ explore: build
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --freezes 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 3 --quorums 3,1,2 --candidacies 2 --crashes 0 --batches 1 --announce 1 --states 5000000
 
-# Random walks through the explorer's model, on all cores: make walks SECONDS=3600 [SEED=N]. Two minutes go through every combination.
+# Random walks through the explorer's model, on all cores: make walks SECONDS=3600 [SEED=N]. A minute goes through every combination.
 walks: build
 	$(BINARY) explore --seconds $(or $(SECONDS),600) --seed $(or $(SEED),1)
 

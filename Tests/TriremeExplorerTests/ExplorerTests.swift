@@ -51,7 +51,7 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
         #expect(exploration.states > 300_000 && exploration.decisions > 0)
     }
 
-    /// Replica 1 has voted, replica 0 may have heard it and decided, and then replica 1 loses its disk. `make explore` sees every way in which it takes part again.
+    /// Replica 1 has voted, replica 0 may have heard it and decided, and then replica 1 loses its disk. It takes part again in every way that a test has time for.
     @Test func aReplicaThatLostItsDiskTakesPartAgain() throws {
         let bounds = try Bounds(quorums: try quorums(3, 2, 2), candidacies: 1, crashes: 0, batches: 1, losses: 1)
         let explorer = Explorer(bounds)
