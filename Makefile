@@ -18,6 +18,9 @@ PARTITIONED_SEEDS ?= 100
 RETURNING_SEEDS ?= 60
 # Of all mechanisms at once.
 COMBINED_SEEDS ?= 100
+DISTANT_SEEDS ?= 100
+# Scripts with type annotations: every new one belongs here.
+TYPED_PYTHON = Benchmarks/compare/failover Benchmarks/network/sites_table.py
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -56,6 +59,7 @@ simulate: build
 	$(BINARY) simulate --seed 201 --seeds $(PARTITIONED_SEEDS) --mix partitioned
 	$(BINARY) simulate --seed 101 --seeds $(RETURNING_SEEDS) --mix returning
 	$(BINARY) simulate --seed 31 --seeds $(COMBINED_SEEDS) --mix combined
+	$(BINARY) simulate --seed 41 --seeds $(DISTANT_SEEDS) --mix distant
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
 search: build
@@ -162,6 +166,8 @@ tuning-test: build test-setup
 # A script that fails with any part of a pipe (pipefail) must not end one with grep -q: the program before it may still write when that has found
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
+	pyflakes3 $(TYPED_PYTHON)
+	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	shellcheck --severity=warning $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	! grep -nE '\| *grep -[A-Za-z]*q' $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
@@ -193,7 +199,7 @@ test-of-processes: test-setup
 	$(MAKE) tuning-test
 test-beside-them: test-setup
 	Tests/EndToEnd/run networks
-	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10
+	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10 DISTANT_SEEDS=10
 
 # The README's two commands, or COMMAND, on a machine with nothing but a Swift toolchain: its head names the variables.
 fresh-machine-test:

@@ -2,6 +2,7 @@
 #   make bench-network [ARGS="…"]   replicas in network namespaces with shaped links (root)
 #   make bench-hosts [ARGS="…"]     the same through a daemon on each, as on real hosts, beside bench-network (root)
 #   make bench-sites [ARGS="…"]     latency from each of some distant sites, classic, fast and adaptive (root)
+#   make bench-failover [ARGS="…"]  the longest gap when the sequencer is killed or stopped, over 15 runs
 #   make bench-quorums [ARGS="…"]   small second-phase quorums beside majorities
 #   make bench-votes [ARGS="…"]     votes to everybody first beside votes to the sequencer first, by number of members
 #   make micro-bench [ARGS="…"]     the hot paths, one by one
@@ -13,7 +14,7 @@
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
-.PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
+.PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-yardstick
 bench-network: build
 	Benchmarks/network/run $(ARGS)
@@ -23,6 +24,9 @@ bench-hosts: build
 
 bench-sites: build
 	Benchmarks/network/sites $(ARGS)
+
+bench-failover: build
+	Benchmarks/compare/failover $(ARGS)
 
 bench-quorums: build
 	Benchmarks/compare/quorums $(ARGS)

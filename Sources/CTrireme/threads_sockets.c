@@ -72,6 +72,7 @@ unsigned trm_threads_flush(trm_threads *threads) {
         const unsigned room = trm_threads_room(threads);
         const unsigned left = threads->datagram_count - next;
         int count = 1, error = 0;
+        const bool may_wait = !(one->flags & MSG_DONTWAIT);
         if (room == 0 || (slot && slot->is_full)) {
             error = EAGAIN;
         } else if (!slot) {
@@ -84,10 +85,10 @@ unsigned trm_threads_flush(trm_threads *threads) {
             if (count < 0) {
                 error = errno;
                 count = 1;
-                slot->is_full = error == EAGAIN && watch(threads, one->file, EPOLLOUT) == 0;
+                slot->is_full = error == EAGAIN && may_wait && watch(threads, one->file, EPOLLOUT) == 0;
             }
         }
-        if (error == EAGAIN) {
+        if (error == EAGAIN && (may_wait || room == 0)) {
             // Later datagrams of the same socket wait, too; those of other sockets are sent.
             threads->messages[kept] = threads->messages[next];
             threads->datagrams[kept++] = threads->datagrams[next++];

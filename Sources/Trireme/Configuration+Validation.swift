@@ -21,6 +21,8 @@ extension Configuration {
     package func validatedQuorums() throws(TriremeError) -> Quorums {
         try validateMembers()
         try validateGroup()
+        try validateSites()
+        try validateTimeouts()
         try Self.check("log.segmentMebibytes", segmentMebibytes, Self.segmentMebibytesAllowed)
         try Self.check("log.segments", segments, Self.segmentsAllowed)
         try Self.check("batchBytes", batchBytes, Limits.batchBytesMinimum...Limits.batchBytesMaximum)
@@ -110,6 +112,36 @@ extension Configuration {
             throw Self.invalid(
                 "interface is \"\(interface)\"; the name of a network interface is needed (ip link lists them)")
         }
+    }
+
+    private func validateSites() throws(TriremeError) {
+        for member in members {
+            guard let site = member.site else { continue }
+            let isName = site.utf8.allSatisfy { $0 > 32 && $0 != 127 } && (1...64).contains(site.utf8.count)
+            guard isName, site != "follow", site != "anywhere" else {
+                throw Self.invalid(
+                    "members: member \(member.id) has site \"\(site.prefix(70))\"; a name of 1 to 64 bytes without spaces is needed, such "
+                        + "as \"eu-west\", other than \"follow\" and \"anywhere\"")
+            }
+        }
+        guard case .site(let wanted) = sequencer, !members.contains(where: { $0.site == wanted }) else { return }
+        let sites = Set(members.compactMap(\.site)).sorted().map { "\"\($0)\"" }
+        throw Self.invalid(
+            "sequencer is \"\(wanted.prefix(70))\", and no member has that site; it must be \"follow\", \"anywhere\", or "
+                + (sites.isEmpty
+                    ? "a name that you give some members as their site" : "one of \(sites.joined(separator: ", "))"))
+    }
+
+    private func validateTimeouts() throws(TriremeError) {
+        let (least, most) = timeouts.suspicionMilliseconds
+        try Self.check("timeouts.suspicionMinMilliseconds", least, 1...10_000)
+        try Self.check("timeouts.suspicionMaxMilliseconds", most, 1...10_000)
+        guard least <= most else {
+            throw Self.invalid(
+                "timeouts.suspicionMaxMilliseconds is \(most), below timeouts.suspicionMinMilliseconds, which is \(least): raise the one "
+                    + "or lower the other")
+        }
+        try Self.check("timeouts.electionMaxMilliseconds", timeouts.electionMaxMilliseconds, 1_000...600_000)
     }
 
     /// An IPv4 address that a machine can have, or a name for one.

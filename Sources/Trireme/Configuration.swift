@@ -23,10 +23,12 @@ public struct Configuration: Sendable, Equatable {
         public var adminAddress: String?
         /// "ADDRESS:PORT" at which `trireme bench-daemon` listens.
         public var benchAddress: String?
+        /// The name of its data centre or region, for ``Configuration/sequencer``.
+        public var site: String?
 
         public init(
             id: Int, address: String, respPort: UInt16? = nil, formerAddress: String? = nil,
-            adminAddress: String? = nil, benchAddress: String? = nil
+            adminAddress: String? = nil, benchAddress: String? = nil, site: String? = nil
         ) {
             self.id = id
             self.address = address
@@ -34,6 +36,7 @@ public struct Configuration: Sendable, Equatable {
             self.formerAddress = formerAddress
             self.adminAddress = adminAddress
             self.benchAddress = benchAddress
+            self.site = site
         }
     }
 
@@ -120,6 +123,42 @@ public struct Configuration: Sendable, Equatable {
         case manual
     }
 
+    /// Where the sequencer should be. Wherever that is, a sequencer that is slow hands over.
+    public enum Sequencer: Sendable, Equatable {
+        /// It stays where an election has put it.
+        case anywhere
+        /// In the site of this name, whenever a member there can take over.
+        case site(String)
+        /// Where it gives the lowest mean latency, by the measured round trips and each member's load.
+        case follow
+
+        /// As the cluster file writes it.
+        package init(word: String) { self = word == "anywhere" ? .anywhere : word == "follow" ? .follow : .site(word) }
+        package var word: String {
+            switch self {
+            case .anywhere: "anywhere"
+            case .follow: "follow"
+            case .site(let name): name
+            }
+        }
+    }
+
+    /// Bounds of the waits that a replica derives from measured round trips, disk times and pauses.
+    public struct Timeouts: Sendable, Equatable {
+        /// The suspicion timeout never gets shorter than this. Raise it where a pause must never cause an election.
+        public var suspicionMinMilliseconds: Int = 4
+        /// The suspicion timeout never gets longer than this. `nil`: 250, or the minimum if that is more.
+        public var suspicionMaxMilliseconds: Int?
+        /// The most that slow disks, distance and failures may make of the wait for an election or a decision.
+        public var electionMaxMilliseconds: Int = 30_000
+
+        public init() {}
+
+        var suspicionMilliseconds: (min: Int, max: Int) {
+            (suspicionMinMilliseconds, suspicionMaxMilliseconds ?? max(250, suspicionMinMilliseconds))
+        }
+    }
+
     public var clusterID: ClusterID
     public var members: [Member]
     /// Name of the network interface for multicast.
@@ -136,6 +175,11 @@ public struct Configuration: Sendable, Equatable {
     public var mtu: Int?
     public var io: IO = .automatic
     public var ordering: Ordering = .classic
+    public var sequencer: Sequencer = .anywhere
+    public var timeouts = Timeouts()
+    /// Whether the others slow down for a member that pauses all the time or has a slow disk, and wait up to 0.2 s for a silent one. That
+    /// keeps it up to date. Otherwise it catches up as it can, in memory by a snapshot.
+    public var waitsForSlowMembers: Bool = false
     /// Whether votes go to the sequencer first, which passes them on: fewer messages, and one more on the way of a command. `nil`: with 13 members
     /// or more.
     public var gathersVotes: Bool?

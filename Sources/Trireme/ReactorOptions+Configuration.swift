@@ -29,6 +29,15 @@ extension ReactorOptions {
             case .fast: .fast
             case .adaptive: .adaptive
             }
+        core.sequencerPolicy =
+            switch configuration.sequencer {
+            case .anywhere: .anywhere
+            case .follow: .follow
+            case .site(let site): .among(MemberSet(configuration.members.filter { $0.site == site }.map(\.id)))
+            }
+        let suspicion = configuration.timeouts.suspicionMilliseconds
+        core.timing.suspicionBounds = UInt64(suspicion.min) * 1_000_000...UInt64(suspicion.max) * 1_000_000
+        core.timing.longestNanoseconds = UInt64(configuration.timeouts.electionMaxMilliseconds) * 1_000_000
         core.announced = configuration.announcedMembers
         core.gathersVotes = configuration.gathersVotes ?? (members >= Configuration.gatheringMembers)
         core.skipsLost = configuration.skipsLostCommands
@@ -49,6 +58,7 @@ extension ReactorOptions {
         engine.way =
             configuration.way == .multicast ? .multicast : configuration.usesRing && members > 2 ? .ring : .unicast
         engine.catchUpPercent = configuration.catchUpPercent
+        engine.waitsForSlowMembers = configuration.waitsForSlowMembers
         engine.readmits = configuration.readmission == .automatic
         engine.refuseAfterNanoseconds = UInt64(configuration.refuseAfterMilliseconds) * 1_000_000
         if let rate = InterfaceRate.bytesPerSecond(of: configuration.interface) {

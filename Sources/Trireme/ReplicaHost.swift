@@ -158,21 +158,20 @@ package final class ReplicaHost: Sendable {
     /// Hands the order to another member if this replica is the sequencer: the others then need not find out that it is gone. Returns when
     /// another member orders, or after so long.
     package func letGo(milliseconds: Int) async {
-        var asked = 0
-        for waited in 0..<milliseconds {
-            let report = reactor.board.report
-            guard report.role == .sequencer || report.sequencer == report.me, !hasEnded else { return }
-            if waited % 100 == 0, report.role == .sequencer {
-                // The member that is least behind, and another one at the next attempt: the core refuses those that could not reign.
-                let others = report.members.indices.filter { $0 != report.me && report.members[$0].isHeard }
-                    .sorted { report.members[$0].slotsBehind < report.members[$1].slotsBehind }
-                guard !others.isEmpty else { return }
-                reactor.handOver(to: ReplicaID(others[asked % others.count]))
-                asked += 1
-            }
+        retire()
+        for _ in 0..<milliseconds {
+            guard hasToHandOver else { return }
             try? await Task.sleep(for: .milliseconds(1))
         }
     }
+    package func retire() { reactor.retire() }
+    /// Whether this replica orders, and hears a member that might take over.
+    package var hasToHandOver: Bool {
+        let report = reactor.board.report
+        let hasOthers = report.members.indices.contains { $0 != report.me && report.members[$0].isHeard }
+        return (report.role == .sequencer || report.sequencer == report.me) && hasOthers && !hasEnded
+    }
+    package func slowDisk(by factor: UInt64) { reactor.slowDisk(by: factor) }
     package var board: ReportBoard { reactor.board }
     package var hasEnded: Bool { reactor.hasEnded }
     package func stop() { reactor.stop() }

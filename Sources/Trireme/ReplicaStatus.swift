@@ -29,6 +29,12 @@ public struct ReplicaStatus: Sendable, Equatable {
         public let isByUnicast: Bool
         /// How long its disk takes for a batch, of late. Zero where nothing was written yet, or there is no disk.
         public let diskDelay: Duration
+        /// The shortest recent round trip to it. Zero until it is measured, and for this replica.
+        public let roundTrip: Duration
+        /// Whether it pauses all the time, or its disk is far slower than the others'.
+        public let isSlow: Bool
+        /// Whether it is heard here and does not hear this replica.
+        public let isDeaf: Bool
         /// The highest level of messages and stored data that it offers (``Configuration/level``), and the newest version of the state machine that
         /// it has (``StateMachine/newestVersion``), when it was last heard.
         public let level: Int
@@ -51,6 +57,8 @@ public struct ReplicaStatus: Sendable, Equatable {
     /// The level of messages and stored data that is in force, and the version of the state machine.
     public let level: Int
     public let stateMachineVersion: Int
+    /// How long the sequencer may leave a question unanswered at present before this replica suspects it.
+    public let suspicionTimeout: Duration
     /// All members, by their ids.
     public let members: [Member]
 
@@ -61,18 +69,20 @@ public struct ReplicaStatus: Sendable, Equatable {
             case .sequencer: .sequencer
             case .observer: .observer
             }
-        reason = report.readiness == .ready ? nil : report.readiness.sentence
+        reason = report.readiness == .ready ? nil : report.reason
         sequencer = report.sequencer
         usesRing = report.way == .ring || report.way == .ringForRoom
         decidedSlot = report.commitIndex
         executedSlot = report.executedSlot
         level = Int(report.versions.level)
         stateMachineVersion = Int(report.versions.machine)
+        suspicionTimeout = .nanoseconds(Int64(clamping: report.suspicionNanoseconds))
         members = report.members.enumerated().map { id, member in
             Member(
                 id: id, isHeard: member.isHeard, slotsBehind: Int(clamping: member.slotsBehind),
                 isByUnicast: member.isByUnicast, diskDelay: .nanoseconds(Int64(clamping: member.diskNanoseconds)),
-                level: Int(member.knows.level), stateMachineVersion: Int(member.knows.machine))
+                roundTrip: .nanoseconds(Int64(clamping: member.roundTripNanoseconds)), isSlow: member.isSlow,
+                isDeaf: member.isDeaf, level: Int(member.knows.level), stateMachineVersion: Int(member.knows.machine))
         }
     }
 }

@@ -19,7 +19,8 @@ struct Simulate: ParsableCommand {
             mixed mix has runs of both, with fast and classic rounds and with quorums of every form. The announced mix has large Q1, \
             and rounds that name who decides in them. In the partitioned mix each replica executes with several workers, whose steps \
             are drawn. In the returning mix disks are replaced by empty ones, and their replicas take part again. The combined mix \
-            has all of the protocol's mechanisms in each run, and processes that thaw beside a successor.
+            has all of the protocol's mechanisms in each run, and processes that thaw beside a successor. The distant mix has long \
+            round trips and slow disks, and demands a failover within a bound that follows from them.
 
             Some runs of the wide, the mixed and the announced mix have a circumstance that lasts: settings that change between starts, a disk that stays full \
             for twenty restarts, another cluster with the same clusterID, and so on. With --circumstance every run has it.
@@ -41,7 +42,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning or combined (default: standard; --soak: all in turn).",
+            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined or distant (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(
@@ -82,7 +83,9 @@ struct Simulate: ParsableCommand {
                 "--circumstance is \(circumstance); it is one of "
                     + Circumstance.allCases.map(\.rawValue).joined(separator: ", "))
         }
-        if circumstance != nil, ["standard", "partitioned", "returning", "combined"].contains(mix ?? "standard") {
+        if circumstance != nil,
+            ["standard", "partitioned", "returning", "combined", "distant"].contains(mix ?? "standard")
+        {
             throw ValidationError(
                 "--circumstance needs --mix wide, mixed or announced: the other mixes have none")
         }

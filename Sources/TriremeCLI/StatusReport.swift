@@ -8,10 +8,11 @@ package enum ReportText {
         var lines = [headline(name, report)]
         guard report.readiness != .ended, report.readiness != .starting else { return lines }
         let rows =
-            [["replica", "heard", "behind", "reached by", "disk", "level"]]
+            [["replica", "heard", "behind", "reached by", "round trip", "disk", "level"]]
             + report.members.enumerated().map { row($0, $1, isMe: $0 == report.me) }
         lines += Format.table(rows).map { "  " + $0 }
         lines.append("  " + report.waySentence)
+        lines += (troubles(report) + timeouts(report)).map { "  " + $0 }
         lines.append("  " + versions(report))
         return lines
     }
@@ -26,8 +27,27 @@ package enum ReportText {
         case .ready: return "\(name) is ready: \(role(report))"
         case .needsSnapshot, .behind:
             return "\(name) is not ready: \(report.readiness.sentence) (\(Chronicle.progress(report))); \(role(report))"
-        default: return "\(name) is not ready: \(report.readiness.sentence); \(role(report))"
+        default: return "\(name) is not ready: \(report.reason); \(role(report))"
         }
+    }
+
+    private static func troubles(_ report: ReplicaReport) -> [String] {
+        report.members.enumerated().flatMap { id, member in
+            (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
+                + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
+        }
+    }
+
+    /// Empty where an earlier release wrote the page.
+    private static func timeouts(_ report: ReplicaReport) -> [String] {
+        guard report.suspicionNanoseconds > 0 else { return [] }
+        return [
+            "the suspicion timeout is \(duration(report.suspicionNanoseconds)), the election timeout \(duration(report.electionNanoseconds))"
+        ]
+    }
+    /// Empty for 0, which stands for "not measured".
+    private static func duration(_ nanoseconds: UInt64) -> String {
+        nanoseconds == 0 ? "" : Format.duration(microseconds: Double(nanoseconds) / 1e3)
     }
 
     /// What is in force, and who holds a higher one back.
@@ -66,7 +86,7 @@ package enum ReportText {
         return [
             "\(id)", heard, member.silentNanoseconds == .max ? "" : Format.grouped(member.slotsBehind),
             isMe ? "" : member.isByUnicast ? "unicast" : "multicast",
-            member.diskNanoseconds == 0 ? "" : Format.duration(microseconds: Double(member.diskNanoseconds) / 1e3),
+            duration(member.roundTripNanoseconds), duration(member.diskNanoseconds),
             member.silentNanoseconds == .max
                 ? "" : "\(member.knows.level)" + (member.knows.machine > 1 ? ", version \(member.knows.machine)" : ""),
         ]
@@ -79,14 +99,18 @@ package enum ReportText {
                 "id": .integer(id), "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
                 "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
                 "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
+                "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
+                "isDeaf": .bool(member.isDeaf),
             ])
         }
         return [
             .init(name: "isReady", value: .bool(report.readiness == .ready)),
-            .init(name: "reason", value: report.readiness == .ready ? .null : .string(report.readiness.sentence)),
+            .init(name: "reason", value: report.readiness == .ready ? .null : .string(report.reason)),
             .init(name: "role", value: .string("\(report.role)")),
             .init(name: "sequencer", value: report.sequencer.map(JSON.integer) ?? .null),
             .init(name: "dissemination", value: .string(report.waySentence)),
+            .init(name: "suspicionTimeoutNanoseconds", value: .unsigned(report.suspicionNanoseconds)),
+            .init(name: "electionTimeoutNanoseconds", value: .unsigned(report.electionNanoseconds)),
             .init(name: "members", value: .array(members)),
         ]
     }

@@ -1,17 +1,27 @@
 // What the core is told once: who is in, who it is, how long it waits.
 
-/// Durations of the core's clocks, in nanoseconds. Safety never depends on them (PROTOCOL §1).
+/// Durations of the core's clocks, in nanoseconds, for one building with fast disks. ``Timeouts`` derives the actual waits from them.
+/// Safety never depends on any of them (PROTOCOL §1).
 public struct Timing: Sendable, Equatable {
-    /// A status goes out at least this often.
+    /// A status goes out at least this often. Statuses follow each other at this rate over any distance.
     public var heartbeatNanoseconds: UInt64 = 5_000_000
-    /// Silence of a sequencer for so long makes a replica suspect it.
+    /// The suspicion timeout until lateness has been measured, and the shortest silence after which a member counts as absent.
     public var suspicionNanoseconds: UInt64 = 50_000_000
-    /// A slot or a batch undecided for so long, though the sequencer is heard, makes a replica suspect it. Longer than a disk's
-    /// usual stalls, which another sequencer would not mend.
+    /// The bounds of the suspicion timeout; `nil`: 4 ms to five times ``suspicionNanoseconds``.
+    public var suspicionBounds: ClosedRange<UInt64>?
+    /// A slot or a batch undecided for at least so long, though the sequencer is heard, makes a replica suspect it. Longer than a disk's
+    /// usual stalls, which another sequencer would not end.
     public var stuckNanoseconds: UInt64 = 500_000_000
-    /// Least wait between two asks for the same thing; doubled up to eight times.
+    /// The most that measurements and failures may make of the election timeout and of ``stuckNanoseconds``.
+    public var longestNanoseconds: UInt64 = 30_000_000_000
+    /// A replica measures lateness for so long before it trusts the result. It sets how long lateness is remembered, too.
+    public var learnNanoseconds: UInt64 = 3_000_000_000
+    /// How often a replica asks for an echo to measure round trips, and reports what it has measured.
+    public var probeNanoseconds: UInt64 = 250_000_000
+    /// Least wait between two asks for the same thing. The round trip is added, and the wait doubles up to eight times.
     public var retryNanoseconds: UInt64 = 2_000_000
-    /// How long a start waits for all others to say what they remember of it, when a quorum has said so already.
+    /// How long a start waits for all others to say what they remember of it, when a quorum has said so already. Later answers still
+    /// count, so distance does not matter.
     public var recallNanoseconds: UInt64 { 4 * suspicionNanoseconds }
     /// Statuses that carry only positions are held back for so long (PROTOCOL §3). Shorter waits cost processor time, and
     /// so latency under load.
@@ -19,9 +29,9 @@ public struct Timing: Sendable, Equatable {
     /// The same where the next vote is likely to tell it anyway: batches are rare, and nobody waits for room. At 1,000 commands a second,
     /// half of all wake-ups would be for such statuses.
     public var calmCoalesceNanoseconds: UInt64 { 5 * coalesceNanoseconds }
-    /// Decided slots are noted in the log at the latest after so long.
+    /// Decided slots are noted in the log at the latest after so long. No command waits for the note.
     public var decidedNoteNanoseconds: UInt64 = 100_000_000
-    /// How often each replica tells who the members are, once that has changed.
+    /// How often each replica tells who the members are, once that has changed. It expects no answer.
     public var membersNanoseconds: UInt64 = 1_000_000_000
     /// Most that C(s)'s timestamp rises in one slot, in microseconds (PROTOCOL §5).
     public var timestampStepMicroseconds: UInt64 = 60_000_000
@@ -52,6 +62,8 @@ public struct CoreConfiguration: Sendable {
     public var announced: Int
     /// Whether votes go to the sequencer at once, which passes them on, and to the others only with the next heartbeat (PROTOCOL §4).
     public var gathersVotes = false
+    /// Where the sequencer should be (PROTOCOL §4, placement).
+    public var sequencerPolicy = SequencerPolicy.anywhere
     /// The operator's word to a replica that is alone: it goes on without commands that its disk has lost.
     public var skipsLost = false
     /// What this program speaks and executes, and what of it the others are told: less, where the operator holds it back (PROTOCOL §10).

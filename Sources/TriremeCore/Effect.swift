@@ -16,6 +16,8 @@ public enum FreeMessage: Equatable, Sendable {
     case handOver(HandOver)
     /// The engine asks ``ReplicaCore/encodeMembers(into:)``.
     case members
+    /// The engine asks ``ReplicaCore/encodeMeasurements(into:)``.
+    case measurements
     case recall(Recall)
     /// The engine asks ``ReplicaCore/encodeMemory(of:asked:into:)``.
     case memory(of: ReplicaID, asked: Generation)

@@ -35,6 +35,8 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case readmitAnswer = 33
     /// Who the members are, since when (PROTOCOL §10).
     case members = 34
+    /// Round trips and slow members, as the sender has measured them (PROTOCOL §4, placement).
+    case measurements = 35
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.
@@ -53,6 +55,10 @@ public enum Event {
     indirect case snapshotInstalled(slot: UInt64, cut: Cut)
     /// The operator asks this sequencer to let go in favour of a successor.
     case handOver(to: ReplicaID)
+    /// This replica will end soon: it hands over if it orders, and avoids the next term.
+    case retire
+    /// This replica ends now. Its last status says so, and nobody waits for it any more.
+    case end
     /// The operator asks for a change of the members.
     case change(SeatChange)
     /// ``Readmission/Step/recorded``, and the superblock says durably that this replica is whole.

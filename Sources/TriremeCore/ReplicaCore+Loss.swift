@@ -15,13 +15,13 @@ extension LogItem {
 
 extension ReplicaCore {
     /// After so long without a decision, members that only observe for now count as missing, too.
-    private static var patienceNanoseconds: UInt64 { 20_000_000_000 }
+    private var patienceNanoseconds: UInt64 { max(20_000_000_000, 4 * timeouts.stuck) }
     /// Whether so many members have lost what they promised that the others decide nothing any more, or can elect nobody who would.
     /// Those that only observe for now are missing, too, if nothing is decided for long.
     public var isQuorumLost: Bool {
         guard members > 1 else { return false }
         let lastProgress = max(learner.lastCommitAt, recalling.startedAt ?? now)
-        let isStandingStill = now - lastProgress > Self.patienceNanoseconds
+        let isStandingStill = now - lastProgress > patienceNanoseconds
         var able = MemberSet()
         for member in 0..<members {
             let flags = status(of: ReplicaID(member)).pointee.flags
@@ -33,7 +33,7 @@ extension ReplicaCore {
         }
         guard able.count < members else { return false }
         if !configuration.quorums.isClassic(able) { return true }
-        let reigns = election.role == .sequencer || now - election.heardSequencerAt <= timing.stuckNanoseconds
+        let reigns = election.role == .sequencer || now - election.heardSequencerAt <= timeouts.stuck
         return !reigns && !mayElect(able)
     }
 

@@ -9,6 +9,8 @@ public struct StatusReports {
     public var sentSequence: UInt64 = 0
     /// Set by the engine: whether own batches go along a ring.
     public var usesRing = false
+    /// This replica ends.
+    var isLast = false
     var counter: UInt64 = 0
     public internal(set) var dueAt: UInt64 = 0
     /// When the sequencer alone is to have one.
@@ -42,10 +44,14 @@ extension ReplicaCore {
         var due =
             recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + timing.heartbeatNanoseconds) : .max
         if recalling.answered.count < members { due = min(due, recalling.dueAt) }
+        // The 100 µs keep a request that has nobody to ask from spinning.
         if let at = learner.fetch.dueAt { due = min(due, max(at, now + 100_000)) }
         if sequencing.nextCutAt > now { due = min(due, sequencing.nextCutAt) }
-        if election.role == .candidate || election.role == .learning { due = min(due, now + timing.retryNanoseconds) }
-        return due
+        if election.role == .candidate || election.role == .learning || sequencing.successor != nil {
+            due = min(due, now + timing.retryNanoseconds)
+        }
+        if let standAt = election.standAt, standAt > now { due = min(due, standAt) }
+        return min(due, max(watchDueAt, now + 1))
     }
 
     /// The status of this moment, for the tests and the explorer.
@@ -85,6 +91,7 @@ extension ReplicaCore {
         status.pointee.oldestEntry = learner.oldestEntry
         status.pointee.sentSequence = reports.sentSequence
         status.pointee.usesRing = reports.usesRing
+        status.pointee.isLast = reports.isLast
         status.pointee.waitedForData = acceptor.waitedForData
         status.pointee.votes = .none
         if mayVote, acceptor.runDurable >= acceptor.runFirst {
@@ -93,6 +100,12 @@ extension ReplicaCore {
             acceptor.runTold = acceptor.runDurable
         }
         status.pointee.flags = flags
+        if election.watch.takeQuestion() || (isForAll && timeouts.takeProbe(now: now)) {
+            status.pointee.flags.insert(.wantsEcho)
+        }
+        if isForAll {
+            timeouts.noteSent(counter: reports.counter, wantsEcho: status.pointee.flags.contains(.wantsEcho), now: now)
+        }
         status.pointee.suspected = election.suspectedAt == nil ? .none : election.currentBallot
         let reigns = election.role == .sequencer
         status.pointee.sequencing = reigns ? election.currentBallot : .none
@@ -161,5 +174,14 @@ extension ReplicaCore {
         return owner
     }
     public var isSuspecting: Bool { election.suspectedAt != nil }
+    /// Whether a member's statuses show that it gets this replica's. One that does not vote confirms none, and is taken to.
+    public func isHeard(by member: ReplicaID, within nanoseconds: UInt64) -> Bool {
+        let peer = peers + member.index
+        return peer.pointee.heardAt - peer.pointee.hearsAt <= nanoseconds
+            || peer.pointee.status.flags.contains(.observes)
+    }
+    public func encodeMeasurements(into writer: inout WireWriter) {
+        placement.own.encode(into: &writer, members: members)
+    }
     public func heardAt(_ member: ReplicaID) -> UInt64 { peers[member.index].heardAt }
 }

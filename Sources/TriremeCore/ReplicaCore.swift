@@ -20,6 +20,9 @@ public struct ReplicaCore: ~Copyable {
     public internal(set) var now: UInt64 = 0
     var wallClock: UInt64 = 0
     var random: CoreRandom
+    /// The engine adds the disks' times.
+    public var timeouts: Timeouts
+    var placement: SequencerPlacement
 
     // The log: how much was appended, how much is durable.
     public internal(set) var appended: LogIndex = 0
@@ -66,6 +69,8 @@ public struct ReplicaCore: ~Copyable {
         recalling = Recalling(isForgetful: isForgetful)
         epochs = Epochs(epoch: configuration.epoch)
         random = CoreRandom(seed: seed)
+        timeouts = Timeouts(configuration.timing, me: configuration.me, members: configuration.members)
+        placement = SequencerPlacement(configuration)
         lanes = Lanes(members: configuration.members)
         peers = .allocate(capacity: configuration.members)
         peers.initialize(repeating: Peer(), count: configuration.members)
@@ -87,17 +92,30 @@ public struct ReplicaCore: ~Copyable {
         leaving.deallocate()
     }
 
+    /// Sets the clock without looking at any timeout. A turn begins with this, takes what has arrived, and only then ticks: a message that
+    /// waits in a socket is not silence.
+    ///
+    /// - Parameter paused: how much of the time since the last turn this replica did not run. The others may not have run either.
+    public mutating func advanceClock(now: UInt64, wallClock: UInt64, paused: UInt64 = 0) {
+        self.now = max(self.now, now)
+        self.wallClock = wallClock
+        guard paused > 0 else { return }
+        timeouts.notePause(paused)
+        election.notePause(paused, now: self.now)
+    }
+
     /// Takes one event and adds what has to be done to `effects`, in order.
     public mutating func step(_ event: @_addressable Event, into effects: inout Effects) {
         switch event {
         case .tick(let now, let wallClock):
-            self.now = max(self.now, now)
-            self.wallClock = wallClock
+            advanceClock(now: now, wallClock: wallClock)
             tick(into: &effects)
         case .appended(let batch):
             appended += 1
             lanes.append(batch, index: appended, committed: learner.committed[batch.lane.index])
             beginSample(batch)
+            placement.count(batch.count, of: batch.lane)
+            if batch.lane == me { election.watch.note(isWaiting: true, now: now) }
             progressDue(in: timing.coalesceNanoseconds)
         case .message(let kind, let from, let body):
             receive(kind, from: from, body, into: &effects)
@@ -110,8 +128,14 @@ public struct ReplicaCore: ~Copyable {
             installed(slot: slot, cut: cut, into: &effects)
         case .handOver(let successor):
             election.calmUntil = 0
-            sequencing.successor =
-                election.role == .sequencer && successor != me && mayFollow(successor) ? successor : nil
+            sequencing.handOver(
+                to: election.role == .sequencer && successor != me && mayFollow(successor) ? successor : nil)
+        case .retire:
+            election.calmUntil = 0
+            placement.retire()
+        case .end:
+            reports.isLast = true
+            statusDue(in: 0)
         case .readmitted:
             election.calmUntil = 0
             readmitted()
@@ -176,6 +200,10 @@ public struct ReplicaCore: ~Copyable {
         case .readmit: if let question = Readmit.decode(body) { received(question, from: from, into: &effects) }
         case .readmitAnswer: receivedReadmitAnswer(body, from: from)
         case .members: receivedMembers(body)
+        case .measurements:
+            if let measured = Measurements.decode(body, members: members) {
+                placement.take(measured, from: from, now: now)
+            }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
             .snapshotOffer,
             .snapshotPull:

@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, and the version of the state machine. Four bytes; both only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 5
+    public static let newestLevel: UInt8 = 6
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -13,6 +13,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let ringLevel: UInt8 = 4
     /// From this level on prepares, promises and the answers of a readmission name incarnations (PROTOCOL §9).
     public static let incarnationLevel: UInt8 = 5
+    /// From this level on members report their measurements, and a status says when its sender ends (PROTOCOL §4, placement).
+    public static let placementLevel: UInt8 = 6
     /// A status has three bits for the level that its sender knows.
     public static let levelMaximum: UInt8 = 8
 

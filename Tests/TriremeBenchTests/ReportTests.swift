@@ -175,7 +175,7 @@ import TriremeBench
         #expect(refusal { $0.commandBytes = 16 }.contains("16"))
         #expect(refusal { $0.commandBytes = 61_440 }.contains("61308"))
         #expect(refusal { $0.commandsPerSecond = 0 }.contains("--rate"))
-        #expect(refusal { $0.kill = .init(victim: .sequencer, seconds: 11) }.contains("earlier"))
+        #expect(refusal { $0.fault = try? BenchFault(.kill, "sequencer@11") }.contains("earlier"))
         #expect(refusal { $0.seconds = 0 }.contains("--seconds"))
         #expect(
             refusal {
@@ -185,8 +185,23 @@ import TriremeBench
         #expect(
             refusal {
                 $0.sweep = true
-                $0.kill = .init(victim: .sequencer, seconds: 1)
+                $0.fault = try? BenchFault(.kill, "sequencer@1")
             }.contains("leave --kill out"))
         #expect(refusal { $0.jsonPath = "/none/x.json" }.contains("--json is /none/x.json"))
+        #expect(
+            refusal { ($0.durability, $0.fault) = (.memory, try? BenchFault(.slowDisk, "follower")) }.contains(
+                "needs a disk"))
+        #expect(throws: BenchError.self) { try BenchFault(.stop, "follower") }
+    }
+
+    // Over long distances a tenth of a second's commands are always in flight.
+    @Test func aSteadyBacklogKeepsUpAndAGrowingOneDoesNot() {
+        var options = BenchOptions()
+        options.commandsPerSecond = 20_000
+        var result = BenchResult(options: options)
+        (result.seconds, result.commandsBehindAtFirst, result.commandsBehind) = (4, 2_000, 2_300)
+        #expect(!result.lines.contains { $0.hasPrefix("BEHIND") })
+        result.commandsBehind = 6_000
+        #expect(result.lines.contains { $0.hasPrefix("BEHIND") })
     }
 }

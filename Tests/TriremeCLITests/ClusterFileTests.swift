@@ -38,6 +38,27 @@ import TriremeService
         #expect(Configuration.defaultQuorums(members: 5) == .init(phase1: 3, classic: 3, fast: 4))
     }
 
+    @Test func sitesAndTimeoutsAreReadAndWrittenBack() throws {
+        let settings = """
+            "sequencer": "eu", "waitForSlowMembers": true, "timeouts": {"suspicionMinMilliseconds": 400, "electionMaxMilliseconds": 5000}
+            """
+        let configuration = try parse(Self.file(settings).replacing("\"id\": 1,", with: "\"id\": 1, \"site\": \"eu\","))
+        #expect(configuration.sequencer == .site("eu") && configuration.members.map(\.site) == [nil, "eu", nil])
+        #expect(configuration.timeouts.suspicionMinMilliseconds == 400 && configuration.waitsForSlowMembers)
+        #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
+        #expect(try parse(Self.file("\"sequencer\": \"follow\"")).sequencer == .follow)
+    }
+    @Test func wrongSitesAndTimeoutsAreRefused() {
+        func sited(_ site: String, _ more: String) -> String {
+            refusal(Self.file(more).replacing("\"id\": 1,", with: "\"id\": 1, \"site\": \"\(site)\","))
+        }
+        #expect(sited("eu", "\"sequencer\": \"EU\"").hasSuffix("\"follow\", \"anywhere\", or one of \"eu\""))
+        #expect(sited("eu ", "\"sequencer\": \"eu\"").contains("without spaces"))
+        #expect(sited("follow", "\"sequencer\": \"follow\"").contains("member 1 has site"))
+        #expect(refusal(Self.file("\"timeouts\": {\"suspicionMaxMilliseconds\": 3}")).contains("which is 4"))
+        #expect(refusal(Self.file("\"timeouts\": {\"electionMaxMilliseconds\": 30}")).contains("1000 ... 600000"))
+    }
+
     /// The file of docs/OPERATIONS.md names the settings with their defaults.
     @Test func theManualsFileHasTheDefaults() throws {
         let manual = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()

@@ -2,6 +2,7 @@
 import Testing
 import TriremeCLI
 import TriremeCore
+import TriremeRuntime
 
 @Suite struct LivePageTests {
     private func sentence(_ quorums: Quorums, _ heard: [Int]) -> String {
@@ -45,5 +46,8 @@ import TriremeCore
         #expect(figures.binds == "Its processors bind: it keeps 1.90 of them busy.")
         figures.waitingForLog = 30
         #expect(figures.binds == "The disk binds: 30.0 batches wait for the log.")
+        var report = ReplicaReport(members: 3)
+        report.readiness = .noSequencer
+        #expect(figures.binds(report) == "It does not serve its clients at present.")
     }
 }

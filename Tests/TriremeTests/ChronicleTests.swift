@@ -34,6 +34,37 @@ private func wellReport() -> ReplicaReport {
         for _ in 0..<1_000 { #expect(lines(wellReport()).isEmpty) }
     }
 
+    @Test mutating func anElectionThatLastsNamesItsObstacle() {
+        _ = lines(wellReport())
+        var report = wellReport()
+        (report.sequencer, report.readiness, report.obstacle) = (nil, .noSequencer, .ownDisk)
+        #expect(lines(report).isEmpty)
+        #expect(
+            lines(report, after: 1) == [
+                .warning("election: no member is the sequencer at present: the election waits for this replica's disk")
+            ])
+        #expect(lines(report, after: 1).isEmpty)
+        // Clients are refused by now, for the same cause.
+        (report.readiness, report.obstacle) = (.undecided, .promises)
+        #expect(lines(report, after: 1) == [.warning("election: \(report.reason)")])
+        #expect(report.reason.hasSuffix("the other members' disks, or for the network"))
+    }
+    @Test mutating func aOneWayLinkAndASlowMemberAreNamedOnceTheyLast() {
+        _ = lines(wellReport())
+        var report = wellReport()
+        (report.members[1].isDeaf, report.members[2].isSlow) = (true, true)
+        #expect(lines(report).isEmpty)
+        #expect(
+            lines(report, after: 3).map(\.text) == [
+                "network: replica 1 is heard here, but does not hear this replica; check the link from here to it",
+                "member: replica 2 is slow; check its CPUs and its disk",
+            ])
+        #expect(
+            lines(wellReport()).map(\.text) == [
+                "network: replica 1 hears this replica again", "member: replica 2 keeps up again",
+            ])
+    }
+
     // A start finds the level as it was left, which is no news.
     @Test mutating func aNewLevelIsSaidOnce() {
         var report = wellReport()

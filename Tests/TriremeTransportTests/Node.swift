@@ -57,8 +57,8 @@ final class Node {
                 .ring, String(decoding: message.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self))
         }
         let ground = Ground(ring: made, bytes: buffers * stride)
-        let none = [Int32](repeating: -1, count: 8)
-        try #require(trm_ring_register_files(made, none, 8) == 0)
+        let none = [Int32](repeating: -1, count: Int(UDPNetwork.files) + 4)
+        try #require(trm_ring_register_files(made, none, UInt32(none.count)) == 0)
         network = try UDPNetwork(
             ring: made, options: options, boot: trm_realtime_nanoseconds(), now: trm_monotonic_nanoseconds())
         self.ground = ground

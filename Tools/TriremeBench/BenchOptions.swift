@@ -2,19 +2,6 @@
 import Trireme
 
 package struct BenchOptions: Sendable {
-    package enum Victim: String, Sendable {
-        case sequencer, follower
-    }
-    package struct Kill: Sendable {
-        package var victim: Victim
-        /// After the start of the measurement.
-        package var seconds: Double
-        package init(victim: Victim, seconds: Double) {
-            self.victim = victim
-            self.seconds = seconds
-        }
-    }
-
     package var replicas = 3
     package var durability = Configuration.Durability.disk
     package var commandBytes = 64
@@ -63,7 +50,9 @@ package struct BenchOptions: Sendable {
     package var jsonPath: String?
     package var reportPath: String?
     package var hgrmPath: String?
-    package var kill: Kill?
+    package var fault: BenchFault?
+    /// On this machine each replica is a site of its own, named by its number.
+    package var sequencer = Configuration.Sequencer.anywhere
 
     package init() {}
 
@@ -96,20 +85,11 @@ package struct BenchOptions: Sendable {
         guard commandMicroseconds == 0 || service.name == BenchService.counter.name else {
             throw BenchError("--command-cost is of the counter service: leave it out, or --service \(service.name)")
         }
-        if let kill {
-            guard kill.seconds < seconds else {
-                throw BenchError(
-                    "--kill comes \(kill.seconds) s into a measurement of \(seconds) s: let it come earlier")
-            }
-            guard replicas > 1 else { throw BenchError("--kill needs --replicas of 2 or more: nobody would go on") }
-        }
+        try fault?.validate(self)
         if sweep {
             guard commandsPerSecond == nil else {
                 throw BenchError(
                     "--sweep chooses the rates itself, as fractions of the most it reached: leave --rate out")
-            }
-            guard kill == nil else {
-                throw BenchError("--sweep measures many rates with one cluster: leave --kill out")
             }
         }
         for (option, path) in [("--json", jsonPath), ("--report", reportPath), ("--hgrm", hgrmPath)] {
@@ -134,7 +114,9 @@ package struct BenchOptions: Sendable {
             "ordering": .string(ordering.rawValue),
             "announcedMembers": .integer(announcedMembers),
             "pollMicroseconds": pollMicroseconds.map(JSON.integer) ?? .null,
-            "kill": kill.map { .string("\($0.victim.rawValue)@\($0.seconds)") } ?? .null,
+            "kill": fault?.json(.kill) ?? .null, "stop": fault?.json(.stop) ?? .null,
+            "slow": fault?.json(.slow) ?? .null,
+            "slowDisk": fault?.json(.slowDisk) ?? .null, "sequencer": .string(sequencer.word),
             // Settings of the hosts' file that no option names.
             "mtu": hosts?.configuration.mtu.map(JSON.integer) ?? .null,
             "sealAfterMicroseconds": hosts.map { .integer($0.configuration.sealAfterMicroseconds) } ?? .null,

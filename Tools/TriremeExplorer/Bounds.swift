@@ -121,6 +121,7 @@ package struct Bounds: Sendable {
         timing.decidedNoteNanoseconds = 1 << 20
         timing.suspicionNanoseconds = 1 << 40
         timing.stuckNanoseconds = 1 << 50
+        timing.probeNanoseconds = 1 << 50
         return timing
     }
     func configuration(_ id: ReplicaID) -> CoreConfiguration {

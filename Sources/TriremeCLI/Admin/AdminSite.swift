@@ -62,7 +62,7 @@ final class AdminSite: Sendable {
     }
     private var readiness: AdminAnswer {
         guard let report else { return .text("\(starting)\n", status: 503) }
-        return report.readiness == .ready ? .text("ready\n") : .text("\(report.readiness.sentence)\n", status: 503)
+        return report.readiness == .ready ? .text("ready\n") : .text("\(report.reason)\n", status: 503)
     }
 
     /// `nil` until the replica has started. The counters page may still be that of the process before.
@@ -125,7 +125,7 @@ final class AdminSite: Sendable {
             .init(name: "answerMicroseconds", value: Self.percentiles(live.answers)),
             .init(name: "diskMicroseconds", value: Self.percentiles(live.disk)),
             .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),
-            .init(name: "binds", value: .string(live.binds)),
+            .init(name: "binds", value: .string(live.binds(report))),
             .init(name: "refused", value: .array(refusals(page))),
             .init(name: "warnings", value: .array(Status.warnings([page]).map(JSON.string))),
             .init(name: "events", value: .array(events.events.map(\.json))),

@@ -54,7 +54,12 @@ package struct LiveFigures: Sendable {
     private static let manyRecords = 8.0
     private static let busy = 0.9
 
-    /// What binds, in one sentence.
+    /// The bottleneck, in one sentence. The figures cover some seconds, so they say nothing of a replica that has just stopped serving.
+    package func binds(_ report: ReplicaReport) -> String {
+        report.readiness == .ready ? binds : "It does not serve its clients at present."
+    }
+
+    /// The same of a replica that serves.
     package var binds: String {
         guard executedPerSecond >= 1 else { return "Nothing is asked of it." }
         if waitingForLog >= Self.manyRecords {

@@ -123,6 +123,19 @@ struct Bench: ParsableCommand {
         help: ArgumentHelp(
             "Kill a replica this long after the measurement has begun.", valueName: "sequencer|follower@seconds"))
     var kill: String?
+    @Option(
+        help: ArgumentHelp(
+            "End a replica in good order instead, as SIGTERM does.", valueName: "sequencer|follower@seconds"))
+    var stop: String?
+    @Option(help: ArgumentHelp("Stop a replica for 40 ms of every 50.", valueName: "sequencer|follower[@seconds]"))
+    var slow: String?
+    @Option(help: ArgumentHelp("Make a replica's disk ten times slower.", valueName: "sequencer|follower[@seconds]"))
+    var slowDisk: String?
+    @Option(
+        help: ArgumentHelp(
+            "Where the sequencer should be: anywhere (default), follow, or a site; here a replica's number is its site.",
+            valueName: "where"))
+    var sequencer: String?
     @Option(help: ArgumentHelp("Whether datagrams are sealed: off.", valueName: "off|on"))
     var seal = "off"
     @Option(help: ArgumentHelp("Write the result as JSON; - is standard output.", valueName: "file"))
@@ -181,6 +194,22 @@ struct Bench: ParsableCommand {
             throw ValidationError("--service is \"\(service)\"; it must be one of \(BenchServices.names)")
         }
         return service
+    }
+
+    private func fault() throws -> BenchFault? {
+        let given = zip(BenchFault.Kind.allCases, [kill, stop, slow, slowDisk]).compactMap { kind, text in
+            text.map { (kind, $0) }
+        }
+        guard given.count <= 1 else {
+            throw ValidationError(
+                "--\(given[0].0.rawValue) and --\(given[1].0.rawValue) are both given; a run has one fault: leave one out"
+            )
+        }
+        do {
+            return try given.first.map { try BenchFault($0, $1) }
+        } catch {
+            throw ValidationError("\(error)")
+        }
     }
 
     /// What the options say, in the terms of TriremeBench.
@@ -242,15 +271,8 @@ struct Bench: ParsableCommand {
             }
             options.group = .init(address: String(parts[0]), port: port)
         }
-        if let kill {
-            let parts = kill.split(separator: "@", omittingEmptySubsequences: false)
-            guard parts.count == 2, let victim = BenchOptions.Victim(rawValue: String(parts[0])),
-                let seconds = Double(parts[1]), seconds >= 0
-            else {
-                throw ValidationError("--kill is \"\(kill)\"; it must be sequencer@SECONDS or follower@SECONDS")
-            }
-            options.kill = .init(victim: victim, seconds: seconds)
-        }
+        options.sequencer = sequencer.map(Configuration.Sequencer.init(word:)) ?? file?.sequencer ?? options.sequencer
+        options.fault = try fault()
         return options
     }
 }

@@ -38,7 +38,7 @@ extension ReplicaCore {
         take(next)
         endSuspicion()
         election.pendingSince = nil
-        election.heardSequencerAt = now
+        election.noteSequencer(now: now)
         fast.reset()
         // What the others have said belongs to the former epoch.
         if readmission.step != .idle {

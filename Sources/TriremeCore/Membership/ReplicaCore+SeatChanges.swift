@@ -3,14 +3,14 @@
 
 extension ReplicaCore {
     /// How long a replica waits for the others to readmit it before a new epoch lets it take part.
-    private var readmissionPatience: UInt64 { 4 * timing.stuckNanoseconds }
-    /// How long an operator's word holds.
-    private static var wishNanoseconds: UInt64 { 10_000_000_000 }
+    private var readmissionPatience: UInt64 { 4 * timeouts.stuck }
+    /// How long an operator's word holds: long enough for an election and a decision.
+    private var wishNanoseconds: UInt64 { max(10_000_000_000, 2 * timeouts.stuck) }
 
     /// Each turn, whoever orders.
     mutating func pursueWish(into effects: inout Effects) {
         guard epochs.wish != nil else { return }
-        guard now - epochs.wishedAt <= Self.wishNanoseconds else {
+        guard now - epochs.wishedAt <= wishNanoseconds else {
             epochs.wish = nil
             return
         }
@@ -71,7 +71,7 @@ extension ReplicaCore {
         let peer = peers + member
         let status = status(of: ReplicaID(member))
         let isWaiting =
-            status.pointee.flags.contains(.hasForgotten) && now - peer.pointee.heardAt <= timing.suspicionNanoseconds
+            status.pointee.flags.contains(.hasForgotten) && now - peer.pointee.heardAt <= timeouts.absence
             && peer.pointee.closed.isAsked && peer.pointee.closed.before == status.pointee.number.generation
             && epochs.current.seats[member].since != status.pointee.number.generation && isNear(member)
         guard isWaiting else {
@@ -91,7 +91,7 @@ extension ReplicaCore {
         let present = peer.pointee.status.number.generation
         if wish.address == 0, peer.pointee.status.flags.contains(.hasForgotten),
             present > epochs.current.seats[member.index].since,
-            now - peer.pointee.heardAt <= timing.suspicionNanoseconds
+            now - peer.pointee.heardAt <= timeouts.absence
         {
             return present
         }

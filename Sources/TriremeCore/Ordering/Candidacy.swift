@@ -4,7 +4,6 @@
 struct Candidacy: ~Copyable {
     private(set) var ballot = Ballot.none
     private(set) var from: UInt64 = 1
-    private(set) var startedAt: UInt64 = 0
     /// Members whose whole answer has arrived.
     private(set) var promised = MemberSet()
     /// The highest commit index in the answers: up to there entries are learnt, not picked (◆).
@@ -44,10 +43,9 @@ struct Candidacy: ~Copyable {
         stamps.deallocate()
     }
 
-    mutating func begin(_ ballot: Ballot, from: UInt64, now: UInt64) {
+    mutating func begin(_ ballot: Ballot, from: UInt64) {
         self.ballot = ballot
         self.from = from
-        startedAt = now
         promised = MemberSet()
         commitIndex = 0
         highestVoted = 0
@@ -171,13 +169,12 @@ extension Candidacy {
     /// Without a candidacy or a reign nothing of it is read any more; in a reign only what is still to be proposed again.
     mutating func walk(_ w: inout StateWalk, _ role: Role) {
         if w.isReading {
-            begin(.none, from: 1, now: StateWalk.now)
+            begin(.none, from: 1)
             for cell in 0..<members * window { stamps[cell] = Stamp() }
         }
         guard role != .follower else { return }
         w.visit(&ballot)
         w.visit(&from)
-        w.leaveOut(time: &startedAt)
         w.visit(&highestVoted)
         w.visit(&promised)
         for cell in 0..<members * window {

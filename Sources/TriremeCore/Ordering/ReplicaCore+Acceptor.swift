@@ -58,7 +58,7 @@ extension ReplicaCore {
             saw(prepare.ballot)
             makePromise(prepare.ballot, into: &effects)
             // It has just shown that it lives: it gets the time that a sequencer gets.
-            election.heardSequencerAt = now
+            election.noteSequencer(now: now)
         }
         effects.add(
             .afterDurable(acceptor.promiseIndex, .promise(ballot: prepare.ballot, from: prepare.from), .one(from)))
@@ -130,7 +130,10 @@ extension ReplicaCore {
         guard proposal.ballot.epoch == epoch else { return }
         // What its owner proposes in half 0 it proposes as anybody, also when it reigns no more.
         guard proposal.half == .classic else { return receivedFast(proposal) }
-        if proposal.ballot.owner == from { heardSequencer(proposal.ballot) }
+        if proposal.ballot.owner == from {
+            if !status(of: from).pointee.isLast { noteWord(of: from) }
+            heardSequencer(proposal.ballot)
+        }
         keep(proposal)
     }
 

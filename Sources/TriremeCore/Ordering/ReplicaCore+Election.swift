@@ -22,7 +22,9 @@ public struct Election {
     public internal(set) var role = Role.follower
     /// The highest ballot seen, whoever owns it.
     public internal(set) var currentBallot = Ballot.none
+    /// When its owner last spoke as the sequencer, or else when it was first seen.
     var heardSequencerAt: UInt64 = 0
+    var watch = SequencerWatch()
     /// First and last slot that the owner of `currentBallot` is known to have proposed; the first is unknown at first.
     var proposedFirst: UInt64 = .max
     var proposedLast: UInt64 = 0
@@ -32,13 +34,31 @@ public struct Election {
     /// Of the last suspicion. Whoever has told it sets it back.
     public var cause = ElectionCause.handOver
     var suspicionNumber = StatusNumber.none
+    /// The random wait after a failed candidacy.
     var wait: UInt64 = 0
+    /// Since when this replica could stand, and when its rank lets it.
+    var readyAt: UInt64?
+    var standAt: UInt64?
     /// When a status last asked for echoes.
     var echoAskedAt: UInt64 = 0
     var failures: UInt32 = 0
+    /// Ballots that this incarnation has taken.
+    public internal(set) var candidacies: UInt64 = 0
     var pendingSince: UInt64?
     /// Until then the clock changes nothing, as far as is known.
     var calmUntil: UInt64 = 0
+
+    /// Gives the owner of the present ballot its whole timeouts.
+    mutating func noteSequencer(now: UInt64) {
+        heardSequencerAt = now
+        watch.noteWord(now: now)
+    }
+    mutating func notePause(_ nanoseconds: UInt64, now: UInt64) {
+        guard heardSequencerAt > 0 else { return }
+        heardSequencerAt = min(now, heardSequencerAt + nanoseconds)
+        pendingSince = pendingSince.map { min(now, $0 + nanoseconds) }
+        watch.notePause(nanoseconds, now: now)
+    }
 }
 
 extension ReplicaCore {
@@ -59,21 +79,22 @@ extension ReplicaCore {
         // Whoever took it gets one timeout to show that it reigns.
         endSuspicion()
         election.pendingSince = nil
-        election.heardSequencerAt = now
+        election.noteSequencer(now: now)
+        timeouts.noteBallot()
     }
 
     mutating func heardSequencer(_ ballot: Ballot) {
         saw(ballot)
-        if ballot == election.currentBallot { election.heardSequencerAt = now }
+        if ballot == election.currentBallot { election.noteSequencer(now: now) }
     }
 
     /// The clock's part of everything. While nobody stands for election, and nothing is being asked or changed, the core looks at its timeouts
-    /// five times in a heartbeat: the shortest of them is many heartbeats long.
+    /// five times in a heartbeat, and when the sequencer is overdue.
     mutating func tick(into effects: inout Effects) {
         if now >= reports.lastAt + timing.heartbeatNanoseconds { statusDue(in: 0) }
-        guard now >= election.calmUntil else { return }
+        guard now >= election.calmUntil || now >= watchDueAt else { return }
         lookAround(into: &effects)
-        if isCalm { election.calmUntil = now + timing.heartbeatNanoseconds / 5 }
+        election.calmUntil = isCalm ? now + timing.heartbeatNanoseconds / 5 : 0
     }
     private var isCalm: Bool {
         let isSteady = election.role == .follower ? election.suspectedAt == nil : election.role == .sequencer
@@ -83,7 +104,11 @@ extension ReplicaCore {
     }
 
     private mutating func lookAround(into effects: inout Effects) {
-        if election.heardSequencerAt == 0 { election.heardSequencerAt = now }
+        if election.heardSequencerAt == 0 { election.noteSequencer(now: now) }
+        timeouts.update(now: now, sequencer: election.currentBallot.owner, quorums: configuration.quorums)
+        if placement.measure(timeouts, now: now), recalling.isProven, versions.level >= Versions.placementLevel {
+            effects.add(.immediate(.measurements, .all))
+        }
         recall(into: &effects)
         pursueReadmission(into: &effects)
         pursueWish(into: &effects)
@@ -94,7 +119,8 @@ extension ReplicaCore {
         case .candidate, .learning: pursueCandidacy(into: &effects)
         case .sequencer:
             giveOrderBack()
-            letGo(into: &effects)
+            considerPlacement()
+            nameSuccessor(into: &effects)
             renewAnnouncement(into: &effects)
             considerKind(into: &effects)
             considerMembers()
@@ -102,67 +128,11 @@ extension ReplicaCore {
         }
     }
 
-    // MARK: Suspicion
-
-    /// Whether something waits to be decided: a proposed slot, or a batch that a `Q2` holds.
-    private func hasPending() -> Bool {
-        if election.proposedLast > learner.commitIndex || acceptor.highestVoted > learner.commitIndex
-            || fast.highest > learner.commitIndex
-        {
-            return true
-        }
-        for lane in 0..<members {
-            let mine = lanes.received(ReplicaID(lane))
-            guard learner.committed[lane] < mine else { continue }
-            var holders = MemberSet()
-            holders.insert(me)
-            for member in 0..<members where member != me.index {
-                if status(of: ReplicaID(member)).received(lane) >= mine { holders.insert(ReplicaID(member)) }
-            }
-            if configuration.quorums.isClassic(holders) { return true }
-        }
-        return false
-    }
-
-    private mutating func watch() {
-        if hasPending() { election.pendingSince = election.pendingSince ?? now } else { election.pendingSince = nil }
-        if election.role == .sequencer, isStuck, couldBeElected { stepDown() }
-        guard election.role == .follower else {
-            endSuspicion()
-            return
-        }
-        // The only member has nobody to wait for.
-        let silent = members == 1 || now - election.heardSequencerAt > timing.suspicionNanoseconds
-        if silent || isStuck {
-            guard election.suspectedAt == nil else { return }
-            election.suspectedAt = now
-            election.cause = silent ? .silence : .stuck
-            election.suspicionNumber = StatusNumber(generation, reports.counter + 1)
-            let longest = members == 1 ? 0 : timing.suspicionNanoseconds / 2
-            election.wait = random.below(longest) << UInt64(min(election.failures, 5))
-            for member in 0..<members { peers[member].echoedSuspicionAt = nil }
-            election.echoAskedAt = 0
-            statusDue(in: 0)
-        } else if election.suspectedAt != nil {
-            endSuspicion()
-        }
-    }
-
-    private var isStuck: Bool { election.pendingSince.map { now - $0 > timing.stuckNanoseconds } ?? false }
-
     /// Whether a new round could be opened, and decide: a reign that others can still follow must not end for one that nobody can elect,
     /// since ordering may survive more failures than electing does.
     var couldBeElected: Bool {
         let voters = voters
         return mayElect(voters) && configuration.quorums.isClassic(voters)
-    }
-
-    /// Nobody can obtain a proposal's batches, it seems: a new round picks again (PROTOCOL §4). The sequencer suspects itself,
-    /// as the others do, and whoever is first takes a ballot.
-    private mutating func stepDown() {
-        election.cause = .stuck
-        becomeFollower()
-        statusDue(in: 0)
     }
 
     /// Ends a candidacy or a term as sequencer.
@@ -173,41 +143,78 @@ extension ReplicaCore {
         epochs.proposes = false
     }
 
-    mutating func endSuspicion() {
-        guard election.suspectedAt != nil else { return }
-        election.suspectedAt = nil
-        statusDue(in: timing.coalesceNanoseconds)
-    }
-
     private mutating func failed() { election.failures += 1 }
 
     // MARK: Candidacy
 
-    /// The pre-check: within a timeout a `Q1` and a `Q2` echoed a status sent since the suspicion began (so this replica
-    /// hears and is heard), and a `Q1` suspects the same ballot. A deaf replica thus deposes nobody.
+    /// Stands once the pre-check has held for as long as the members of a better rank need to be heard standing.
     private mutating func considerCandidacy(into effects: inout Effects) {
-        guard let since = election.suspectedAt, now >= since + election.wait, mayPromise else { return }
+        election.standAt = nil
+        guard election.suspectedAt != nil, mayPromise, isSuspicionShared else {
+            election.readyAt = nil
+            return
+        }
+        let readyAt = election.readyAt ?? now
+        let standAt = readyAt + rankWait + election.wait
+        (election.readyAt, election.standAt) = (readyAt, standAt)
+        if now >= standAt { takeBallot(into: &effects) }
+    }
+
+    /// The pre-check: a `Q1` and a `Q2` have recently echoed a status sent since the suspicion began (so this replica hears and is heard),
+    /// and a `Q1` suspects the same ballot. So neither a deaf replica nor one noisy observer deposes anybody.
+    var isSuspicionShared: Bool {
         var echoed = MemberSet()
         var suspecting = MemberSet()
         echoed.insert(me)
         suspecting.insert(me)
-        for member in 0..<members where member != me.index {
-            let peer = peers[member]
-            guard !peer.status.flags.contains(.observes), now - peer.heardAt <= timing.suspicionNanoseconds else {
-                continue
-            }
-            if let at = peer.echoedSuspicionAt, now - at <= timing.suspicionNanoseconds {
+        for member in 0..<members where member != me.index && isPresent(ReplicaID(member)) {
+            let status = status(of: ReplicaID(member))
+            guard !status.pointee.flags.contains(.observes) else { continue }
+            if let at = peers[member].echoedSuspicionAt, now - at <= timeouts.absence {
                 echoed.insert(ReplicaID(member))
             }
             // Until an epoch has a ballot, a release below level 5 names the last one of the epoch before.
-            let suspected = peer.status.suspected.epoch < epoch ? .none : peer.status.suspected
-            if peer.status.flags.contains(.suspects), suspected == election.currentBallot {
+            let suspected = status.pointee.suspected.epoch < epoch ? .none : status.pointee.suspected
+            if status.pointee.flags.contains(.suspects), suspected == election.currentBallot {
                 suspecting.insert(ReplicaID(member))
             }
         }
-        let quorums = configuration.quorums
-        guard mayElect(echoed), quorums.isClassic(echoed), mayElect(suspecting) else { return }
-        takeBallot(into: &effects)
+        return mayElect(echoed) && configuration.quorums.isClassic(echoed) && mayElect(suspecting)
+    }
+
+    /// The head start of the voters that rank before this replica. Those that are fit and have caught up come first, among them those of the
+    /// preferred site, and then the numbers count from the suspect on. The suspect comes last.
+    private var rankWait: UInt64 {
+        let (voters, fit) = (punctualVoters, caughtUp.intersection(placement.unfit(now: now).complement(members)))
+        let suspect = election.currentBallot.isNone ? nil : election.currentBallot.owner
+        func rank(_ member: ReplicaID) -> Int {
+            guard member != suspect else { return .max }
+            let place = (member.index + members - (suspect?.index ?? 0)) % members
+            return (fit.contains(member) ? 0 : 32) + (placement.isPreferred(member) ? 0 : 16) + place
+        }
+        var wait: UInt64 = 0
+        for member in 0..<members where voters.contains(ReplicaID(member)) && rank(ReplicaID(member)) < rank(me) {
+            wait += timeouts.headStart(of: ReplicaID(member))
+        }
+        return wait
+    }
+
+    /// Members that could order at once: they have executed about as much as is decided, and need no snapshot.
+    var caughtUp: MemberSet {
+        var decided = learner.commitIndex
+        for member in 0..<members where isPresent(ReplicaID(member)) {
+            decided = max(decided, status(of: ReplicaID(member)).pointee.commitIndex)
+        }
+        var caughtUp = MemberSet()
+        for index in 0..<members {
+            let status = status(of: ReplicaID(index))
+            let executed = index == me.index ? executor.slot : status.pointee.executedSlot
+            let needsSnapshot = index == me.index ? isStranded : status.pointee.flags.contains(.stranded)
+            if !needsSnapshot, decided - min(decided, executed) <= UInt64(Limits.votesAheadSlots) {
+                caughtUp.insert(ReplicaID(index))
+            }
+        }
+        return caughtUp
     }
 
     /// Takes a ballot above all that were seen: its own promise first, durably, and only then the prepare (◆). When to do so is no
@@ -223,7 +230,8 @@ extension ReplicaCore {
         saw(ballot)
         election.role = .candidate
         election.calmUntil = 0
-        candidacy.begin(ballot, from: learner.commitIndex + 1, now: now)
+        election.candidacies += 1
+        candidacy.begin(ballot, from: learner.commitIndex + 1)
         makePromise(ballot, into: &effects)
         sendPrepare(into: &effects)
     }
@@ -235,7 +243,7 @@ extension ReplicaCore {
     }
 
     private mutating func pursueCandidacy(into effects: inout Effects) {
-        guard now - candidacy.startedAt <= 4 * timing.suspicionNanoseconds else {
+        guard now - election.heardSequencerAt <= timeouts.election else {
             // Nobody answers, or what was decided cannot be learnt: somebody else may do better.
             becomeFollower()
             failed()
@@ -246,7 +254,8 @@ extension ReplicaCore {
             if candidacy.isComplete(configuration) { election.role = .learning }
         }
         if election.role == .learning { startSequencing(into: &effects) }
-        if election.role == .candidate, now - sequencing.preparedAt >= timing.retryNanoseconds * 2 {
+        if acceptor.promiseIndex > durable { sequencing.preparedAt = now }
+        if election.role == .candidate, now - sequencing.preparedAt >= timeouts.durableRetry {
             sendPrepare(into: &effects)
         }
     }
@@ -290,11 +299,11 @@ extension ReplicaCore {
         candidacy.answered(header, by: from)
     }
 
-    /// A sequencer that lets go named this replica: it prepares at once.
+    /// A sequencer that hands over named this replica: it prepares at once, if it could win. Otherwise it would only end a working term.
     mutating func received(_ handOver: HandOver, into effects: inout Effects) {
         guard handOver.successor == me, handOver.ballot == election.currentBallot, election.role == .follower else {
             return
         }
-        takeBallot(into: &effects)
+        if couldBeElected { takeBallot(into: &effects) }
     }
 }

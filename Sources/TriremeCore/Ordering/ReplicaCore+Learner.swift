@@ -54,6 +54,12 @@ extension ReplicaCore {
         forgetEarlierStarts(peer, status)
         if echo.counter > 0, UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo {
             peer.pointee.hearsAt = now
+            if echo.generation == generation { timeouts.noteEcho(counter: echo.counter, from: from, now: now) }
+        }
+        noteWord(of: from, isNew: peer.pointee.status.number.generation != status.pointee.number.generation)
+        if status.pointee.isLast {
+            timeouts.noteGone(from)
+            election.calmUntil = 0
         }
         peer.pointer(to: \.status)!.update(from: status, count: 1)
         peer.pointee.heardAt = now
@@ -72,6 +78,9 @@ extension ReplicaCore {
                 if status.pointee.anyFrom > 0 { opened(from: status.pointee.anyFrom) }
             }
             takePassedVotes(status)
+        }
+        if from == election.currentBallot.owner, status.pointee.sequencing != election.currentBallot {
+            noteCandidate(status)
         }
         noteMarks(UnsafePointer(peer.pointer(to: \.status)!))
         if status.pointee.sentSequence > 0 {
@@ -156,6 +165,8 @@ extension ReplicaCore {
         learner.lastCommitAt = now
         election.pendingSince = nil
         learner.fetch.progressed(now: now)
+        election.watch.note(isWaiting: false, now: now)
+        timeouts.noteProgress()
         election.failures = 0
         // The others wait for the votes where the sequencer gathers them.
         let isAwaited = configuration.gathersVotes && election.role == .sequencer
@@ -244,15 +255,18 @@ extension ReplicaCore {
             learner.fetch.stop()
             return
         }
+        // The first wait covers reordering, and not distance: news of the gap has travelled as far as what is missing.
         learner.fetch.start(now: now, after: timing.retryNanoseconds / 4 + random.below(timing.retryNanoseconds / 4))
         guard learner.fetch.isDue(now) else { return }
         guard let target = holder(of: gap.first) else { return }
         effects.add(.immediate(.entryRequest(EntryRequest(first: gap.first, last: gap.last)), .one(target)))
-        learner.fetch.asked(now: now, wait: timing.retryNanoseconds)
+        learner.fetch.asked(now: now, wait: timeouts.retry(target))
     }
 
     /// Silent for so long that nothing is hoped of it: what it said that it gives may be gone with it.
-    private func isGone(_ member: Int) -> Bool { now - peers[member].heardAt > timing.stuckNanoseconds }
+    private func isGone(_ member: Int) -> Bool {
+        now - peers[member].heardAt > max(timing.stuckNanoseconds, timeouts.absence)
+    }
 
     /// Somebody who can give the slot: in turn, those that have it decided; else the sequencer, or any voter for it.
     private mutating func holder(of slot: UInt64) -> ReplicaID? {
@@ -265,7 +279,7 @@ extension ReplicaCore {
             if status.pointee.oldestEntry <= slot { candidates.insert(ReplicaID(member)) }
         }
         // Whoever is heard and does not hear gives nothing either.
-        let isInVain = ahead && learner.entryWait.isOver(slot, now: now, patience: timing.stuckNanoseconds)
+        let isInVain = ahead && learner.entryWait.isOver(slot, now: now, patience: timeouts.stuck)
         learner.lacksEntries = ahead && (candidates.bits == 0 || isInVain)
         if !ahead {
             learner.entryWait.stop()
@@ -303,7 +317,7 @@ extension ReplicaCore {
             if status.pointee.oldestEntry <= slot { isGiven = true }
         }
         if !ahead { learner.batchWait.stop() }
-        let isInVain = ahead && learner.batchWait.isOver(slot, now: now, patience: timing.stuckNanoseconds)
+        let isInVain = ahead && learner.batchWait.isOver(slot, now: now, patience: timeouts.stuck)
         learner.lackedSlot = ahead && (!isGiven || isInVain) ? slot : 0
     }
 

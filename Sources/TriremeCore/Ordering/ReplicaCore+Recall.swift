@@ -75,6 +75,7 @@ extension ReplicaCore {
                 .immediate(
                     .recall(Recall(generation: generation, epoch: epoch)), .one(ReplicaID(member))))
         }
+        // Nothing is measured before the first status. A question that is repeated too early costs one small datagram.
         recalling.dueAt =
             now + (recalling.isProven ? random.about(64 * timing.retryNanoseconds) : timing.retryNanoseconds)
     }

@@ -13,10 +13,12 @@ struct Sequencing {
     /// Sum of the others' counts of votes that had to wait for data, when it was last looked at.
     var waits: UInt64 = 0
     var raisedAt: UInt64 = 0
-    /// While links are full, the next cut waits until then.
+    /// The next cut waits until then, while links are full or round trips are long.
     var nextCutAt: UInt64 = 0
-    /// Whom to hand over to, once everything proposed is decided.
+    /// Whom it hands over to, since when, and when it last said so.
     var successor: ReplicaID?
+    var handOverSince: UInt64?
+    var namedAt: UInt64?
     /// The versions that it has proposed last (ReplicaCore+Versions.swift).
     var versions = Versions.first
     /// The slot that ends the epoch, as far as is known: nothing is proposed above it ◆.
@@ -25,6 +27,7 @@ struct Sequencing {
     static let optimismStart: UInt64 = 16
     static let optimismMost: UInt64 = 256
     mutating func reset() { self = Sequencing() }
+    mutating func handOver(to member: ReplicaID?) { (successor, handOverSince, namedAt) = (member, nil, nil) }
 }
 
 extension ReplicaCore {
@@ -52,6 +55,7 @@ extension ReplicaCore {
         opened(from: anyFrom)
         fast.kindChoice.began(now: now)
         fast.counted = learner.committed
+        placement.beginTerm()
         election.failures = 0
         election.pendingSince = nil
         proposeAgain(into: &effects)
@@ -98,7 +102,7 @@ extension ReplicaCore {
 
     /// Proposes one cut for all lanes, if any lane grew and the pipeline has room.
     mutating func propose(into effects: inout Effects) {
-        guard election.role == .sequencer, sequencing.successor == nil else { return }
+        guard election.role == .sequencer else { return }
         proposeAgain(into: &effects)
         // From `any`'s `from` on the owner of a fast round proposes in half 1 only where half 0 has failed ◆.
         guard hasRoom, election.currentBallot.kind == .classic else { return }
@@ -114,11 +118,17 @@ extension ReplicaCore {
             }
         }
         guard grew, now >= sequencing.nextCutAt else { return }
-        sequencing.nextCutAt = now + fullLinkWait
+        sequencing.nextCutAt = now + max(fullLinkWait, cutSpacing)
         // Not the join's: one clock far ahead would be carried on by every sequencer after it (PROTOCOL §5).
         cut.timestamp = wallClock
         cut.epoch = epoch
         proposeNext(Entry(cut), into: &effects)
+    }
+
+    /// Spreads the undecided slots over a round trip. Otherwise they would all leave in its first moments, and later batches would wait.
+    private var cutSpacing: UInt64 {
+        let slots = UInt64(Limits.undecidedSlots)
+        return sequencing.nextSlot > learner.commitIndex + slots / 4 ? timeouts.quorumRoundTrip / (slots * 3 / 4) : 0
     }
 
     /// How far the next cut goes in a lane: to what this replica holds, at most `optimism` batches beyond what a `Q2` was
@@ -197,17 +207,27 @@ extension ReplicaCore {
     /// Whether a successor could reign: else this reign goes on.
     func mayFollow(_ successor: ReplicaID) -> Bool { couldBeElected && voters.contains(successor) }
 
-    /// Hands over: everything proposed is decided, so the successor is named and the reign ends.
-    mutating func letGo(into effects: inout Effects) {
-        guard let successor = sequencing.successor else { return }
-        guard mayFollow(successor) else {
-            sequencing.successor = nil
+    /// Begins a hand-over where another member is the better sequencer.
+    mutating func considerPlacement() {
+        guard sequencing.successor == nil, epochs.wish == nil, placement.isReviewDue(now: now), couldBeElected else {
             return
         }
-        guard learner.commitIndex + 1 >= sequencing.nextSlot else { return }
+        let successor = placement.successor(
+            voters: punctualVoters, caughtUp: caughtUp, quorums: configuration.quorums, now: now)
+        sequencing.handOver(to: successor)
+    }
+
+    /// Names the successor until its ballot ends this term. Proposals go on meanwhile: its phase 1 picks up what is in flight.
+    mutating func nameSuccessor(into effects: inout Effects) {
+        guard let successor = sequencing.successor else { return }
+        let since = sequencing.handOverSince ?? now
+        sequencing.handOverSince = since
+        guard mayFollow(successor), now - since <= timeouts.election else {
+            placement.noteRefusal(by: successor, now: now)
+            return sequencing.handOver(to: nil)
+        }
+        guard sequencing.namedAt.map({ now - $0 > timeouts.durableRetry / 2 }) ?? true else { return }
+        sequencing.namedAt = now
         effects.add(.immediate(.handOver(HandOver(ballot: election.currentBallot, successor: successor)), .all))
-        becomeFollower()
-        election.heardSequencerAt = now
-        statusDue(in: 0)
     }
 }

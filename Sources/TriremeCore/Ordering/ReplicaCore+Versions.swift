@@ -28,9 +28,9 @@ extension ReplicaCore {
         var known = configuration.offers
         for member in 0..<members where member != me.index {
             let peer = peers + member
-            guard peer.pointee.heardAt > 0, now - peer.pointee.heardAt <= timing.suspicionNanoseconds else {
-                return nil
-            }
+            guard peer.pointee.heardAt > 0, now - peer.pointee.heardAt <= timing.suspicionNanoseconds,
+                !peer.pointee.status.isLast
+            else { return nil }
             known.meet(peer.pointee.status.knows)
         }
         // At level 1 nobody tells of the state machine.

@@ -42,11 +42,12 @@ extension ReplicaCore {
         }
         if now >= readmission.dueAt {
             ask(step == .closing ? .close : .tell, readmission.answered.complement(members))
-            readmission.dueAt = now + random.about(4 * timing.retryNanoseconds)
+            readmission.dueAt = now + random.about(2 * timeouts.durableRetry)
         }
         // A sequencer that has answered and restarted would not know that this replica waits, and would begin no epoch for it.
         if now >= readmission.remindAt {
             ask(.close, readmission.answered)
+            // A reminder expects no answer, so its interval follows no round trip.
             readmission.remindAt = now + random.about(64 * timing.retryNanoseconds)
         }
     }
@@ -164,7 +165,7 @@ extension ReplicaCore {
     mutating func giveOrderBack() {
         guard let former = readmission.former, sequencing.successor == nil, epochs.wish == nil else { return }
         readmission.former = nil
-        if former != me, mayFollow(former) { sequencing.successor = former }
+        if former != me, mayFollow(former) { sequencing.handOver(to: former) }
     }
 
     // MARK: The others

@@ -14,6 +14,8 @@ extension ReplicaCore {
         w.leaveOut(&random, as: CoreRandom(seed: 0))
         w.visit(index: &appended)
         w.visit(index: &durable)
+        timeouts.walk(&w)
+        placement.walk(&w)
         lanes.walk(&w)
         for member in 0..<members { (peers + member).pointee.walk(&w) }
 
@@ -134,8 +136,12 @@ extension Election {
         w.leaveOut(&cause, as: .handOver)
         w.leaveOut(&suspicionNumber, as: .none)
         w.leaveOut(&wait, as: 0)
+        w.leaveOut(time: &readyAt)
+        w.leaveOut(time: &standAt)
+        w.leaveOut(&watch, as: SequencerWatch(heardAt: StateWalk.now))
         w.leaveOut(time: &echoAskedAt)
         w.leaveOut(&failures, as: 0)
+        w.leaveOut(&candidacies, as: 0)
         w.leaveOut(time: &pendingSince)
         w.leaveOut(&calmUntil, as: 0)
     }
@@ -151,6 +157,7 @@ extension StatusReports {
         w.leaveOut(time: &lastAt)
         w.visit(&sentSequence)
         w.visit(&usesRing)
+        w.leaveOut(&isLast, as: false)
     }
 }
 
@@ -249,6 +256,8 @@ extension Sequencing {
         w.leaveOut(time: &raisedAt)
         w.leaveOut(time: &nextCutAt)
         w.visit(&successor, or: ReplicaID(0)) { $0.visit(&$1) }
+        w.leaveOut(time: &handOverSince)
+        w.leaveOut(time: &namedAt)
         w.visit(&lastSlot)
         w.visit(&versions)
     }

@@ -81,6 +81,7 @@ extension StatusMessage {
         w.visit(&oldestEntry)
         w.visit(&sentSequence)
         w.visit(&usesRing)
+        w.leaveOut(&isLast, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)
         w.visit(&suspected)

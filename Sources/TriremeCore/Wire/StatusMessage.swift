@@ -118,6 +118,8 @@ public struct StatusMessage: Sendable {
     public var passedVotes = PassedVotes()
     /// The sender's batches go along a ring: whoever gets one passes it on (PROTOCOL §3.10).
     public var usesRing = false
+    /// This is the last status of its sender's incarnation.
+    public var isLast = false
 
     public init() {}
 
@@ -159,7 +161,7 @@ public struct StatusMessage: Sendable {
         marks.encode(into: &w)
         if w.level > 1 { w.put(knows.machine) }
         if w.level >= Versions.ringLevel {
-            w.put(UInt8(usesRing ? 1 : 0))
+            w.put(UInt8(usesRing ? 1 : 0) | (isLast && w.level >= Versions.placementLevel ? 2 : 0))
             w.put(passedVotes.voters.bits)
             w.put(passedVotes.slots)
             w.put(passedVotes.starts)
@@ -212,7 +214,8 @@ public struct StatusMessage: Sendable {
         VoteMarks.decode(&r, members: members, into: s.pointer(to: \.marks)!)
         if r.hasMore { s.pointee.knows.machine = max(1, r.take()) }
         let way: UInt8 = r.hasMore ? r.take() : 0
-        s.pointee.usesRing = way == 1
+        s.pointee.usesRing = way & 1 != 0
+        s.pointee.isLast = way & 2 != 0
         s.pointee.passedVotes = PassedVotes()
         if r.hasMore {
             s.pointee.passedVotes.voters = MemberSet(bits: r.take()).intersection(.first(members))

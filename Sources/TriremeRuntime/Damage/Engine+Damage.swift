@@ -167,11 +167,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let share = UInt64(max(1, EngineSettings.repairBuffers / settings.core.members))
         let requests = damage.requests(share: share)
         // Four generations at a time, in turn: one that nobody answers keeps none of the others waiting.
+        var roundTrip: UInt64 = 0
         for i in 0..<min(4, requests.count) {
-            ask(requests[(Int(damage.attempts) + i) % requests.count], attempt: damage.attempts)
+            let request = requests[(Int(damage.attempts) + i) % requests.count]
+            roundTrip = max(roundTrip, ask(request, attempt: damage.attempts))
         }
         let retry = settings.core.timing.retryNanoseconds + network.patienceNanoseconds
-        damage.dueAt = now + core.randomWait(about: retry) << UInt64(min(damage.attempts, 7))
+        damage.dueAt = now + roundTrip + core.randomWait(about: retry) << UInt64(min(damage.attempts, 7))
         damage.attempts += 1
         if damage.attempts == Self.attemptsUntilNotice {
             note(

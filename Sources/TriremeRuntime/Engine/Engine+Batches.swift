@@ -9,13 +9,8 @@ struct OwnLane {
     var sealed: UInt64 = 0
     var executed: UInt64 = 0
     var digest: UInt64 = 0
+    var sealedAt: UInt64 = 0
     var inFlight: UInt64 { sealed - executed }
-}
-
-/// How far a member that holds the window up has released this lane, and since when it has been no further.
-struct MemberStandstill {
-    var at: UInt64 = 0
-    var since: UInt64?
 }
 
 /// What becomes of a lane's next batch.
@@ -59,14 +54,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is
     /// full or has waited for its bound (Nagle's rule by completion).
     mutating func seal() {
-        noteStandstills()
+        laggards.review(sealed: own.sealed, core: core, now: now)
         sealIsBlocked = false
         hasMoreToSeal = false
         tellFullDisk()
         for _ in 0..<sealsPerTurn {
             if paceHolds { snapshots.pace.hadToWait(now: now) }
             guard maySeal else { return }
-            let waited = gateway.pendingSince.map { now - min(now, $0) >= sealAfterNanoseconds } ?? false
+            let waited = gateway.pendingSince.map { now >= sealDueAt(pendingSince: min(now, $0)) } ?? false
             let mustSeal = maySealPartial || waited
             guard let submission = gateway.poll(now: now, mustSeal: mustSeal, pool: pool) else {
                 sealIsBlocked = waited
@@ -75,6 +70,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             seal(submission)
         }
         hasMoreToSeal = maySeal
+    }
+
+    /// When a partial batch leaves although others are in flight. Over long distances the window is spread over the time of a decision.
+    /// Otherwise it would all leave in the first moments, and later commands would wait for a round trip.
+    func sealDueAt(pendingSince since: UInt64) -> UInt64 {
+        let window = UInt64(settings.windowBatches)
+        guard own.inFlight > window / 4 else { return since + sealAfterNanoseconds }
+        return max(since + sealAfterNanoseconds, own.sealedAt + core.decisionRoundTrip / (window - window / 8))
     }
 
     /// A log that is full for a moment holds clients up; one that stays full, since its disk takes no snapshot, refuses them
@@ -86,13 +89,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         gateway.tell(diskIsFull: isFull)
     }
 
-    /// Whether the oldest own batch has been under way for more than a second. Where several members share a full disk, the log of one of
+    /// Whether the oldest own batch has been in flight for twice the stuck timeout. Where several members share a full disk, the log of one of
     /// them has room for a while longer than the others', and what it takes then stays undecided.
     private var ownBatchWaits: Bool {
         guard own.inFlight > 0, let oldest = store.cell(settings.core.me, settings.generation, own.executed + 1) else {
             return false
         }
-        return now - min(now, oldest.pointee.sealedAt) > 1_000_000_000
+        return now - min(now, oldest.pointee.sealedAt) > 2 * core.timeouts.stuck
     }
 
     public var maySeal: Bool {
@@ -128,6 +131,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let bytes = UnsafeRawBufferPointer(start: payload, count: submission.payloadBytes)
         let checksum = trm_crc32c(0, payload, submission.payloadBytes)
         own.sealed += 1
+        own.sealedAt = now
+        laggards.noteSealed(payloadBytes: submission.payloadBytes, now: now)
         own.digest = BatchDescriptor.chain(own.digest, checksum: checksum, payloadBytes: UInt32(bytes.count))
         let batch = BatchDescriptor(
             lane: settings.core.me, generation: settings.generation, sequence: own.sealed,
@@ -305,80 +310,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         return log.recordsWaiting < 10 ? whole : min(whole, max(3, whole / 5))
     }
 
-    /// Whether one more own batch may be sealed: own execution within a window, and every other replica that keeps up within
-    /// `stragglerFactor` windows (PROTOCOL §3.5).
+    /// Whether one more own batch may be sealed: own execution is within a window, and no member that counts lags too far.
     private var windowIsOpen: Bool {
-        guard own.inFlight < UInt64(window) else { return false }
-        let limit = UInt64(settings.unacknowledgedBatches)
-        guard own.sealed - min(own.sealed, releasedByAll) >= limit else { return true }
-        let members = settings.core.members
-        var within = MemberSet()
-        within.insert(settings.core.me)
-        var behind = MemberSet()
-        for member in 0..<members where member != settings.core.me.index {
-            let id = ReplicaID(member)
-            let lag = own.sealed - min(own.sealed, releasedByOther(id))
-            // A member that this replica cannot hear may keep up through others. A Q2 has every own batch that is executed here.
-            if lag < limit || isSilent(id) { within.insert(id) } else { behind.insert(id) }
-        }
-        if behind.bits == 0 { return true }
-        // Whoever has fallen behind and is not catching up is a straggler and does not count, unless without it no Q2 is left.
-        guard settings.core.quorums.isClassic(within) else { return false }
-        for member in 0..<members where behind.contains(ReplicaID(member)) {
-            let id = ReplicaID(member)
-            // Nobody who kept up can be further behind than this: whoever is has restarted, or was a straggler before.
-            let isFar = own.sealed - min(own.sealed, releasedByOther(id)) > limit + UInt64(settings.windowBatches)
-            guard isFar || isStraggler(id) else { return false }
-        }
-        return true
+        own.inFlight < UInt64(window) && laggards.allowNext(after: own.sealed, core: core, store: store, now: now)
     }
-
-    private func isSilent(_ member: ReplicaID) -> Bool {
-        now - core.heardAt(member) > Self.patience * settings.core.timing.suspicionNanoseconds
-    }
-
-    /// How far a member has executed this lane and has it on its disk: then its buffers are free again.
-    private func releasedByOther(_ member: ReplicaID) -> UInt64 {
-        let status = core.status(of: member)
-        let durable = status.durable(settings.core.me.index)
-        guard durable.generation == settings.generation,
-            status.received(settings.core.me.index).generation == settings.generation
-        else { return 0 }
-        return min(status.released(settings.core.me.index), durable.sequence)
-    }
-
-    /// Notes since when each member that holds the window up has got no further: a disk that stands still is heard, and follows
-    /// what is decided, and releases nothing.
-    private mutating func noteStandstills() {
-        let limit = UInt64(settings.unacknowledgedBatches)
-        releasedByAll = .max
-        for member in 0..<settings.core.members where member != settings.core.me.index {
-            let released = releasedByOther(ReplicaID(member))
-            releasedByAll = min(releasedByAll, released)
-            if own.sealed - min(own.sealed, released) < limit {
-                standstills[member] = MemberStandstill(at: released, since: nil)
-            } else if standstills[member].since == nil || standstills[member].at != released {
-                standstills[member] = MemberStandstill(at: released, since: now)
-            }
-        }
-    }
-    private func standsStill(_ member: ReplicaID) -> Bool {
-        guard let since = standstills[member.index].since else { return false }
-        return now - since > Self.patience * settings.core.timing.suspicionNanoseconds
-    }
-
-    /// Silent for a while, without any progress for longer, or further behind in the order than a voting window: it catches up by
-    /// itself. Without a disk there is little to catch up from, so that the others are more patient: whoever is left behind there
-    /// is lost for good.
-    private func isStraggler(_ member: ReplicaID) -> Bool {
-        if standsStill(member) { return true }
-        let status = core.status(of: member)
-        if status.pointee.flags.contains(.observes) || status.pointee.flags.contains(.stranded) { return true }
-        guard log.device.isDurable else { return isSilent(member) }
-        return now - core.heardAt(member) > settings.core.timing.suspicionNanoseconds
-            || core.learner.commitIndex - min(core.learner.commitIndex, status.pointee.commitIndex)
-                > UInt64(Limits.votesAheadSlots)
-    }
-    /// Suspicion timeouts: 0.2 s.
-    private static var patience: UInt64 { 4 }
 }

@@ -16,8 +16,8 @@ struct BatchAsk {
     }
     mutating func putOff(until time: UInt64) { dueAt = time }
     /// - Parameter most: what the wait grows to, if it is not longer than that at first: what is missing may hold up the whole order.
-    mutating func asked(now: UInt64, wait: UInt64, most: UInt64) {
-        dueAt = now + max(wait, min(wait << UInt64(min(attempts, 7)), most))
+    mutating func asked(now: UInt64, wait: UInt64, most: UInt64, roundTrip: UInt64 = 0) {
+        dueAt = now + roundTrip + max(wait, min(wait << UInt64(min(attempts, 7)), most))
         attempts += 1
     }
     /// A batch came: the rest of an answer may be on its way, so the clock starts anew.
@@ -36,6 +36,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     static var batchesPerRequest: UInt64 { 32 }
     /// Generations of a lane that are asked about at a time.
     private static var requestsPerLane: Int { 4 }
+    /// A gap shows only once news of the batch has arrived, so this wait covers reordering and not distance.
     private static var firstWaitNanoseconds: UInt64 { 400_000 }
 
     mutating func askForBatches() {
@@ -74,12 +75,16 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 requests[count] = request(id, track)
                 count += 1
             }
-            for i in 0..<count { if let request = requests[i] { ask(request, attempt: attempt) } }
+            var roundTrip: UInt64 = 0
+            for i in 0..<count {
+                if let request = requests[i] { roundTrip = max(roundTrip, ask(request, attempt: attempt)) }
+            }
             let wait = max(
                 settings.core.timing.retryNanoseconds, network.patienceNanoseconds,
                 isAlongRing(id) ? Self.ringAnswerNanoseconds : 0)
             asks[lane].asked(
-                now: now, wait: core.randomWait(about: wait), most: 128 * settings.core.timing.retryNanoseconds)
+                now: now, wait: core.randomWait(about: wait), most: 128 * settings.core.timing.retryNanoseconds,
+                roundTrip: roundTrip)
         }
     }
 
@@ -122,12 +127,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         return BatchRequest(lane: lane, generation: track.generation, first: first, last: last)
     }
 
-    mutating func ask(_ request: BatchRequest, attempt: UInt32) {
-        guard let target = holder(of: request, attempt: attempt) else { return }
+    /// Returns the round trip to the member that it asked.
+    mutating func ask(_ request: BatchRequest, attempt: UInt32) -> UInt64 {
+        guard let target = holder(of: request, attempt: attempt) else { return 0 }
         var writer = WireWriter(message, level: network.level)
         request.encode(into: &writer)
         counters.repairsAsked += 1
         transmit(.repair, writer, to: .one(target))
+        return core.timeouts.roundTrip(to: target)
     }
 
     /// Who executed the slot that waits for the batch, and keeps batches that old. Else first the owner, if it lives in that
@@ -148,7 +155,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             }
         }
         // The owner's link carries each batch once along a ring: whoever is nearer has it, too.
-        if attempt == 0, isAlongRing(owner), owner != settings.core.me, let nearest = nearestHolder(of: request) {
+        if attempt == 0, isAlongRing(owner), owner != settings.core.me, let nearest = nearestHolder(of: request),
+            isHeard(nearest)
+        {
             return nearest
         }
         if attempt % 3 == 0, owner != settings.core.me, isHeard(owner),
@@ -167,8 +176,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let members = settings.core.members
         return ReplicaID((settings.core.me.index + 1 + n % (members - 1)) % members)
     }
+    /// Whether a member is worth asking: it speaks on time, and hears this replica.
     private func isHeard(_ member: ReplicaID) -> Bool {
-        isHeard(member, within: settings.core.timing.suspicionNanoseconds)
+        core.timeouts.isOnTime(member, now: now) && core.isHeard(by: member, within: core.timeouts.absence)
     }
 
     // MARK: Answering

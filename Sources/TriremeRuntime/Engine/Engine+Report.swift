@@ -8,6 +8,8 @@ struct Reporting {
     /// Per member, of its disk: what it was given, and how long it takes. Of this replica's own, the log's index.
     var disks = InlineArray<16, DiskMeter>(repeating: DiskMeter())
     var given = InlineArray<16, (lane: Int, position: Position)>(repeating: (0, .empty))
+    /// The highest slot that each had voted for when its disk was last timed.
+    var voted = InlineArray<16, UInt64>(repeating: 0)
     var ownIndex: LogIndex = 0
     /// The highest slot that was known to be decided when everything up to the one before had been executed, and when that was.
     var target: UInt64 = 0
@@ -17,7 +19,7 @@ struct Reporting {
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// State that is older is old enough to send clients elsewhere.
-    private static var lagNanoseconds: UInt64 { 1_000_000_000 }
+    private var lagNanoseconds: UInt64 { 1_000_000_000 + core.timeouts.quorumRoundTrip + core.timeouts.disk }
 
     /// - Parameter unicastMembers: those who are sent copies of their own, one bit each.
     public mutating func report(unicastMembers: UInt16, into report: inout ReplicaReport) {
@@ -37,6 +39,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             // An ordinary election is over sooner.
             report.sequencer = nil
         }
+        report.obstacle = report.sequencer == nil ? ElectionObstacle(core) : .none
+        report.suspicionNanoseconds = core.timeouts.suspicion
+        report.electionNanoseconds = core.timeouts.election
         var decided = core.learner.commitIndex
         for member in 0..<settings.core.members
         where member != me && isHeard(ReplicaID(member), within: hearingNanoseconds) {
@@ -76,8 +81,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.slotsBehind = decided - min(decided, core.status(of: id).pointee.executedSlot)
         told.knows = core.status(of: id).pointee.knows
         told.isByUnicast = unicastMembers & 1 << UInt16(member) != 0
-        // Whoever is silent says nothing of its disk.
-        if !told.isHeard { reporting.disks[member].forget() }
+        told.roundTripNanoseconds = core.timeouts.roundTrip(to: id)
+        told.isSlow = core.timeouts.slowMembers.contains(id) && isHeard(id, within: hearingNanoseconds)
+        // Until a member may vote, it only names the incarnations that it has heard of.
+        let isUnconfirmed = core.status(of: id).echo(of: settings.core.me) == StatusNumber(settings.generation, 0)
+        told.isDeaf =
+            told.isHeard && !isUnconfirmed && core.recalling.isProven
+            && !core.isHeard(by: id, within: ReplicaReport.Member.silenceNanoseconds)
         told.diskNanoseconds = reporting.disks[member].nanoseconds(now: now)
         return told
     }
@@ -90,7 +100,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if diskIsFull { return .diskFull }
         if core.isStranded || fetcher.isActive { return .needsSnapshot }
         if !knowsSequencer { return .noSequencer }
-        return now - min(now, reporting.targetMetAt) > Self.lagNanoseconds ? .behind : .ready
+        return now - min(now, reporting.targetMetAt) > lagNanoseconds ? .behind : .ready
     }
 
     // MARK: Disks
@@ -102,12 +112,30 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if reporting.disks[i].since != nil {
             if status.durable(reporting.given[i].lane) >= reporting.given[i].position {
                 reporting.disks[i].end(now: now)
+                reporting.voted[i] = status.pointee.highestVoted
             }
             return
         }
         for lane in 0..<settings.core.members where status.durable(lane) < status.received(lane) {
             reporting.given[i] = (lane, status.received(lane))
             return reporting.disks[i].begin(now: now)
+        }
+        if status.pointee.votes.last > reporting.voted[i] &+ UInt64(Limits.undecidedSlots) {
+            reporting.disks[i].noteQuickWrite()
+        }
+    }
+    /// Timeouts follow the disks.
+    mutating func noteDisks() {
+        guard log.device.isDurable else { return }
+        for index in 0..<settings.core.members {
+            let member = ReplicaID(index)
+            // Whoever is silent says nothing of its disk.
+            if member != settings.core.me, !isHeard(member, within: hearingNanoseconds) {
+                reporting.disks[index].forget()
+            }
+            let disk = reporting.disks[index]
+            core.timeouts.noteDisk(
+                of: member, nanoseconds: disk.expectedNanoseconds(now: now), isWriting: disk.isWriting(now: now))
         }
     }
     /// At the end of a turn, when records have gone to the disk.

@@ -5,6 +5,7 @@ import TriremeStorage
 import TriremeTransport
 
 struct Rounds {
+    /// Only a limit on the work per turn: no timeout depends on it.
     static let everyNanoseconds: UInt64 = 1_000_000
     /// When the next one is due by the clock.
     private var dueAt: UInt64 = 0
@@ -29,6 +30,7 @@ struct Rounds {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Before anything is sealed.
     mutating func beginRound() {
+        if rounds.isByClock { noteDisks() }
         considerLoss()
         considerStandstill()
         considerRing()

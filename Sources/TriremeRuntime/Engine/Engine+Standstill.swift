@@ -31,6 +31,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // Time in which this process did not run does not count as waiting.
         let pause = now - min(now, progress.turnAt)
         progress.turnAt = now
+        // Turns come with each heartbeat whatever disks and links do, so a longer gap is a pause.
         if pause > 100_000_000, let since = progress.since { progress.since = min(now, since + pause) }
         if own.executed != progress.executed {
             progress.executed = own.executed
@@ -69,7 +70,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     /// After so long without a status a member counts as unreachable for what is decided now.
-    var hearingNanoseconds: UInt64 { 4 * settings.core.timing.suspicionNanoseconds }
+    var hearingNanoseconds: UInt64 { 4 * core.timeouts.absence }
     func isHeard(_ member: ReplicaID, within nanoseconds: UInt64) -> Bool {
         core.heardAt(member) > 0 && now - core.heardAt(member) <= nanoseconds
     }

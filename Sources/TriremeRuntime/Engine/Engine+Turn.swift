@@ -11,13 +11,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// - Returns: when the engine wants its next turn at the latest, in nanoseconds.
     public mutating func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
         guard failure == nil else { return .max }
+        core.advanceClock(now: now, wallClock: wallClock, paused: pause(before: now))
         self.now = now
         counters.turns += 1
         network.level = min(core.versions.level, Versions.newestLevel)
         core.logHasRoom = log.canAppendItems
         core.fullLinkWait = fullLinkWait
         followMembers()
-        step(.tick(now: now, wallClock: wallClock))
         stages.end(.tick, work: 0)
         var arrivals = 0
         while let arrival = network.next() {
@@ -27,6 +27,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         stages.end(.receive, work: arrivals)
         if log.device.isDurable { takeCompletions() }
+        // Timeouts are judged only now that the sockets are read.
+        step(.tick(now: now, wallClock: wallClock))
+        stages.end(.tick, work: 0)
         takeWaiting()
         rounds.begin(now: now)
         if rounds.isNow { beginRound() }
@@ -49,7 +52,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         gateway.turnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
-        return nextDue()
+        turnDueAt = nextDue()
+        return turnDueAt
+    }
+
+    /// How long this replica did not run before a turn that comes late. The pause may have begun while it slept, so the sleep counts, too.
+    private func pause(before next: UInt64) -> UInt64 {
+        let slack = settings.core.timing.heartbeatNanoseconds / 5
+        return next - min(next, max(turnDueAt, now)) > slack ? next - now - slack : 0
     }
 
     private mutating func sealAndOrder() {
@@ -136,7 +146,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if ownWhenSealing > 0, own.inFlight == 0, gateway.pendingSince != nil, !isPacking, maySeal { return now }
         var due = min(core.nextDue, gateway.nextDue(now: now), rounds.turnDueAt)
         if let since = gateway.pendingSince, maySeal, !sealIsBlocked {
-            due = min(due, since + sealAfterNanoseconds)
+            due = min(due, sealDueAt(pendingSince: since))
         }
         if paceHolds { due = min(due, snapshots.pace.opensAt) }
         for lane in 0..<settings.core.members { due = min(due, asks[lane].dueAt ?? .max) }

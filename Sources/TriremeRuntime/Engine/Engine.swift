@@ -27,6 +27,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var gate = Gate()
     let message: UnsafeMutableRawBufferPointer
     var now: UInt64 = 0
+    /// When the last turn wanted the next one.
+    var turnDueAt = UInt64.max
 
     // Lanes (Engine+Batches.swift).
     let store: BatchStore
@@ -35,12 +37,10 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var own = OwnLane()
     /// ``Gateway/isFedByThreads``, read once: every turn needs it.
     let isFedByThreads: Bool
-    var standstills: InlineArray<16, MemberStandstill> = InlineArray(repeating: MemberStandstill())
+    var laggards: Laggards
     /// The gateway had something that was due and could not give it (its buffers wait for the disk): completions change that,
     /// not the clock.
     var sealIsBlocked = false
-    /// How far all other members had released this lane when the turn began to seal.
-    var releasedByAll: UInt64 = 0
     var progress = ClientProgress()
     var reporting = Reporting()
     /// How long the own disk took, for other threads.
@@ -80,6 +80,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     /// When the last batch came, of whichever lane.
     var batchArrivedAt: UInt64 = 0
     var ringChoice = RingChoice()
+    var ringLinks = RingLinks()
 
     // Damage (Engine+Damage.swift).
     var damage: Damage
@@ -116,6 +117,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         fetcher = SnapshotFetcher(settings: settings, blockBytes: log.snapshotBlockBytes)
         server = SnapshotServer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
+        laggards = Laggards(settings, isDurable: log.device.isDurable)
         self.log = log
         self.network = network
         self.pool = pool
@@ -213,6 +215,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .members:
             core.encodeMembers(into: &writer)
             kind = .members
+        case .measurements:
+            core.encodeMeasurements(into: &writer)
+            kind = .measurements
         case .recall(let recall):
             recall.encode(into: &writer)
             kind = .recall
@@ -234,7 +239,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             guard !core.isForgetful else { return }
             var writer = WireWriter(message, level: network.level)
             prepare.encode(into: &writer)
-            counters.elections += 1
+            counters.elections = core.election.candidacies
             transmit(.prepare, writer, to: destination)
         case .promise(let ballot, let from):
             let parts = core.promiseParts(ballot: ballot, from: from)

@@ -33,11 +33,15 @@ public struct EngineSettings: Sendable {
     /// What is taken for the link's rate while less is sent, in bytes a second: what the interface's driver says, else 1 Gbit/s.
     public var catchUpLinkBytesPerSecond: UInt64 = 125_000_000
 
+    /// Whether origins slow down for a slow member, and wait longer for a silent one (PROTOCOL §3.5).
+    public var waitsForSlowMembers = false
+
     /// Clients are refused when nothing of theirs was decided for so long, in nanoseconds; 0: never.
     public var refuseAfterNanoseconds: UInt64 = 0
 
     /// How long the log is idle before an empty record vouches for its last ones, in nanoseconds: long enough to be rare under
     /// load, and short beside the time in which sectors rot.
+    /// No command waits for it.
     public var vouchAfterNanoseconds: UInt64 = 100_000_000
 
     /// In how long all that the durable snapshot and the log hold is read once, to see whether the disk still has it, in nanoseconds:

@@ -36,6 +36,7 @@ struct LinkShare: Sendable {
     func wait(for bytes: Int) -> UInt64 { budget.wait(for: bytes, bytesPerSecond: bytesPerSecond) }
 
     private mutating func measure(_ now: UInt64, _ sentBytes: UInt64) {
+        // A window for averaging, and not a timeout.
         let window: UInt64 = 100_000_000
         guard now - measuredAt >= window else { return }
         let bytes = sentBytes - measuredBytes

@@ -4,10 +4,13 @@
 package struct RingChoice {
     package init() {}
 
+    /// A window for averaging, and not a timeout.
     private static let lookNanoseconds: UInt64 = 100_000_000
     /// How long a choice holds at least.
+    /// Several times the longest round trip, so that the choice is judged by its effect.
     private static let stayNanoseconds: UInt64 = 2_000_000_000
     /// The others have to know of it before batches depend on it.
+    /// Status and batches travel equally far, so two heartbeats are enough at any distance.
     private static let noticeNanoseconds: UInt64 = 10_000_000
 
     /// What the others are told.

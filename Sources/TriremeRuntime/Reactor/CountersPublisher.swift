@@ -6,6 +6,7 @@ import TriremeTransport
 
 /// Fills the counters page: first ``CounterRow/all``, then the report.
 struct CountersPublisher {
+    /// How fresh the costly counters are. No timeout depends on it.
     private static let slowNanoseconds: UInt64 = 100_000_000
     private let options: ReactorOptions
     private let names: [String]

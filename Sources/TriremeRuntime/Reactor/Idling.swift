@@ -1,4 +1,5 @@
 // How a reactor waits for its next turn: whether it polls, and for how long it sleeps. Pure: time is a value, in nanoseconds.
+// Its durations describe the local CPU, and no member or disk.
 
 /// Applies an ``IdleStrategy``, and remembers what that needs from one rest to the next.
 public struct Idling: Sendable {

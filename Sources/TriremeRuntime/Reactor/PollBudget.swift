@@ -1,4 +1,5 @@
-// Whether it pays to poll for a decision on a shared processor. Pure: time is a value, in nanoseconds.
+// Whether it pays to poll for a decision on a shared processor. Pure: time is a value, in nanoseconds. Its durations describe
+// the local scheduler, and no member or disk.
 
 /// A poll that sees its answer spares a wake-up. A poll for a distant member wastes processor time. A poll that yields to a busy
 /// program loses the processor for milliseconds, where a sleeping thread would be woken at once. So the reactor keeps an account of both, and

@@ -5,6 +5,7 @@ import TriremeStorage
 import TriremeTransport
 
 struct Lookout {
+    /// How fresh reports are. No timeout depends on it.
     static let everyNanoseconds: UInt64 = 10_000_000
     /// For what takes system calls.
     private static let slowNanoseconds: UInt64 = 100_000_000
@@ -36,6 +37,8 @@ extension Reactor {
         engine.askForSnapshot(request: snapshotRequest)
         if isReadmissionAsked { engine.allowReadmission() }
         if let successor = takeHandOver() { engine.step(.handOver(to: successor)) }
+        if isRetirementAsked { engine.step(.retire) }
+        engine.log.device.slowDown(by: diskSlowdownFactor)
         if let change = takeSeatChange() { engine.step(.change(change)) }
         if let stranger = engine.network.strangers.takeNotice(now: now) {
             options.tell(.warning(StrangerAdvice.sentence(stranger, at: options.network)))

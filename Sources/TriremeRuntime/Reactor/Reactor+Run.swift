@@ -10,12 +10,15 @@ public protocol ReactorDevice: StorageDevice, ~Copyable {
     mutating func complete(token: UInt64, result: Int32)
     /// Waits until nothing is under way, for so long at most. Returns whether nothing is.
     @discardableResult mutating func drain(nanoseconds: UInt64) -> Bool
+    /// For benchmarks: each operation takes `factor` times as long. 0 and 1 change nothing.
+    mutating func slowDown(by factor: UInt64)
 }
 extension RingDevice: ReactorDevice {}
 extension MemoryDevice: ReactorDevice {
     /// It completes by itself; nothing comes from the ring.
     public mutating func complete(token: UInt64, result: Int32) {}
     public mutating func drain(nanoseconds: UInt64) -> Bool { true }
+    public mutating func slowDown(by factor: UInt64) {}
 }
 
 /// Places in the ring's registered files, and classes of tokens (top byte).
@@ -152,6 +155,7 @@ extension Reactor {
                     ring: ring, options: network, boot: trm_realtime_nanoseconds(), now: trm_monotonic_nanoseconds())
             } catch {
                 // The ring of a process that has just ended keeps its ports until its last writes are over.
+                // Nothing is measured yet. A start that gives up says so, and can be repeated.
                 let patience: UInt64 =
                     switch error.code {
                     case .portInUse: 5_000_000_000
@@ -262,7 +266,8 @@ extension Reactor {
         defer {
             completions.deallocate()
             // A disk that stands still holds up no end: what it may yet write into is not freed then.
-            engine.end { $0.drain(nanoseconds: 1_000_000_000) }
+            let timeout = min(1_000_000_000 + 2 * engine.core.timeouts.disk, 5_000_000_000)
+            engine.end { $0.drain(nanoseconds: timeout) }
         }
         var lookout = Lookout(Reporter(options))
         engine.diskTimes = board.diskTimes

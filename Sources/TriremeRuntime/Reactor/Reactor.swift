@@ -37,6 +37,8 @@ public final class Reactor: @unchecked Sendable {
     private var snapshotRequests: UnsafeMutablePointer<UInt64> { words + 33 }
     private var readmission: UnsafeMutablePointer<UInt64> { words + 34 }
     private var seatChange: UnsafeMutablePointer<UInt64> { words + 35 }
+    private var retirement: UnsafeMutablePointer<UInt64> { words + 36 }
+    private var diskSlowdown: UnsafeMutablePointer<UInt64> { words + 37 }
     /// Bytes read by the start, and those of the snapshot.
     private var progress: UnsafeMutablePointer<UInt64> { words + 48 }
     /// Written before `state` becomes `ended`.
@@ -124,6 +126,14 @@ public final class Reactor: @unchecked Sendable {
         waker.wake()
     }
 
+    /// This replica will end soon. It hands over if it is the sequencer, and avoids the next term.
+    public func retire() {
+        trm_store_release_u64(retirement, 1)
+        waker.wake()
+    }
+    /// For benchmarks: each operation of the disk takes `factor` times as long from now on.
+    package func slowDisk(by factor: UInt64) { trm_store_release_u64(diskSlowdown, factor) }
+
     /// Asks for a snapshot of what has been executed now. Returns the request's number: ``ReplicaReport/snapshotRequest`` says when it is durable.
     public func askForSnapshot() -> UInt64 {
         let request = trm_fetch_add_u64(snapshotRequests, 1) + 1
@@ -170,6 +180,8 @@ public final class Reactor: @unchecked Sendable {
     var isReadmissionAsked: Bool {
         trm_load_relaxed_u64(readmission) != 0 && trm_exchange_u64(readmission, 0) != 0
     }
+    var isRetirementAsked: Bool { trm_load_relaxed_u64(retirement) != 0 && trm_exchange_u64(retirement, 0) != 0 }
+    var diskSlowdownFactor: UInt64 { trm_load_relaxed_u64(diskSlowdown) }
     func takeHandOver() -> ReplicaID? {
         guard trm_load_relaxed_u64(successor) != 0 else { return nil }
         let value = trm_exchange_u64(successor, 0)

@@ -1,4 +1,6 @@
-// What the log of a replica tells: changes between two reports, one line each. Pure: time is a value, in nanoseconds.
+// What the log of a replica tells: changes between two reports, one line each. Pure: time is a value, in nanoseconds. Its durations only
+// limit how much is logged, so they follow no measurement.
+import TriremeCore
 
 /// A line for the log of the process.
 public struct LogLine: Sendable, Equatable {
@@ -16,7 +18,7 @@ public struct Chronicle {
     static let pauseNanoseconds: UInt64 = 500_000_000
 
     private enum Kind: Int, CaseIterable {
-        case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way
+        case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow
     }
 
     /// A replica that has just started has not heard the others yet, and that is no news.
@@ -28,6 +30,10 @@ public struct Chronicle {
     private var isWithoutSequencer = false
     private var silent: [UInt64?]
     private var still: [UInt64?]
+    private var deaf: [Spell]
+    private var slow: [Spell]
+    private var noSequencer = Spell()
+    private var toldObstacle: (obstacle: ElectionObstacle, at: UInt64)?
     private var noQuorum = Spell()
     private var catchingUp = Spell()
     private var progressToldAt: UInt64 = 0
@@ -37,6 +43,8 @@ public struct Chronicle {
     public init(members: Int) {
         silent = Array(repeating: nil, count: members)
         still = silent
+        deaf = Array(repeating: Spell(), count: members)
+        slow = deaf
     }
 
     /// The next line, if there is one. They come in the order of what happened.
@@ -46,6 +54,7 @@ public struct Chronicle {
         let begunAt = begunAt ?? now
         self.begunAt = begunAt
         noteSequencer(report, now)
+        noteElection(report, now)
         noteMembers(report, now)
         noteQuorum(report, now)
         noteCatchUp(report, now)
@@ -86,12 +95,27 @@ public struct Chronicle {
         say(.sequencer, now, .info(text))
     }
 
+    /// Names what is in an election's way, and does so again when that has changed.
+    private mutating func noteElection(_ report: ReplicaReport, _ now: UInt64) {
+        let isWithout = report.sequencer == nil && (report.readiness == .noSequencer || report.readiness == .undecided)
+        _ = noSequencer.note(isWithout, now: now, after: Self.pauseNanoseconds)
+        guard noSequencer.isTold else {
+            toldObstacle = nil
+            return
+        }
+        if let told = toldObstacle, told.obstacle == report.obstacle || now < told.at + Self.pauseNanoseconds { return }
+        toldObstacle = (report.obstacle, now)
+        say(.election, now, .warning("election: \(report.reason)"))
+    }
+
     // MARK: Members
 
     private mutating func noteMembers(_ report: ReplicaReport, _ now: UInt64) {
         for (member, state) in report.members.enumerated() {
             noteDisk(state, of: member, report, now)
             guard member != report.me else { continue }
+            noteLink(state, to: member, now)
+            noteSpeed(state, of: member, now)
             if state.isHeard {
                 if let since = silent[member] {
                     silent[member] = nil
@@ -107,6 +131,25 @@ public struct Chronicle {
                 let text = isNew ? "has not been heard since this one started" : "has fallen silent"
                 say(.member, now, .warning("member: replica \(member) \(text)"))
             }
+        }
+    }
+    private mutating func noteLink(_ state: ReplicaReport.Member, to member: Int, _ now: UInt64) {
+        switch deaf[member].note(state.isDeaf, now: now, after: 4 * Self.pauseNanoseconds) {
+        case .begun:
+            let text =
+                "network: replica \(member) is heard here, but does not hear this replica; check the link from here to it"
+            say(.link, now, .warning(text))
+        case .ended where state.isHeard: say(.link, now, .info("network: replica \(member) hears this replica again"))
+        case .ended, .unchanged: break
+        }
+    }
+    private mutating func noteSpeed(_ state: ReplicaReport.Member, of member: Int, _ now: UInt64) {
+        switch slow[member].note(state.isSlow, now: now, after: 4 * Self.pauseNanoseconds) {
+        case .begun:
+            say(.slow, now, .warning("member: replica \(member) is slow; check its CPUs and its disk"))
+        case .ended where state.silentNanoseconds < Self.pauseNanoseconds / 5:
+            say(.slow, now, .info("member: replica \(member) keeps up again"))
+        case .ended, .unchanged: break
         }
     }
     private mutating func noteDisk(

@@ -5,6 +5,8 @@ struct DiskMeter {
     /// Since when the disk has had what is being timed; `nil`: nothing is.
     private(set) var since: UInt64?
     private var smoothed: UInt64 = 0
+    private var last: UInt64 = 0
+    private var endedAt: UInt64 = 0
 
     mutating func begin(now: UInt64) { since = now }
     /// Returns how long it took.
@@ -12,12 +14,19 @@ struct DiskMeter {
         guard let since else { return 0 }
         let took = now - min(now, since)
         smoothed = smoothed == 0 ? took : smoothed - smoothed / 8 + took / 8
+        (last, endedAt) = (took, now)
         self.since = nil
         return took
     }
+    /// The disk has written something too quickly to be timed.
+    mutating func noteQuickWrite() { last = 0 }
     /// What is being timed will never be heard of again.
     mutating func forget() { since = nil }
 
     /// As of late; or how long the disk has stood still, where that is more.
     func nanoseconds(now: UInt64) -> UInt64 { max(smoothed, since.map { now - min(now, $0) } ?? 0) }
+    /// What the next write will likely take. Timeouts need it as soon as a disk turns slow, so it is not smoothed.
+    func expectedNanoseconds(now: UInt64) -> UInt64 { max(last, since.map { now - min(now, $0) } ?? 0) }
+    /// Whether the disk writes at least half of the time.
+    func isWriting(now: UInt64) -> Bool { since != nil || now <= endedAt + last }
 }

@@ -2,10 +2,16 @@
 import TriremeCore
 
 extension ReplicaReport {
-    private static let own = ["readiness", "sequencer", "progressBytes", "progressTotalBytes", "way"]
+    private static let own = [
+        "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
+        "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds",
+    ]
     private static func names(ofMember member: Int) -> [String] {
-        ["SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion"]
-            .map { "member\(member)\($0)" }
+        [
+            "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
+            "RoundTripNanoseconds", "IsSlow", "IsDeaf",
+        ]
+        .map { "member\(member)\($0)" }
     }
     /// What these counters mean, for ``CounterRow``'s readers.
     public static let explanations: [(name: String, sentence: String)] = [
@@ -17,15 +23,21 @@ extension ReplicaReport {
             "way",
             "How batches reach the others: 0 by multicast, 1 by unicast, 2 along a ring, 3 along a ring since multicast does not work."
         ),
+        ("electionObstacle", "While no sequencer is known: what is in the election's way; 0: nothing that is known."),
+        ("suspicionTimeoutNanoseconds", "How long the sequencer may leave a question unanswered at present."),
+        ("electionTimeoutNanoseconds", "How long a candidate may take at present."),
         (
             "member0SilentNanoseconds",
-            "How long member 0 has not been heard; 0 for this replica. Each member has these six."
+            "How long member 0 has not been heard; 0 for this replica. Each member has these nine."
         ),
         ("member0SlotsBehind", "Decided slots that it has not executed."),
         ("member0DiskNanoseconds", "How long its disk takes for a batch."),
         ("member0IsByUnicast", "1 while it gets copies of its own instead of multicast."),
         ("member0Level", "Highest level that it offers."),
         ("member0StateMachineVersion", "Newest version of the state machine that it has; 1 while level 1 is in force."),
+        ("member0RoundTripNanoseconds", "The shortest recent round trip to it; 0: not measured."),
+        ("member0IsSlow", "1 while it pauses all the time, or its disk is far slower than the others'."),
+        ("member0IsDeaf", "1 while it is heard here and does not hear this replica."),
     ]
     public static func names(members: Int) -> [String] { own + (0..<members).flatMap(names(ofMember:)) }
     /// Whether a counter is part of a report, which people read as sentences.
@@ -41,6 +53,9 @@ extension ReplicaReport {
         body(progressBytes)
         body(progressTotalBytes)
         body(way.rawValue)
+        body(obstacle.rawValue)
+        body(suspicionNanoseconds)
+        body(electionNanoseconds)
         for member in members {
             body(member.silentNanoseconds)
             body(member.slotsBehind)
@@ -48,6 +63,9 @@ extension ReplicaReport {
             body(member.isByUnicast ? 1 : 0)
             body(UInt64(member.knows.level))
             body(UInt64(member.knows.machine))
+            body(member.roundTripNanoseconds)
+            body(member.isSlow ? 1 : 0)
+            body(member.isDeaf ? 1 : 0)
         }
     }
 
@@ -72,6 +90,9 @@ extension ReplicaReport {
         progressTotalBytes = values["progressTotalBytes"] ?? 0
         versions = Self.versions(values["level"], values["stateMachineVersion"])
         way = values["way"].flatMap(Way.init) ?? .multicast
+        obstacle = values["electionObstacle"].flatMap(ElectionObstacle.init(rawValue:)) ?? .none
+        suspicionNanoseconds = values["suspicionTimeoutNanoseconds"] ?? 0
+        electionNanoseconds = values["electionTimeoutNanoseconds"] ?? 0
         epoch = UInt32(clamping: values["epoch"] ?? 1)
         role = values["isForgetful"] == 1 ? .observer : values["isSequencer"] == 1 ? .sequencer : .follower
         for member in 0..<count {
@@ -81,6 +102,9 @@ extension ReplicaReport {
             members[member].diskNanoseconds = found[2]
             members[member].isByUnicast = found[3] == 1
             members[member].knows = Self.versions(found[4], found[5])
+            members[member].roundTripNanoseconds = found[6]
+            members[member].isSlow = found[7] == 1
+            members[member].isDeaf = found[8] == 1
             if found[0] == 0 { me = member }
         }
     }

@@ -27,16 +27,22 @@ public struct ReplicaReport: Sendable, Equatable {
         public var diskNanoseconds: UInt64 = 0
         /// It does not hear this replica's multicast, and is sent copies of its own.
         public var isByUnicast = false
+        /// The shortest recent round trip to it; 0: not measured.
+        public var roundTripNanoseconds: UInt64 = 0
+        /// It pauses all the time, or its disk is far slower than the others'.
+        public var isSlow = false
+        /// It is heard here, and does not hear this replica.
+        public var isDeaf = false
         /// What it offers to speak and execute, when it was last heard.
         public var knows = Versions.first
 
         /// What the order says of its place. Not in the counters.
         public var seat = Seat()
 
-        /// After so long a member counts as silent.
+        /// After so long a member is reported as silent. Heartbeats stream at any distance, and no decision depends on it.
         public static let silenceNanoseconds: UInt64 = 500_000_000
         public var isHeard: Bool { silentNanoseconds < Self.silenceNanoseconds }
-        /// After so long a disk counts as standing still.
+        /// After so long a disk is reported as stalled. No decision depends on it.
         public static let standstillNanoseconds: UInt64 = 1_000_000_000
         public var isDiskStill: Bool { diskNanoseconds >= Self.standstillNanoseconds }
         public init() {}
@@ -50,6 +56,11 @@ public struct ReplicaReport: Sendable, Equatable {
     public var round: UInt32 = 0
     /// Why the present sequencer took the place of another one; of use at the change alone.
     public var electionCause = ElectionCause.handOver
+    /// Why there is no sequencer, while there is none.
+    public var obstacle = ElectionObstacle.none
+    /// The present suspicion timeout and election timeout.
+    public var suspicionNanoseconds: UInt64 = 0
+    public var electionNanoseconds: UInt64 = 0
     public var way = Way.multicast
     public var commitIndex: UInt64 = 0
     public var executedSlot: UInt64 = 0
@@ -79,6 +90,12 @@ public struct ReplicaReport: Sendable, Equatable {
         return zip(members, other.members).contains {
             $0.isHeard != $1.isHeard || $0.isByUnicast != $1.isByUnicast || $0.isDiskStill != $1.isDiskStill
         }
+    }
+
+    /// Why this replica is not ready, after "not ready: ". Without a sequencer it names what is in the election's way.
+    public var reason: String {
+        guard sequencer == nil, readiness == .noSequencer || readiness == .undecided else { return readiness.sentence }
+        return "no member is the sequencer at present: \(obstacle.sentence)"
     }
 
     /// Which way batches take, and why.

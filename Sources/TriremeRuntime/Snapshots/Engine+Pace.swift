@@ -5,6 +5,7 @@ import TriremeTransport
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// How long a partial batch waits where the log is small, and for how long that goes on after the load has fallen.
+    /// Both trade latency for room in the log, and wait for no answer.
     private static var packedNanoseconds: UInt64 { 10_000_000 }
     private static var packingNanoseconds: UInt64 { 60_000_000_000 }
 

@@ -5,6 +5,7 @@ import TriremeStorage
 import TriremeTransport
 
 struct Snapshots {
+    /// How soon a full disk is tried again. That waits for an operator, and for no member or write.
     static let retryNanoseconds: UInt64 = 1_000_000_000
     var isWanted = false
     /// Another replica needs it. Without a disk none is written for any other reason.

@@ -73,10 +73,14 @@ struct SnapshotFetcher: ~Copyable {
     /// Nothing is executed while another state is on its way in.
     var holdsExecution: Bool { phase == .naming || phase == .restoring }
 
+    /// The core has waited for the logs already when it says "stranded", so this only lets a flicker pass.
     private static var patienceNanoseconds: UInt64 { 20_000_000 }
+    /// The wait for an offer, beyond the round trip. It doubles, and a late offer still counts.
     private static var askNanoseconds: UInt64 { 20_000_000 }
     /// A pull is repeated after so long without a piece. The wait doubles each time, up to sixteen times; then another donor is asked.
-    private static var pullNanoseconds: UInt64 { 50_000_000 }
+    private func pullTimeout(_ core: borrowing ReplicaCore) -> UInt64 {
+        50_000_000 + core.timeouts.roundTrip(to: donor) + min(core.timeouts.disk, 1_000_000_000)
+    }
     private static var attemptsMaximum: UInt64 { 5 }
     /// Attempts with a donor that has given nothing yet: its disk may stand still, and going to another one loses nothing.
     private static var firstAttemptsMaximum: UInt64 { 2 }
@@ -188,7 +192,7 @@ struct SnapshotFetcher: ~Copyable {
         let member = ReplicaID(members[(firstAsked + Int(attempts)) % members.count])
         let request = SnapshotRequest(above: wantedAbove(core))
         network.send(.snapshotRequest, to: member) { request.encode(into: &$0) }
-        dueAt = now + Self.askNanoseconds << min(attempts, 3)
+        dueAt = now + core.timeouts.roundTrip(to: member) + Self.askNanoseconds << min(attempts, 3)
         attempts += 1
     }
 
@@ -309,7 +313,7 @@ struct SnapshotFetcher: ~Copyable {
             guard dueAt <= now else { return }
             attempts += 1
             pace.requestedAgain(attempts: attempts)
-            let isSilent = now - core.heardAt(donor) > 4 * settings.core.timing.suspicionNanoseconds
+            let isSilent = now - core.heardAt(donor) > 4 * core.timeouts.absence
             let maximum = hasGiven ? Self.attemptsMaximum : Self.firstAttemptsMaximum
             guard attempts <= maximum, !isSilent else { return askAnother(now, &core, &log) }
         }
@@ -320,7 +324,7 @@ struct SnapshotFetcher: ~Copyable {
         asked = first..<(pieces.firstHeld(in: first..<most) ?? most)
         let pull = SnapshotPull(name: file.name, block: block, offset: UInt32(first), bytes: UInt32(asked.count))
         network.send(.snapshotPull, to: donor) { pull.encode(into: &$0) }
-        dueAt = now + Self.pullNanoseconds << min(attempts, 4)
+        dueAt = now + pullTimeout(core) << min(attempts, 4)
     }
 
     /// A piece has come.
@@ -339,7 +343,7 @@ struct SnapshotFetcher: ~Copyable {
         UnsafeMutableRawBufferPointer(rebasing: block[place]).copyMemory(from: bytes)
         hasGiven = true
         attempts = 0
-        dueAt = now + Self.pullNanoseconds
+        dueAt = now + pullTimeout(core)
         // A donor with smaller batches sends more pieces for the same bytes: fewer bytes are asked for then.
         if place.upperBound < asked.upperBound {
             pieceBytes = min(pieceBytes, max(bytes.count, Limits.batchBytesMinimum - Limits.headerBytes))

@@ -9,10 +9,12 @@ struct SnapshotServer: ~Copyable {
     /// Tokens of pieces under way, above those of all buffers.
     static let firstToken: UInt32 = 1 << 31
     /// How long after the last pull the former file is kept, and how long in all.
+    /// Pulls come a round trip and a write apart. If they take longer, the fetcher starts again with the next snapshot.
     private static let keepNanoseconds: UInt64 = 2_000_000_000
     private static let keepLongestNanoseconds: UInt64 = 600_000_000_000
     private static let restNanoseconds: UInt64 = 60_000_000_000
     /// At most one snapshot is taken on request in so long.
+    /// It only limits work: the request is repeated.
     private static let takeNanoseconds: UInt64 = 100_000_000
 
     private struct Block {

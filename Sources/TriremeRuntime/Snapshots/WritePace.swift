@@ -83,6 +83,7 @@ public struct WritePace: Sendable {
 
     public mutating func hadToWait(now: UInt64) { boundAt = now }
     /// Whether batches have had to wait within the last second: the snapshot is then written without pauses.
+    // The second only smooths a warning.
     public func isBinding(now: UInt64) -> Bool { boundAt.map { now - min(now, $0) < 1_000_000_000 } ?? false }
 
     // MARK: What would be enough
@@ -93,6 +94,7 @@ public struct WritePace: Sendable {
             return
         }
         let elapsed = now - min(now, since.at)
+        // A window for averaging, and not a timeout.
         guard elapsed >= 1_000_000_000 else { return }
         let rate = (end - min(end, since.end)) / max(1, elapsed / 1_000_000) * 1_000
         growth = max(rate, growth - growth / 16)

@@ -58,7 +58,8 @@ package enum ClusterFile {
                 Configuration.Member(
                     id: member.int("id") ?? 0, address: member.string("address") ?? "",
                     respPort: try member.port("respPort"), formerAddress: member.string("formerAddress"),
-                    adminAddress: member.string("adminAddress"), benchAddress: member.string("benchAddress")))
+                    adminAddress: member.string("adminAddress"), benchAddress: member.string("benchAddress"),
+                    site: member.string("site")))
         }
         var read = Configuration(clusterID: clusterID, members: list, interface: file.string("interface") ?? "")
         read.group.address = file.string("group.address") ?? read.group.address
@@ -74,6 +75,13 @@ package enum ClusterFile {
         read.mtu = file.int("mtu")
         read.io = try file.choice("io", default: read.io)
         read.ordering = try file.choice("ordering", default: read.ordering)
+        read.sequencer = file.string("sequencer").map(Configuration.Sequencer.init(word:)) ?? read.sequencer
+        read.timeouts.suspicionMinMilliseconds =
+            file.int("timeouts.suspicionMinMilliseconds") ?? read.timeouts.suspicionMinMilliseconds
+        read.timeouts.suspicionMaxMilliseconds = file.int("timeouts.suspicionMaxMilliseconds")
+        read.timeouts.electionMaxMilliseconds =
+            file.int("timeouts.electionMaxMilliseconds") ?? read.timeouts.electionMaxMilliseconds
+        read.waitsForSlowMembers = file.bool("waitForSlowMembers") ?? read.waitsForSlowMembers
         read.partitions = file.int("partitions") ?? read.partitions
         read.execution = try file.choice("execution", default: read.execution)
         read.announcedMembers = file.int("announcedMembers") ?? read.announcedMembers

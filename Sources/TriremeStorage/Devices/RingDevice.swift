@@ -20,6 +20,8 @@ public struct RingDevice: StorageDevice, ~Copyable {
         var count: UInt32 = 0
         var token: UInt64 = 0
         var memory: UnsafeMutableRawPointer?
+        /// 0 unless the device is slowed down.
+        var startedAt: UInt64 = 0
     }
 
     public let directory: DataDirectory
@@ -36,6 +38,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
     private let completions: UnsafeMutablePointer<StorageCompletion>
     private var firstCompletion = 0
     private var completionCount = 0
+    private var slowdown: UInt64 = 0
+    /// When each completion may be taken.
+    private var readyAt = InlineArray<64, UInt64>(repeating: 0)
     /// While the log starts.
     private var readAhead: ReadAheadRing?
 
@@ -63,6 +68,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
         self.firstFile = firstFile
     }
 
+    /// For benchmarks: holds each completion back until its operation has taken `factor` times as long.
+    public mutating func slowDown(by factor: UInt64) { slowdown = factor }
+
     // MARK: asynchronous
 
     private mutating func begin(_ file: StorageFile, _ offset: UInt64, _ token: UInt64) -> Int {
@@ -72,6 +80,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
         let slot = Int(free[freeCount])
         operations[slot] = Operation(
             isActive: true, file: firstFile + UInt32(DataDirectory.index(of: file)), offset: offset, token: token)
+        if slowdown > 1 { operations[slot].startedAt = trm_monotonic_nanoseconds() }
         return slot
     }
     public mutating func write(
@@ -131,6 +140,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
         precondition(token >> 56 == Self.tokenClass && slot < Self.capacity && operations[slot].isActive)
         (completions + (firstCompletion + completionCount) % Self.capacity).initialize(
             to: StorageCompletion(token: operations[slot].token, result: Int(result)))
+        let started = operations[slot].startedAt
+        readyAt[(firstCompletion + completionCount) % Self.capacity] =
+            started == 0 ? 0 : started + slowdown * (trm_monotonic_nanoseconds() - started)
         completionCount += 1
         operations[slot].isActive = false
         free[freeCount] = UInt8(slot)
@@ -157,6 +169,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
     public mutating func next() -> StorageCompletion? {
         if deferredCount > 0 { submitDeferred() }
         guard completionCount > 0 else { return nil }
+        if readyAt[firstCompletion] > 0, trm_monotonic_nanoseconds() < readyAt[firstCompletion] { return nil }
         defer {
             firstCompletion = (firstCompletion + 1) % Self.capacity
             completionCount -= 1

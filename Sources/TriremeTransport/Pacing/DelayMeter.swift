@@ -3,6 +3,7 @@
 /// One-way delays of one sender, less the least of the last seconds: what remains are queues. The clocks of two machines
 /// differ, and drift by some 50 µs a second; so only differences count, and the least is forgotten after two to four seconds.
 public struct DelayMeter: Sendable {
+    /// It follows from the drift of clocks, and not from distance.
     public static let bucketNanoseconds: UInt64 = 2_000_000_000
 
     private var older = Int64.max

@@ -8,6 +8,7 @@ public struct Pacer: Sendable {
     public static let creditNanoseconds: UInt64 = 2_000_000
     static let creditBytes: UInt64 = 4 * 61_440
     /// An advice that is not repeated for so long is void: its receiver may be gone.
+    /// Advice streams at least every 200 ms at any distance.
     public static let validNanoseconds: UInt64 = 500_000_000
 
     /// The rate to begin with where nothing is known of the links, in bytes a second, and what is sent before it rises by half: a

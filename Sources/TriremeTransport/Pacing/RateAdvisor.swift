@@ -40,6 +40,7 @@ public struct RateAdvisor: Sendable {
     /// Four targets, within bounds: the least wait of some eight batches tells a standing queue from two that met.
     static let periodTargets = 4.0
     static let periodBytes = Int(targetBytes * periodTargets)
+    /// Queueing delay is measured beyond the least delay, so distance does not show in it. The period follows the link's rate.
     static let periodNanoseconds: ClosedRange<Double> = 2_000_000...200_000_000
     /// Now and then queues are drained, so that delays without them are seen again (``DelayMeter``): twice in the time for which
     /// those are remembered, for two periods.

@@ -1,10 +1,9 @@
-// Whose multicast arrives here. Every member multicasts a status each 5 ms, so one that falls silent is noticed long before anybody
-// suspects it. Pure: time is a value, in nanoseconds.
+// Whose multicast arrives here. Every member multicasts a status each 5 ms, at any distance, so silence needs no
+// measurement. Pure: time is a value, in nanoseconds.
 import TriremeCore
 
 public struct Hearing: Sendable {
-    /// Silence of so long is noticed. Shorter than the 50 ms after which a sequencer is suspected, longer than a busy machine takes a
-    /// processor away.
+    /// Silence of so long is noticed. It is longer than a busy machine takes a CPU away, and a mistake costs only some probes.
     public static let silenceNanoseconds: UInt64 = 25_000_000
     static let checkNanoseconds: UInt64 = 5_000_000
 

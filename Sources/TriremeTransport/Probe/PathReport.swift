@@ -10,6 +10,7 @@ public enum PathChange: Equatable, Sendable {
 }
 
 public struct PathReport: Sendable {
+    /// These two only limit how much is logged.
     static let everyNanoseconds: UInt64 = 500_000_000
     /// A larger MTU is reported after it has lasted this long, since it is found in steps.
     static let steadyNanoseconds: UInt64 = 3_000_000_000

@@ -40,6 +40,7 @@ public struct PathSizes: Sendable {
     /// … and this slowly for ever after.
     public static let slowNanoseconds: UInt64 = 500_000_000
     /// Rounds in a row in which a size must be lost, and a smaller one arrive, to count as too long.
+    /// Answers name their round, however late they come. So the intervals do not depend on the round trip.
     public static let lossesInRow: UInt64 = 3
 
     private struct Peer {

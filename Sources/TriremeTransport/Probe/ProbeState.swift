@@ -81,6 +81,7 @@ public struct ProbeState: ~Copyable, Sendable {
     public enum Reach: UInt8, Sendable { case unknown, multicast, unicast }
 
     /// Probes follow one another this fast while something is unknown.
+    /// Losses are judged by the numbers that a reply names, and never by the clock. So no interval here depends on the round trip.
     public static let fastNanoseconds: UInt64 = 20_000_000
     /// … and this slowly for ever after, so that a path that breaks or heals is noticed.
     public static let slowNanoseconds: UInt64 = 1_000_000_000

@@ -1,4 +1,4 @@
-// The four sockets of a replica, opened once at start. Nobody joins their own groups.
+// The four sockets that a replica shares among all members, opened once at start. Nobody joins their own groups.
 import CTrireme
 import Glibc
 import TriremeCore
@@ -10,9 +10,9 @@ public struct Sockets: ~Copyable {
         case data = 0
         /// Receives other lanes' control messages by multicast.
         case control = 1
-        /// Receives what is for this replica alone; sends all control messages.
+        /// Receives what is for this replica alone; multicasts control messages.
         case unicast = 2
-        /// Sends batches: it alone has the segment size and the large send buffer.
+        /// Sends batches, with the segment size. ``PeerSockets`` send those for members that may be switched off.
         case transmit = 3
     }
 
@@ -58,14 +58,23 @@ public struct Sockets: ~Copyable {
         unicast.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
         descriptors[Role.unicast.rawValue] = try Self.open(unicast, groups: []) { Self.absence(of: member, $0) }
 
-        var transmit = receive
-        transmit.receive_buffer_bytes = 0
-        // Others accept only what comes from this address, whichever others the interface has.
-        transmit.bind_address = member.address
-        transmit.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
+        var transmit = Self.sendOptions(options, interface: interface)
         // Own batches may fit one datagram each, and those of others not, which are sent for repair.
         transmit.segment_bytes = Self.segmentBytes(plan, offloads: options.segmentationOffload)
         descriptors[Role.transmit.rawValue] = try Self.open(transmit, groups: [])
+    }
+
+    /// The options of a socket that only sends.
+    static func sendOptions(_ options: UDPNetworkOptions, interface: trm_interface) -> trm_udp_options {
+        var socket = trm_udp_options()
+        socket.interface_index = interface.index
+        socket.interface_address = interface.address
+        socket.loop = true
+        socket.ttl = 1
+        // Others accept only what comes from this address, whichever others the interface has.
+        socket.bind_address = options.members.first { $0.id == options.origin.me }!.address
+        socket.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
+        return socket
     }
 
     deinit {
@@ -76,15 +85,14 @@ public struct Sockets: ~Copyable {
 
     /// Puts the descriptors at `first` and the three places after it of the ring's registered files.
     func register(with ring: OpaquePointer, first: UInt32) throws(TransportError) {
-        for index in 0..<4 {
-            let result = trm_ring_update_file(ring, first + UInt32(index), descriptors[index])
-            guard result >= 0 else {
-                throw TransportError(
-                    .ring,
-                    "io_uring: place \(first + UInt32(index)) of the registered files refused a socket: \(String(cString: strerror(-result)))"
-                )
-            }
-        }
+        for index in 0..<4 { try Self.register(descriptors[index], at: first + UInt32(index), with: ring) }
+    }
+    static func register(_ descriptor: Int32, at place: UInt32, with ring: OpaquePointer) throws(TransportError) {
+        let result = trm_ring_update_file(ring, place, descriptor)
+        guard result < 0 else { return }
+        throw TransportError(
+            .ring,
+            "io_uring: place \(place) of the registered files refused a socket: \(String(cString: strerror(-result)))")
     }
 
     /// The interface's MTU at this moment; nil where it is gone.
@@ -103,7 +111,7 @@ public struct Sockets: ~Copyable {
         return trm_udp_granted(self[role], &buffers) == 0 ? 2 * Int(buffers.receive_bytes) : 0
     }
 
-    private static func segmentBytes(_ plan: FragmentPlan, offloads: Bool) -> UInt16 {
+    static func segmentBytes(_ plan: FragmentPlan, offloads: Bool) -> UInt16 {
         offloads && !plan.fitsWhole(frameBytes: Limits.batchBytesMaximum) ? UInt16(plan.segmentBytes) : 0
     }
     /// From now on the kernel cuts what it is given as the plan says.
@@ -151,7 +159,7 @@ public struct Sockets: ~Copyable {
         return TransportError(.interface, message)
     }
 
-    private static func open(
+    static func open(
         _ options: trm_udp_options, groups: [UInt32], explain: (Int32) -> TransportError? = { _ in nil }
     ) throws(TransportError) -> Int32 {
         var options = options

@@ -17,6 +17,7 @@ public struct Stranger: Equatable, Sendable {
 /// A table of fixed size. Each stranger is told when it is first heard, and then once an hour for as long as it goes on. Whoever
 /// invents addresses cannot fill the log: a few sentences may come at once, after that one a minute.
 public struct Strangers: Sendable {
+    /// These only limit how much is logged.
     public static let againNanoseconds: UInt64 = 3_600_000_000_000
     public static let sentencesAtOnce = 16
     public static let sentenceNanoseconds: UInt64 = 60_000_000_000

@@ -58,6 +58,7 @@ extension UDPNetwork {
             most: min(Self.sharedBytes, min(plan.segmentBytes, Limits.batchBytesMaximum) - frameBytes), isBatch: true)
         lastControl.slots[Transmission.multicastBit.trailingZeroBitCount] = slot
     }
+    /// One heartbeat.
     private static var apartNanoseconds: UInt64 { 5_000_000 }
 
     /// Puts a message behind the one before, if that goes to the same members and the kernel has not taken it yet. All members have to
@@ -118,9 +119,13 @@ extension UDPNetwork {
         }
         controlSlots.append(slot, bytes, count)
         if padding > 0 { controlSlots.append(slot, zeros, padding) }
-        let file = options.firstFile + UInt32(Sockets.Role.unicast.rawValue)
+        // The two ports below the members' own belong to the multicast groups.
+        let peer = Int(port) - Int(options.port) - 2
+        let file =
+            peer < 0 ? options.firstFile + UInt32(Sockets.Role.unicast.rawValue) : peerSockets.file(to: peer, .control)
+        let flags = peer < 0 ? 0 : PeerSockets.flags
         let token = TransportToken.make(.sendControl, slot)
-        guard trm_ring_sendmsg(ring, file, controlSlots.header(slot), 0, token) == 0 else {
+        guard trm_ring_sendmsg(ring, file, controlSlots.header(slot), flags, token) == 0 else {
             controlSlots.release(slot)
             counters.controlSendsDropped &+= 1
             return nil

@@ -5,6 +5,7 @@ import TriremeCore
 
 extension UDPNetwork {
     /// How soon groups are joined anew, at first and at the latest.
+    /// Joining talks to the local switch alone, and the wait doubles.
     private static var rejoinNanoseconds: ClosedRange<UInt64> { 100_000_000...10_000_000_000 }
 
     /// Loopback carries what its interface says.
@@ -89,6 +90,7 @@ extension UDPNetwork {
         // What was made for the kernel to cut has to be with it before the socket cuts otherwise.
         _ = trm_ring_submit(ring)
         sockets.cut(next, offloads: offloads)
+        peerSockets.cut(segmentBytes: Sockets.segmentBytes(next, offloads: offloads))
         plan = next
         cutAt = now
     }
@@ -96,7 +98,7 @@ extension UDPNetwork {
     /// The kernel would not cut a frame: the interface carries less than before (EMSGSIZE, EINVAL), or leaves the cutting to no one (EIO: no
     /// checksum offload, before Linux 6.11; a tunnel).
     mutating func cuttingRefused() {
-        // Frames that were under way when the plan changed are refused, too.
+        // The local kernel also refuses frames that were in flight when the plan changed.
         guard cutAt == 0 || now > cutAt + 10_000_000 else { return }
         let before = paths.ceiling
         readInterface()

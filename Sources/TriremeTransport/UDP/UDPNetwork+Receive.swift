@@ -109,6 +109,7 @@ extension UDPNetwork {
             return nil
         case .control(let kind, let from, let bodyBytes):
             addresses.heard(from, from: open.source)
+            peerSockets.heard(from, now: now)
             if !options.unicastOnly {
                 // What follows a batch says nothing about the control messages' own group.
                 if open.role == .control {
@@ -223,6 +224,9 @@ extension UDPNetwork {
             if probe.answersPaths, asksPaths { paths.met(from, boot: probe.boot, now: now) }
         } else if kind == .probeReply, let reply = ProbeReply(reading: body.bytes) {
             probes.received(reply, from: from, now: now)
+            if reply.boot == probes.boot {
+                peerSockets.noteReply(of: from, unicastProbe: reply.heard[Int(ProbeWay.unicast.rawValue)], now: now)
+            }
         } else if kind == .rateAdvice, let advice = RateAdvice(reading: body.bytes) {
             pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)
         } else if kind == .pathQuestion, body.count >= PathQuestion.bytes {

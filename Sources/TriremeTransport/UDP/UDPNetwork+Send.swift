@@ -88,9 +88,12 @@ extension UDPNetwork {
             transmission.isStamped = true
         }
         let (bytes, fragments) = fill(slot, index, &transmission)
-        let file = options.firstFile + UInt32(Sockets.Role.transmit.rawValue)
+        let (file, flags) =
+            byMulticast || peerSockets.isReached(bit, now: now)
+            ? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
+            : (peerSockets.file(to: bit, .batches), PeerSockets.flags)
         let token = TransportToken.make(.sendBatch, slot)
-        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), 0, token) == 0 else {
+        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, token) == 0 else {
             batchSlots.release(slot)
             return false
         }

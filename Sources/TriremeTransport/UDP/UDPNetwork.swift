@@ -14,7 +14,7 @@ import TriremeCore
 public struct UDPNetwork: Network, ~Copyable {
     private let pinned = Pinned()
     /// Places that it uses in the ring's registered files and buffer groups.
-    public static let files: UInt32 = 4
+    public static let files: UInt32 = 4 + PeerSockets.files
     public static let bufferGroups: UInt16 = 3
 
     public internal(set) var options: UDPNetworkOptions
@@ -32,6 +32,7 @@ public struct UDPNetwork: Network, ~Copyable {
 
     let ring: OpaquePointer
     var sockets: Sockets
+    var peerSockets: PeerSockets
     var verifier: DatagramVerifier
     var addresses: UnicastAddresses
     public var strangers = Strangers()
@@ -53,6 +54,7 @@ public struct UDPNetwork: Network, ~Copyable {
 
     /// When batches had to wait for buffers here, or this replica for a processor.
     private var lateAt: UInt64 = 0
+    // Local: half a second covers a round of fast probes.
     var isLate: Bool { lateAt > 0 && now < lateAt + 500_000_000 }
     var dataRing: ReceiveRing
     var controlRing: ReceiveRing
@@ -106,6 +108,8 @@ public struct UDPNetwork: Network, ~Copyable {
             throw refusal
         }
         try sockets.register(with: ring, first: options.firstFile)
+        let peerSockets = try PeerSockets(
+            options, interface: interface, plan: plan, ring: ring, firstFile: options.firstFile + 4)
         let datagram = joined || !pieces ? WireFormat.datagramBytesMaximum : plan.segmentBytes
         // Room for the longest prefix, a datagram, and no sharing of cache lines.
         let stride = (datagram + ReceiveRing.prefixBytesMaximum + 63) / 64 * 64
@@ -169,6 +173,7 @@ public struct UDPNetwork: Network, ~Copyable {
         self.controlRing = controlRing
         self.unicastRing = unicastRing
         self.sockets = sockets
+        self.peerSockets = peerSockets
     }
 
     deinit {

@@ -85,6 +85,9 @@ extension Cluster {
         case .memory(let member, let asked):
             let body = Packet.bytes { node.core.encodeMemory(of: member, asked: asked, into: &$0) }
             send(Packet(kind: .memory, from: node.id, to: member, body: body, text: "memory"))
+        case .measurements:
+            let body = Packet.bytes { node.core.encodeMeasurements(into: &$0) }
+            send(.measurements, from: node.id, destination, body, "measurements")
         case .members:
             send(
                 .members, from: node.id, destination, Packet.bytes { node.core.encodeMembers(into: &$0) },

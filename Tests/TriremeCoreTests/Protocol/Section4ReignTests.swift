@@ -90,9 +90,9 @@ import TriremeCore
         for member in 1...others { sequencer.echo(from: member) }
         sequencer.core.step(.handOver(to: ReplicaID(1)), into: &sequencer.effects)
         sequencer.append(batch(1, 1))
-        let proposals = sequencer.turn(milliseconds: 1).proposals
-        #expect(proposals.count == (others == 1 ? 1 : 0))
-        #expect((sequencer.core.election.role == .sequencer) == (others == 1))
+        let effects = sequencer.turn(milliseconds: 1)
+        let naming = HandOver(ballot: sequencer.core.election.currentBallot, successor: ReplicaID(1))
+        #expect(effects.proposals.count == 1 && effects.contains(.immediate(.handOver(naming), .all)) == (others == 2))
     }
     // One wrong clock ends with its reign: a cut has its own sequencer's time, whatever was decided before (§5).
     @Test func aClockFarAheadIsNotCarriedOn() {

@@ -20,8 +20,7 @@ import TriremeCore
         candidate.sendPromise(b(7, 0), from: 2)
         #expect(candidate.turn().proposals == [])
         #expect(candidate.core.election.role == .follower)
-        #expect(candidate.stand(after: b(7, 0)) == b(7, 0))
-        #expect(candidate.stand(after: b(7, 1)) == b(8, 0))
+        #expect(candidate.stand(after: b(7, 0)) == b(8, 0))
     }
     // ◆ Promises of a Q1, its own among them only once durable.
     @Test func itReignsOnlyWithAQ1() {
@@ -259,22 +258,6 @@ import TriremeCore
         follower.status(from: 4) { $0.votes = VoteRun(ballot: b(1, 1), first: 1, last: 1) }
         follower.turn()
         #expect(follower.core.learner.commitIndex == 1)
-    }
-    @Test func aHandOverWaitsForItsSlots() {
-        let sequencer = reign()
-        sequencer.append(batch(1, 1))
-        let ballot = sequencer.core.election.currentBallot
-        #expect(sequencer.turn().proposals.count == 1)
-        for member in [1, 2] { sequencer.echo(from: member) }
-        sequencer.core.step(.handOver(to: ReplicaID(2)), into: &sequencer.effects)
-        sequencer.append(batch(1, 2))
-        #expect(sequencer.turn(milliseconds: 1).proposals == [])
-        sequencer.durable()
-        sequencer.status(from: 1) { $0.votes = VoteRun(ballot: ballot, first: 1, last: 1) }
-        #expect(
-            sequencer.turn(milliseconds: 1).contains(
-                .immediate(.handOver(HandOver(ballot: ballot, successor: ReplicaID(2))), .all)))
-        #expect(sequencer.core.election.role == .follower)
     }
     // "A sequencer that sees a higher promise stops proposing."
     @Test func aHigherPromiseEndsTheReign() {

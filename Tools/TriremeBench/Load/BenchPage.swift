@@ -72,6 +72,17 @@ package final class BenchPage: @unchecked Sendable {
         set { self[word: 3] = newValue }
     }
 
+    /// This replica alone is to end, as after SIGTERM.
+    var leaves: Bool {
+        get { self[word: 4] != 0 }
+        set { self[word: 4] = newValue ? 1 : 0 }
+    }
+    /// How many times as long its disk takes; 0: as long as it does.
+    var diskSlowdown: UInt64 {
+        get { self[word: 5] }
+        set { self[word: 5] = newValue }
+    }
+
     /// When command number `number` of a lane is meant to be sent in an open loop.
     @inline(__always)
     func intended(_ number: UInt64, every interval: Double, offset: Double) -> UInt64 {

@@ -14,7 +14,9 @@ package enum ClusterFileText {
             if let former = member.formerAddress {
                 parts.append(JSON.Member(name: "formerAddress", value: .string(former)))
             }
-            for (name, address) in [("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress)] {
+            for (name, address) in [
+                ("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress), ("site", member.site),
+            ] {
                 if let address { parts.append(JSON.Member(name: name, value: .string(address))) }
             }
             members.append(.object(parts))
@@ -50,6 +52,13 @@ package enum ClusterFileText {
         if configuration.ordering != .classic {
             all.append(.init(name: "ordering", value: .string(configuration.ordering.rawValue)))
         }
+        if configuration.sequencer != .anywhere {
+            all.append(.init(name: "sequencer", value: .string(configuration.sequencer.word)))
+        }
+        if configuration.timeouts != Configuration.Timeouts() {
+            all.append(.init(name: "timeouts", value: json(configuration.timeouts)))
+        }
+        if configuration.waitsForSlowMembers { all.append(.init(name: "waitForSlowMembers", value: .bool(true))) }
         if configuration.partitions != 1 {
             all.append(.init(name: "partitions", value: .integer(configuration.partitions)))
         }
@@ -77,6 +86,15 @@ package enum ClusterFileText {
             all.append(.init(name: "quorums", value: quorums.json))
         }
         return .object(all)
+    }
+
+    private static func json(_ timeouts: Configuration.Timeouts) -> JSON {
+        let bounds = [
+            ("suspicionMinMilliseconds", timeouts.suspicionMinMilliseconds),
+            ("suspicionMaxMilliseconds", timeouts.suspicionMaxMilliseconds),
+            ("electionMaxMilliseconds", timeouts.electionMaxMilliseconds),
+        ]
+        return .object(bounds.compactMap { name, value in value.map { .init(name: name, value: .integer($0)) } })
     }
 
     /// Writes a new file; one that is there stays, and is an error.

@@ -76,6 +76,10 @@ package struct BenchResult: Sendable {
     package var knownLosses: UInt64 = 0
     /// Open loop: commands whose time had come by the end and which were not answered yet.
     package var commandsBehind: UInt64 = 0
+    /// The same at the start of the measurement. Over long distances many commands are in flight at any time.
+    package var commandsBehindAtFirst: UInt64 = 0
+    /// The replica that was made slow: ``percentiles`` leave out its clients.
+    package var slowReplica: Int?
     /// One where all replicas are on this machine, else one for each.
     package var hosts: [Host] = []
     package var processors: ProcessorUse { MachineUse.together(hosts.map(\.use)).processors }
@@ -200,6 +204,9 @@ package struct BenchResult: Sendable {
         lines.append(
             "latency p50 \(p(0.5))  p90 \(p(0.9))  p99 \(p(0.99))  p99.9 \(p(0.999))  max "
                 + Format.duration(microseconds: percentiles.maximumMicroseconds))
+        if let slowReplica {
+            lines.append("the latency leaves out the clients of replica \(slowReplica), which was made slow")
+        }
         if let line = standstill.line(seconds: seconds) { lines.append(line) }
         if let network { lines.append(network.line(repairedBytes: counters["repairedBytes"])) }
         lines += behindLines
@@ -231,8 +238,15 @@ package struct BenchResult: Sendable {
         ]
     }
 
+    /// Whether the backlog of an open loop has grown by less than a fiftieth of what was due, and a few commands for each replica.
+    package var keepsUp: Bool {
+        guard let rate = options.commandsPerSecond else { return true }
+        let growth = Double(commandsBehind) - Double(commandsBehindAtFirst)
+        return growth <= rate * max(0.01, seconds / 50) + 2 * Double(options.replicas)
+    }
+
     private var behindLines: [String] {
-        guard let rate = options.commandsPerSecond, Double(commandsBehind) > rate / 100 else { return [] }
+        guard let rate = options.commandsPerSecond, !keepsUp else { return [] }
         return [
             "BEHIND: \(Format.grouped(commandsBehind)) commands that were due at the end were not answered; the cluster does not "
                 + "keep up with \(Format.grouped(Int(rate))) commands/s"

@@ -64,6 +64,8 @@ package struct BenchReplica {
             let worker = clients == .threads ? try startClients(of: host, page, source) : nil
             page.isReady = true
             while page.phase != .stop {
+                if page.leaves { return leave(host) }
+                host.slowDisk(by: page.diskSlowdown)
                 page.allocations = allocations()
                 if let failure = host.failure {
                     complain(failure)
@@ -78,6 +80,14 @@ package struct BenchReplica {
             complain("\(error)")
             return 1
         }
+    }
+
+    /// Ends as `trireme serve` does after SIGTERM.
+    private func leave(_ host: ReplicaHost) -> Int32 {
+        host.retire()
+        for _ in 0..<1_000 where host.hasToHandOver { usleep(1_000) }
+        host.stop()
+        return 0
     }
 
     private func startClients(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource) throws

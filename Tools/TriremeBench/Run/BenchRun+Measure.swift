@@ -51,12 +51,19 @@ extension BenchRun {
         result.seconds = last.seconds(since: first)
         result.commands = last.commands(since: first)
         let latencies = last.latencies(since: first)
-        result.percentiles = latencies.reduce(LatencyCounts(), +).percentiles
+        result.percentiles = withoutSlowed(latencies).percentiles
+        result.slowReplica = slowed
         result.longestGapMilliseconds = longestGap(end: last.nanoseconds)
         if let commandsPerSecond {
-            let due = commandsPerSecond * Double(last.nanoseconds - start) / 1e9
-            result.commandsBehind = UInt64(
-                max(0, due - Double(pages.reduce(0) { $0 &+ $1.answered } &- answeredBefore)))
+            let origins = healthy.filter { $0 < lanes }
+            func backlog(_ sample: Sample) -> Double {
+                let due =
+                    commandsPerSecond / Double(lanes) * Double(sample.nanoseconds - min(sample.nanoseconds, start))
+                    / 1e9
+                return max(0, origins.reduce(0) { $0 + due - Double(sample.answered[$1] &- answeredBefore[$1]) })
+            }
+            result.commandsBehind = UInt64(backlog(last))
+            result.commandsBehindAtFirst = UInt64(backlog(first))
         }
         for replica in 0..<options.replicas {
             var about = BenchResult.Replica()
@@ -116,7 +123,7 @@ extension BenchRun {
     private func warmUp(_ commandsPerSecond: Double?) throws -> UInt64 {
         let start = trm_monotonic_nanoseconds() + 20_000_000
         load += 1
-        answeredBefore = pages.reduce(0) { $0 &+ $1.answered }
+        answeredBefore = pages.map(\.answered)
         for page in pages {
             page.commandsPerSecond = (commandsPerSecond ?? 0) / Double(lanes)
             page.startNanoseconds = start
@@ -124,7 +131,7 @@ extension BenchRun {
         }
         for page in pages { page.phase = .warmUp }
         try wait(seconds: 30, for: "a sequencer and the first replies") {
-            self.pages.reduce(0) { $0 &+ $1.answered } > self.answeredBefore
+            self.pages.map(\.answered) != self.answeredBefore
         }
         try wait(until: start + UInt64(options.warmUpSeconds * 1e9))
         return start
@@ -136,17 +143,17 @@ extension BenchRun {
         var series: [BenchSecond] = []
         var previous = first
         var second = 1
-        var kill = options.kill
+        var fault = options.fault.map { FaultDriver($0, from: first.nanoseconds) }
+        defer { fault?.end(on: self) }
         while previous.nanoseconds < end {
             let next = min(first.nanoseconds + UInt64(second) * 1_000_000_000, end)
-            if let due = kill, first.nanoseconds + UInt64(due.seconds * 1e9) < next {
-                try wait(until: first.nanoseconds + UInt64(due.seconds * 1e9))
-                killOne(due.victim)
-                kill = nil
+            while let due = fault?.dueAt, due < next {
+                try wait(until: due)
+                fault?.act(on: self)
             }
             try wait(until: next)
             let now = Sample(pages)
-            let percentiles = now.latencies(since: previous).reduce(LatencyCounts(), +).percentiles
+            let percentiles = withoutSlowed(now.latencies(since: previous)).percentiles
             let point = BenchSecond(
                 endSeconds: now.seconds(since: first),
                 commandsPerSecond: Double(now.commands(since: previous)) / max(now.seconds(since: previous), 1e-9),
@@ -165,16 +172,15 @@ extension BenchRun {
         return series
     }
 
-    private func killOne(_ victim: BenchOptions.Victim) {
-        let sequencer = alive.first { counters[$0]["isSequencer"] == 1 } ?? 0
-        let chosen = victim == .sequencer ? sequencer : alive.last { $0 != sequencer } ?? sequencer
-        killed.insert(chosen)
-        children[chosen].send(SIGKILL)
-        say("      replica \(chosen) (\(chosen == sequencer ? "sequencer" : "follower")) was killed")
+    /// The question of a run with a slow replica is what the others' clients see.
+    private func withoutSlowed(_ latencies: [LatencyCounts]) -> LatencyCounts {
+        latencies.indices.filter { $0 != slowed }.reduce(LatencyCounts()) { $0 + latencies[$1] }
     }
+    /// Replicas that were neither ended nor slowed down.
+    private var healthy: [Int] { alive.filter { $0 != slowed } }
 
     private func longestGap(end: UInt64) -> Double {
-        let gaps = alive.map { replica in
+        let gaps = healthy.map { replica in
             let last = pages[replica].progressNanoseconds
             return max(pages[replica].longestGapNanoseconds, end > last ? end - last : 0)
         }
@@ -185,13 +191,7 @@ extension BenchRun {
     private func settle(_ result: inout BenchResult) throws {
         for page in pages { page.phase = .drain }
         try wait(seconds: 60, for: "the replies that were still out") {
-            self.alive.allSatisfy { self.pages[$0].isDrained } || self.stranded != nil
-        }
-        if let stranded {
-            throw BenchError(
-                "replica \(stranded) fell so far behind that no other replica still has the log records that it needs (isStranded): "
-                    + "the outcome of its commands is unknown; give the replicas more processors, or choose a smaller --window"
-            )
+            self.alive.allSatisfy { self.pages[$0].isDrained }
         }
         // The counters are published a hundred times a second: agreement must stand for several of those.
         var standing = 0
@@ -221,11 +221,6 @@ extension BenchRun {
         let meant = counted["batchDeliveriesMeant"]
         let arrived = counted["batchDatagramsReceived"]
         return known &+ counted["controlKernelDrops"] &+ (meant > arrived ? meant - arrived : 0)
-    }
-
-    /// With a disk it fetches a snapshot and goes on; in memory nobody has one.
-    private var stranded: Int? {
-        options.durability == .disk ? nil : alive.first { counters[$0]["isStranded"] == 1 }
     }
 
     private var states: [SettledState] {

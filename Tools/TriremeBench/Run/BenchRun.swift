@@ -20,12 +20,14 @@ package final class BenchRun {
     private(set) var pages: [BenchPage] = []
     private(set) var counters: [CountersReader] = []
     var killed: Set<Int> = []
+    /// The replica that was made slow.
+    var slowed: Int?
     /// Of this machine, where the replicas are here.
     private(set) var facts = HostFacts()
     /// Number of the load that runs.
     var load: UInt64 = 0
-    /// Commands answered before it.
-    var answeredBefore: UInt64 = 0
+    /// Commands that each replica answered before it.
+    var answeredBefore: [UInt64] = []
     /// What the replicas had counted when nothing was under way.
     var quiet: CountersSum = .init()
 
@@ -103,12 +105,16 @@ package final class BenchRun {
         } else {
             configuration = Configuration(
                 clusterID: .random(),
-                members: try addresses().enumerated().map { Configuration.Member(id: $0.offset, address: $0.element) },
+                members: try addresses().enumerated().map {
+                    Configuration.Member(
+                        id: $0.offset, address: $0.element, site: options.sequencer == .anywhere ? nil : "\($0.offset)")
+                },
                 interface: options.interface,
                 group: try options.group ?? FreeGroup.choose(members: options.replicas), quorums: options.quorums,
                 durability: options.durability)
         }
         configuration.way = options.dissemination
+        configuration.sequencer = options.sequencer
         configuration.ordering = options.ordering
         configuration.announcedMembers = options.announcedMembers
         configuration.gathersVotes = options.gathersVotes

@@ -59,6 +59,8 @@ package final class DiskImage {
     package var counts = Counts()
     /// Typical time of one write; reads take half.
     package var latencyNanoseconds: UInt64 = 50_000
+    /// Where it is set, a write takes between three quarters of this and all of it, and has no tail.
+    package var longestWriteNanoseconds: UInt64?
     /// What goes wrong with it at present (DiskImage+Faults.swift).
     package var trouble = DiskTrouble()
     /// Writes of this life that failed, and whether the life was told of one.
@@ -149,6 +151,7 @@ package final class DiskImage {
         }
         var time = latencyNanoseconds * trouble.latencyFactor / (operation.isWrite ? 1 : 2)
         time = random.tailed(time) + UInt64(operation.length) / 2
+        if operation.isWrite, let longest = longestWriteNanoseconds { time = longest - random.below(longest / 4) }
         queue.schedule(
             WorldEvent(
                 .disk, at: max(queue.now, stalledUntil) + time, replica: replica.index, incarnation: incarnation,

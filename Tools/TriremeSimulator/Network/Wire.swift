@@ -77,6 +77,8 @@ package final class Wire {
     var believesStrangers = false
     /// What the paths do not carry at times, and links that are never there (Wire+Paths.swift).
     var pathTrouble: PathTrouble?
+    /// What each link adds to the delay, by sender and then by receiver; empty: nothing.
+    @exclusivity(unchecked) var distances: [UInt64] = []
     @exclusivity(unchecked) var missing: [Bool]
     @exclusivity(unchecked) private var blocked: [Bool]
     @exclusivity(unchecked) private var departures: [Departure] = []
@@ -200,6 +202,7 @@ package final class Wire {
                 continue
             }
             var delay = conditions.isExact ? conditions.delayNanoseconds : random.tailed(conditions.delayNanoseconds)
+            if !distances.isEmpty { delay += distances[from * members + to] }
             if random.chance(conditions.spikePerMillion) { delay += random.below(conditions.spikeNanoseconds) }
             pool.hold(index)
             queue.schedule(WorldEvent(.delivery, at: queue.now + delay, replica: to, index: index))

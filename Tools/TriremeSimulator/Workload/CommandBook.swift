@@ -31,6 +31,11 @@ package final class CommandBook {
     package init() {}
     package var count: Int { commands.count }
 
+    /// The answered commands, in the order of their answers.
+    package var answers: [(origin: Int, submittedAt: UInt64, answeredAt: UInt64)] {
+        replies.map { (commands[$0.command].origin.index, commands[$0.command].submittedAt, $0.time) }
+    }
+
     /// Least bytes of a command: its number and a word that depends on it.
     package static let minimumBytes = 16
 

@@ -128,6 +128,8 @@ package final class EngineParticipant: Participant {
     package var epoch: UInt32 { engine.core.epochs.current.epoch }
     package func change(_ change: SeatChange) { engine.step(.change(change)) }
     package func handOver(to successor: ReplicaID) { engine.step(.handOver(to: successor)) }
+    package func retire() { engine.step(.retire) }
+    package func sayLastStatus() { engine.sayLastStatus() }
     package var account: String {
         let log =
             "log \(engine.log.oldestNeeded)…\(engine.log.durableOffset)…\(engine.log.endOffset), free \(engine.log.freeBytes)"
@@ -156,6 +158,7 @@ extension Scenario {
         core.ordering = file.ordering
         core.announced = file.announced
         core.timing = timing
+        core.sequencerPolicy = sequencerPolicy
         core.gathersVotes = gathersVotes
         var settings = EngineSettings(
             core: core, batchBytes: file.batchBytes, windowBatches: file.windowBatches,
@@ -166,7 +169,8 @@ extension Scenario {
         settings.catchUpPercent = file.catchUpPercent
         settings.scrubNanoseconds = scrubNanoseconds
         settings.readmissionPauseSeconds = 0
-        if usesRing { settings.way = .ring }
+        settings.waitsForSlowMembers = waitsForSlowMembers
+        if ring ?? usesRing { settings.way = .ring }
         return settings
     }
     /// Votes go to the sequencer first in one run of four.

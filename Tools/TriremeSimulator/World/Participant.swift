@@ -67,6 +67,9 @@ package protocol Participant: AnyObject {
     func change(_ change: SeatChange)
     /// An operator asks it to let `successor` reign.
     func handOver(to successor: ReplicaID)
+    /// It will end soon; it ends now.
+    func retire()
+    func sayLastStatus()
 }
 extension Participant {
     package var installs: Int { 0 }
@@ -89,6 +92,8 @@ extension Participant {
     package var epoch: UInt32 { 1 }
     package func change(_ change: SeatChange) {}
     package func handOver(to successor: ReplicaID) {}
+    package func retire() {}
+    package func sayLastStatus() {}
 }
 
 /// What a new life is built from.

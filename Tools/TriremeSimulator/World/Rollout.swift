@@ -46,7 +46,9 @@ extension Scenario {
         guard isUpgraded else { return .only }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix == .returning ? .newest : .older }
-        guard seed % 4 > 0 || incarnation > 1, mix != .combined || seed % 4 == 1 else { return .newest }
+        guard seed % 4 > 0 || incarnation > 1, mix != .combined && mix != .distant || seed % 4 == 1 else {
+            return .newest
+        }
         var random = CoreRandom(seed: seed &* 0x5851_F42D &+ UInt64(replica.index) << 40 &+ UInt64(incarnation))
         switch random.below(4) + UInt64(incarnation / 2) {
         case 0: return .older

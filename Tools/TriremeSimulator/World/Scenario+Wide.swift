@@ -17,6 +17,8 @@ package enum Mix: String, CaseIterable, Sendable {
     case returning
     /// Every mechanism of the protocol in each run, with processes that freeze and thaw beside their successors.
     case combined
+    /// Round trips of up to 400 ms and disk writes of up to a second, with a bound on the time that a failover may take.
+    case distant
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined }
@@ -26,6 +28,11 @@ package enum Mix: String, CaseIterable, Sendable {
             Circumstance.drawn(seed: seed, in: self).map { self.scenario(seed: seed, under: $0) } ?? story(seed: seed)
         // Whoever hears too few of the others cannot come back from a restart.
         scenario.isUpgraded = self != .standard && scenario.circumstance != .bridgedMember
+        // Half of the runs get down to the shortest suspicion timeouts, and measure and place their sequencers meanwhile.
+        if self != .standard, self != .distant, seed / 2 % 2 == 1 {
+            scenario.timing.learnNanoseconds = 2 * scenario.timing.suspicionNanoseconds
+            scenario.timing.probeNanoseconds = scenario.timing.suspicionNanoseconds
+        }
         return scenario
     }
     /// The run of a seed without any circumstance.
@@ -38,6 +45,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .partitioned: .partitioned(seed: seed)
         case .returning: .returning(seed: seed)
         case .combined: .combined(seed: seed)
+        case .distant: .distant(seed: seed)
         }
     }
 }

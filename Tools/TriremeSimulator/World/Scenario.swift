@@ -87,6 +87,12 @@ package struct Scenario: Sendable {
     /// Of each replica's state, and the processors that it has for workers which execute them; 0: the reactor executes.
     package var partitions = 0
     package var processors = 1
+    /// Distances and slow disks; `nil`: one building.
+    package var geography: Geography?
+    package var sequencerPolicy = SequencerPolicy.anywhere
+    /// Whether batches go along a ring; `nil`: drawn from the seed.
+    package var ring: Bool?
+    package var waitsForSlowMembers = false
     /// For tests: no replica looks at the address that a datagram comes from.
     package var believesStrangers = false
 
@@ -167,5 +173,6 @@ package struct Scenario: Sendable {
             + "faults [\(faults.map { "\($0)" }.joined(separator: " "))]"
             + (frail.bits == 0 ? "" : ", frail \(frail) [\(damage.map { "\($0)" }.joined(separator: " "))]")
             + (isVolatile ? ", in memory" : "") + (circumstance.map { ", \($0)" } ?? "")
+            + (geography.map { ", \($0), sequencer \(sequencerPolicy)" } ?? "")
     }
 }

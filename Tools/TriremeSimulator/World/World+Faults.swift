@@ -10,6 +10,7 @@ extension World {
         damageSomething()
         changeMembers()
         if scenario.mix == .combined { replaceMachine() }
+        if scenario.mix == .distant { disturbMachines() }
         // Every third time things get better for a while instead.
         if random.below(3) == 0 {
             wire.openAllLinks()

@@ -40,6 +40,7 @@ extension World {
 
     private func heal() {
         for member in nodes.indices { endFrozen(member) }
+        guard scenario.mix != .distant else { return healOnly(survivors, others: [.down]) }
         // Half of the runs end their faults with a loss of power everywhere: what was acknowledged is on the disks.
         if random.below(2) == 0, scenario.faults.contains(where: { $0 == .crash || $0 == .crashAll }) { crashAll() }
         // The exchange of a start that may have forgotten is not disturbed.
@@ -109,14 +110,14 @@ extension World {
         return isOne && quorum.count < nodes.count ? quorum : nil
     }
 
-    private func healOnly(_ quorum: MemberSet) {
+    private func healOnly(_ quorum: MemberSet, others afflictions: [Affliction] = Affliction.allCases) {
         asked = .quorum
         healed = quorum
         trace.note(queue.now, nil, "quorum \(quorum) is healed")
         wire.openAllLinks()
         calmLinks()
         for node in nodes {
-            if quorum.contains(node.replica) { mend(node) } else { afflict(node, random.pick(Affliction.allCases)) }
+            if quorum.contains(node.replica) { mend(node) } else { afflict(node, random.pick(afflictions)) }
         }
         settle()
     }

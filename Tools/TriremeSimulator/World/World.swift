@@ -75,6 +75,7 @@ package final class World {
         self.nodes = nodes
         images = DurableImages(
             referee: referee, quorums: scenario.quorums, frail: scenario.frail, images: nodes.map(\.image))
+        if let geography = scenario.geography { lay(geography) }
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
         referee.replay = scenario.replay ?? (scenario.mix == .standard ? nil : "--mix \(scenario.mix)")
     }

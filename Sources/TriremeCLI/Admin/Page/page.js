@@ -56,6 +56,7 @@ function figures(status) {
   add("last slot executed", whole(status.executedSlot));
   add("its lane: batches under way", whole(status.ownBatchesInFlight));
   add("disk write, half within", duration(status.diskMicroseconds.p50));
+  add("suspicion timeout", duration(status.suspicionTimeoutNanoseconds / 1000 || null));
   return list;
 }
 
@@ -71,6 +72,10 @@ function card(member) {
   const role = status.role === "observer" ? "follows, its votes do not count" : status.role;
   box.append(element("h3", `Replica ${member.id}: ${role}`));
   box.append(element("p", status.isReady ? "ready" : `not ready: ${status.reason}`, status.isReady ? "good" : "bad"));
+  for (const other of status.members ?? []) {
+    if (other.isDeaf) box.append(element("p", `replica ${other.id} does not hear it`, "bad"));
+    if (other.isSlow) box.append(element("p", `it finds replica ${other.id} slow`, "bad"));
+  }
   box.append(figures(status), spark(member.id), element("p", status.binds, "dim"));
   return box;
 }

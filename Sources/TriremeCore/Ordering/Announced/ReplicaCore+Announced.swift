@@ -1,14 +1,15 @@
 // A sequencer that names who decides in its round, so that a later candidate has fewer to hear (PROTOCOL §14).
 
 extension ReplicaCore {
-    /// Those who spoke within a suspicion timeout, this replica among them.
+    /// Whether a member has spoken recently, though perhaps not on time.
+    func isPresent(_ member: ReplicaID) -> Bool {
+        !timeouts.isGone(member) && timeouts.silence(of: member, now: now) <= timeouts.absence
+    }
+    /// Those who speak on time, this replica among them.
     var heard: MemberSet {
         var heard = MemberSet()
-        heard.insert(me)
-        for member in 0..<members where member != me.index {
-            if peers[member].heardAt > 0, now - peers[member].heardAt <= timing.suspicionNanoseconds {
-                heard.insert(ReplicaID(member))
-            }
+        for member in 0..<members where member == me.index || timeouts.isOnTime(ReplicaID(member), now: now) {
+            heard.insert(ReplicaID(member))
         }
         return heard
     }
@@ -25,15 +26,16 @@ extension ReplicaCore {
     /// Whether a member can vote in a round of this replica, as far as that shows: it is heard and hears, and does not observe.
     private func canVote(_ member: ReplicaID) -> Bool {
         member == me
-            || peers[member.index].hearsAt > 0
-                && now - peers[member.index].hearsAt <= timing.suspicionNanoseconds
+            || isPresent(member) && peers[member.index].hearsAt > 0 && isHeard(by: member, within: timeouts.absence)
                 && !status(of: member).pointee.flags.contains(.observes)
     }
     var voters: MemberSet {
-        var voters = heard
-        for member in 0..<members where !canVote(ReplicaID(member)) { voters.remove(ReplicaID(member)) }
+        var voters = MemberSet()
+        for member in 0..<members where canVote(ReplicaID(member)) { voters.insert(ReplicaID(member)) }
         return voters
     }
+    /// For choices that are made again at once if a late member speaks after all.
+    var punctualVoters: MemberSet { voters.intersection(heard) }
 
     /// The members that a new ballot names: this one, then those that can vote and whose disks were heard to have got furthest in
     /// voting, as many as were asked for and at least a `Q2`. Nobody where there are not so many.
@@ -42,7 +44,7 @@ extension ReplicaCore {
         guard configuration.announced > 0, kind == .classic, !epochs.proposes, epochs.wish == nil else {
             return named
         }
-        var left = voters
+        var left = punctualVoters
         var next: ReplicaID? = me
         while let member = next {
             named.insert(member)
@@ -67,7 +69,10 @@ extension ReplicaCore {
         guard !election.currentBallot.announced.isEmpty, sequencing.successor == nil, mayPromise, logHasRoom else {
             return
         }
-        guard !configuration.quorums.isClassic(voters, in: election.currentBallot), couldBeElected else { return }
+        let voters = punctualVoters
+        guard !configuration.quorums.isClassic(voters, in: election.currentBallot), mayElect(voters),
+            configuration.quorums.isClassic(voters)
+        else { return }
         takeBallot(into: &effects)
     }
 

@@ -24,6 +24,7 @@ public struct KindChoice {
     public init() {}
 
     /// Nanoseconds. A trial costs two changes of round, so what loses is tried more and more rarely.
+    /// These times only pace an experiment, which counts samples: both kinds of round make progress meanwhile.
     public static let firstWait: UInt64 = 500_000_000
     public static let longestWait: UInt64 = 60_000_000_000
     /// A measurement ends with so many samples, or after so long if there are a few, or after so long in any case: where commands

@@ -106,7 +106,7 @@ extension ReplicaCore {
         guard !fast.ballot.isNone, mayVote else { return marks }
         var lowest = learner.commitIndex
         for member in 0..<members where member != me.index {
-            guard now - peers[member].heardAt <= timing.suspicionNanoseconds else { continue }
+            guard now - peers[member].heardAt <= timeouts.absence else { continue }
             lowest = min(lowest, status(of: ReplicaID(member)).pointee.commitIndex)
         }
         let capacity = UInt64(VoteMarks.capacity(members: members))

@@ -10,7 +10,7 @@ extension ReplicaCore {
     }
 
     /// How long a slot may wait in half 0 after it was first seen: twice what decisions take.
-    var fastPatience: UInt64 { max(timing.retryNanoseconds, 2 * fast.decisionTime) }
+    var fastPatience: UInt64 { max(timing.retryNanoseconds + timeouts.quorumRoundTrip, 2 * fast.decisionTime) }
 
     /// Looks at every slot under way: proposes in half 1 where half 0 cannot decide any more, at once, or has not for too long;
     /// asks for vows where too few have voted to pick.
@@ -41,7 +41,7 @@ extension ReplicaCore {
                 proposeInHalf1(slot, entry, into: &effects)
             }
         }
-        guard let close, now - fast.closedAt >= timing.retryNanoseconds else { return }
+        guard let close, now - fast.closedAt >= timeouts.durableRetry / 2 else { return }
         fast.closedAt = now
         let message = Close(ballot: ballot, first: close.first, last: close.last)
         effects.add(.immediate(.close(message), .all))
@@ -101,7 +101,7 @@ extension ReplicaCore {
 
     private func mayAnswer(_ member: Int) -> Bool {
         member == me.index
-            || now - peers[member].heardAt <= timing.suspicionNanoseconds
+            || timeouts.isOnTime(ReplicaID(member), now: now)
                 && !status(of: ReplicaID(member)).pointee.flags.contains(.observes)
     }
 
@@ -119,7 +119,7 @@ extension ReplicaCore {
         guard election.role == .sequencer, waiting.slot == slot, waiting.ballot == election.currentBallot else {
             return
         }
-        let took = min(now - waiting.since, timing.stuckNanoseconds)
+        let took = min(now - waiting.since, timeouts.stuck)
         fast.decisionTime = fast.decisionTime == 0 ? took : fast.decisionTime - fast.decisionTime / 8 + took / 8
     }
 }

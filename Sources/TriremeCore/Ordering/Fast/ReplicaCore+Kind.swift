@@ -68,6 +68,12 @@ extension ReplicaCore {
         }
     }
 
+    /// How long this replica's batches take to be decided, as far as distance explains it.
+    public var decisionRoundTrip: UInt64 {
+        let most = timeouts.roundTrip(to: election.currentBallot.owner) + timeouts.quorumRoundTrip
+        return fast.sample.count == 0 ? most : min(most, UInt64(fast.sample.microseconds) * 1_000)
+    }
+
     /// An own batch went to the log: one at a time is followed to its decision.
     mutating func beginSample(_ batch: BatchDescriptor) {
         guard batch.lane == me, batch.generation == generation, fast.sample.position.isEmpty else { return }

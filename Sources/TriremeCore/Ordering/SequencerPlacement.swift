@@ -1,0 +1,198 @@
+// To whom a sequencer hands over by itself, and when (PROTOCOL §4, placement). Pure: time is a value, in nanoseconds.
+
+/// Where the operator wants the sequencer.
+public enum SequencerPolicy: Sendable, Equatable {
+    /// It stays where an election has put it, unless it is slow.
+    case anywhere
+    /// At one of these members, whenever one of them can take over.
+    case among(MemberSet)
+    /// Where it gives the lowest mean latency.
+    case follow
+}
+
+/// Keeps each member's measurements and load, and picks a successor from them.
+package struct SequencerPlacement: ~Copyable {
+    private struct Report {
+        var measurements = Measurements()
+        var at: UInt64?
+    }
+    private let reports = SlotRing(capacity: 16, repeating: Report())
+    /// Each lane's commands since the last report, and their moving sum.
+    private var commands = InlineArray<16, UInt64>(repeating: 0)
+    private var load = InlineArray<16, UInt64>(repeating: 0)
+    private var reportedAt: UInt64?
+    private var reviewedAt: UInt64 = 0
+    /// Since when another member has been the better sequencer.
+    private var outdoneSince: UInt64?
+    /// This replica is about to end, so it wants no term.
+    package private(set) var isRetiring = false
+    /// Whether it has named a successor for that in this term, and in an earlier one. Members that all retire would go round in a circle.
+    private var hasNamed = false
+    private var hasHandedOver = false
+    /// Until when each member is passed over, because it did not take over when it was named.
+    private var passedOverUntil = InlineArray<16, UInt64>(repeating: 0)
+    private let policy: SequencerPolicy
+    private let interval: UInt64
+    private let me: ReplicaID
+    private let members: Int
+
+    package init(_ configuration: borrowing CoreConfiguration) {
+        policy = configuration.sequencerPolicy
+        interval = configuration.timing.probeNanoseconds
+        me = configuration.me
+        members = configuration.members
+    }
+
+    // MARK: What it is told
+
+    package mutating func count(_ commands: UInt32, of lane: ReplicaID) {
+        self.commands[lane.index] &+= UInt64(commands)
+    }
+    package mutating func take(_ measurements: Measurements, from member: ReplicaID, now: UInt64) {
+        reports[UInt64(member.index)] = Report(measurements: measurements, at: now)
+    }
+    package mutating func retire() { isRetiring = true }
+    package mutating func beginTerm() { (outdoneSince, hasHandedOver) = (nil, hasNamed) }
+    package mutating func noteRefusal(by member: ReplicaID, now: UInt64) {
+        passedOverUntil[member.index] = now + 40 * interval
+    }
+
+    /// This replica's own measurements.
+    package var own: Measurements { reports[UInt64(me.index)].measurements }
+
+    /// Takes this replica's own measurements once per interval.
+    ///
+    /// - Returns: whether it did, so that the others should get them.
+    package mutating func measure(_ timeouts: borrowing Timeouts, now: UInt64) -> Bool {
+        let last = reportedAt ?? now
+        reportedAt = last
+        guard now >= last + interval || isRetiring != own.slow.contains(me) else { return false }
+        reportedAt = now
+        var own = Measurements()
+        own.slow = timeouts.slowMembers
+        if isRetiring { own.slow.insert(me) }
+        var isBusy = false
+        for member in 0..<members {
+            own.roundTripMicroseconds[member] = UInt32(
+                clamping: (timeouts.roundTrip(to: ReplicaID(member)) + 999) / 1_000)
+            isBusy = isBusy || commands[member] > 0
+        }
+        take(own, from: me, now: now)
+        // An idle cluster keeps the shares of its last load.
+        for lane in 0..<members where isBusy {
+            load[lane] = load[lane] - (load[lane] + 15) / 16 + 16 * min(commands[lane], 1 << 40)
+            commands[lane] = 0
+        }
+        return true
+    }
+
+    // MARK: What follows
+
+    /// Members that want no term, or that this replica or most others find slow.
+    package func unfit(now: UInt64) -> MemberSet {
+        var unfit = own.slow
+        for member in 0..<members where names(member, by: member, now: now) || isCalledSlow(member, now: now) {
+            unfit.insert(ReplicaID(member))
+        }
+        if isRetiring { unfit.insert(me) }
+        return unfit
+    }
+    package func isPreferred(_ member: ReplicaID) -> Bool {
+        if case .among(let site) = policy { site.contains(member) } else { true }
+    }
+    /// Whether the sequencer should call ``successor(voters:caughtUp:quorums:now:)`` now.
+    package func isReviewDue(now: UInt64) -> Bool { isRetiring ? !hasHandedOver : now >= reviewedAt + interval }
+
+    /// The member to hand over to now, if any.
+    ///
+    /// - Parameters:
+    ///   - voters: members that could vote in the successor's round.
+    ///   - caughtUp: members that could order at once.
+    package mutating func successor(voters: MemberSet, caughtUp: MemberSet, quorums: Quorums, now: UInt64)
+        -> ReplicaID?
+    {
+        reviewedAt = now
+        var others = voters
+        for member in 0..<members where member == me.index || now < passedOverUntil[member] {
+            others.remove(ReplicaID(member))
+        }
+        let fit = others.intersection(caughtUp).intersection(unfit(now: now).complement(members))
+        if isRetiring {
+            // Even a member that has to catch up first is better than none.
+            let best = best(of: fit.isEmpty ? others : fit, voters, quorums)
+            hasNamed = hasNamed || best != nil
+            return best
+        }
+        guard let best = best(of: fit, voters, quorums), let wait = wait(for: best, voters, quorums, now: now) else {
+            outdoneSince = nil
+            return nil
+        }
+        let since = outdoneSince ?? now
+        outdoneSince = now - since < wait ? since : nil
+        return now - since < wait ? nil : best
+    }
+
+    /// How long `best` has to stay the better sequencer before it takes over: 0.25, 2 or 10 seconds. `nil`: it is not better.
+    private func wait(for best: ReplicaID, _ voters: MemberSet, _ quorums: Quorums, now: UInt64) -> UInt64? {
+        if isCalledSlow(me.index, now: now) { return interval }
+        if !isPreferred(me), isPreferred(best) { return 8 * interval }
+        guard policy == .follow, (0..<members).allSatisfy({ !voters.contains(ReplicaID($0)) || isFresh($0, now: now) })
+        else { return nil }
+        // Less than 3 % or a millisecond is noise.
+        let (present, better) = (latency(under: me, voters, quorums), latency(under: best, voters, quorums))
+        return better < 0.97 * present && better + 1_000 < present ? 40 * interval : nil
+    }
+
+    /// The preferred member with the lowest latency; of equal ones the next after this replica.
+    private func best(of candidates: MemberSet, _ voters: MemberSet, _ quorums: Quorums) -> ReplicaID? {
+        var best: (member: ReplicaID, rank: (Int, Double))?
+        for step in 1..<members {
+            let member = ReplicaID((me.index + step) % members)
+            guard candidates.contains(member) else { continue }
+            let rank = (isPreferred(member) ? 0 : 1, latency(under: member, voters, quorums))
+            if best == nil || rank < best!.rank { best = (member, rank) }
+        }
+        return best?.member
+    }
+
+    /// The mean latency of a command in a classic round, in microseconds: to the sequencer, on to a `Q2`, and back to its origin.
+    private func latency(under sequencer: ReplicaID, _ voters: MemberSet, _ quorums: Quorums) -> Double {
+        var (sum, weights) = (0.0, 0.0)
+        for origin in 0..<members where voters.contains(ReplicaID(origin)) {
+            var votes = InlineArray<16, UInt64>(repeating: 0)
+            for voter in 0..<members {
+                let proposal = roundTrip(origin, sequencer.index) + roundTrip(sequencer.index, voter)
+                votes[voter] = (max(proposal, roundTrip(origin, voter)) + roundTrip(voter, origin)) / 2
+            }
+            let weight = Double(load[origin] + 1)
+            sum += weight * Double(voters.leastBound(of: votes) { quorums.isClassic($0) })
+            weights += weight
+        }
+        return weights > 0 ? sum / weights : 0
+    }
+
+    /// A link that one end has reported and not measured does not work. Below their level nobody reports, and all links are alike.
+    private func roundTrip(_ a: Int, _ b: Int) -> UInt64 {
+        guard a != b, reports[UInt64(a)].at != nil, reports[UInt64(b)].at != nil else { return 0 }
+        let there = reports[UInt64(a)].measurements.roundTripMicroseconds[b]
+        let back = reports[UInt64(b)].measurements.roundTripMicroseconds[a]
+        return UInt64(min(there, back) == 0 ? .max : max(there, back))
+    }
+    /// Whether most of the other members that report find this one slow.
+    private func isCalledSlow(_ member: Int, now: UInt64) -> Bool {
+        let reporters = (0..<members).count { $0 != member && isFresh($0, now: now) }
+        return 2 * (0..<members).count { $0 != member && names(member, by: $0, now: now) } > reporters
+    }
+    private func isFresh(_ member: Int, now: UInt64) -> Bool {
+        reports[UInt64(member)].at.map { now - $0 <= 4 * interval } ?? false
+    }
+    private func names(_ slow: Int, by member: Int, now: UInt64) -> Bool {
+        isFresh(member, now: now) && reports[UInt64(member)].measurements.slow.contains(ReplicaID(slow))
+    }
+
+    /// It is no part of an explorer's state: the clock there never reaches the first report.
+    mutating func walk(_ w: inout StateWalk) {
+        w.leaveOut(time: &reportedAt)
+        w.leaveOut(time: &reviewedAt)
+    }
+}

@@ -1,0 +1,43 @@
+// Which links of the ring are broken one way (PROTOCOL §3.10). Pure: time is a value, in nanoseconds.
+import TriremeCore
+
+/// A status echoes the last status that its sender got from each member. A member that speaks, and whose echo of another one does not
+/// move, does not hear that one. The echoes stream at any distance, so the round trip does not matter.
+struct RingLinks {
+    /// By listener, then by speaker; a member's own place has the number of its status.
+    private var counters = [UInt64](repeating: 0, count: Limits.members * Limits.members)
+    private var unheard = InlineArray<16, MemberSet>(repeating: MemberSet())
+    private var heard = InlineArray<16, MemberSet>(repeating: MemberSet())
+    private var dueAt: UInt64 = 0
+
+    func isBroken(from speaker: ReplicaID, to listener: ReplicaID) -> Bool { unheard[listener.index].contains(speaker) }
+
+    /// A link of which nothing is known is neither broken nor whole.
+    func isWhole(from speaker: ReplicaID, to listener: ReplicaID) -> Bool { heard[listener.index].contains(speaker) }
+
+    /// - Parameter interval: several heartbeats.
+    mutating func review(_ core: borrowing ReplicaCore, every interval: UInt64, now: UInt64) {
+        guard now >= dueAt else { return }
+        dueAt = now + interval
+        let members = core.configuration.members
+        for listener in 0..<members where listener != core.configuration.me.index {
+            let status = core.status(of: ReplicaID(listener))
+            let row = listener * Limits.members
+            guard counters[row + listener] != status.pointee.number.counter else { continue }
+            counters[row + listener] = status.pointee.number.counter
+            (heard[listener], unheard[listener]) = (MemberSet(), MemberSet())
+            for speaker in 0..<members where speaker != listener {
+                let echo = status.echo(of: ReplicaID(speaker))
+                // A member that may not vote confirms nothing.
+                let isMute = echo.counter == 0 && (echo.generation > .zero || status.pointee.flags.contains(.observes))
+                guard !isMute else { continue }
+                if counters[row + speaker] == echo.counter {
+                    unheard[listener].insert(ReplicaID(speaker))
+                } else {
+                    heard[listener].insert(ReplicaID(speaker))
+                }
+                counters[row + speaker] = echo.counter
+            }
+        }
+    }
+}
