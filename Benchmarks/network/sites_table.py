@@ -18,7 +18,7 @@ def parse(text: str) -> Matrix:
     try:
         rows = [[float(word) for word in re.split(r"[,\s]+", row.strip(", \t\r"))] for row in re.split(r"[;\n]", text) if row.strip()]
     except ValueError as error:
-        sys.exit(f"sites: --round-trips is neither a file nor a matrix of milliseconds such as \"0,72;72,0\" ({error})")
+        sys.exit(f"sites: --round-trips is neither a file nor a matrix of milliseconds such as \"0,72,88;72,0,19;88,19,0\" ({error})")
     if not 3 <= len(rows) <= 7 or any(len(row) != len(rows) for row in rows):
         sys.exit(f"sites: --round-trips has rows of {[len(row) for row in rows]} numbers; 3 to 7 rows with one number per row are needed")
     if any(not math.isfinite(value) or value < 0 for row in rows for value in row):
@@ -57,7 +57,7 @@ def row(load: str, ordering: str, paths: list[str]) -> str:
     for path in paths:
         with open(path, encoding="utf-8") as file:
             results.append(json.load(file))
-    result = sorted(results, key=lambda one: one["latencyMicroseconds"]["p50"])[len(results) // 2]
+    result = sorted(results, key=lambda one: float(one["latencyMicroseconds"]["p50"]))[len(results) // 2]
 
     def pair(latency: dict[str, float]) -> str:
         return f"{latency['p50'] / 1000:.1f} / {latency['p99'] / 1000:.1f}" if latency["p50"] > 0 else "-"

@@ -48,6 +48,13 @@ import TriremeService
         #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
         #expect(try parse(Self.file("\"sequencer\": \"follow\"")).sequencer == .follow)
     }
+    @Test func aSettingOfTheWrongShapeOrInTheWrongPlaceIsNamed() {
+        #expect(refusal(Self.file("\"timeouts\": 5")).contains("timeouts is a single value; it must be an object"))
+        #expect(
+            refusal(Self.file("\"sequencer\": [\"eu\"]")).contains(
+                "sequencer is a list or an object; it must be a string"))
+        #expect(refusal(Self.file("\"site\": \"eu\"")).contains("the nearest is \"members[…].site\""))
+    }
     @Test func wrongSitesAndTimeoutsAreRefused() {
         func sited(_ site: String, _ more: String) -> String {
             refusal(Self.file(more).replacing("\"id\": 1,", with: "\"id\": 1, \"site\": \"\(site)\","))

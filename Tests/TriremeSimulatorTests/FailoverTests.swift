@@ -192,12 +192,15 @@ private final class Run {
             $0.timing.probeNanoseconds = 25 * ms
         }
         run.pass(200 * ms)
-        // Member 4 orders, and then reaches member 0 alone.
-        for other in 1...3 {
-            run.world.setLink(from: 4, to: other, open: false)
-            run.world.setLink(from: other, to: 4, open: false)
+        func link(_ other: Int, open: Bool) {
+            run.world.setLink(from: 4, to: other, open: open)
+            run.world.setLink(from: other, to: 4, open: open)
         }
-        run.pass(1_000 * ms)
+        for other in 0..<4 { link(other, open: false) }
+        run.pass(500 * ms)
+        // Member 4 reaches the new sequencer alone.
+        link(try #require(run.world.sequencer), open: true)
+        run.pass(500 * ms)
         let elections = run.world.elections
         run.pass(3_000 * ms)
         #expect(run.world.sequencer != 4 && run.world.elections == elections)

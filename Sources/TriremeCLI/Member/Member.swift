@@ -73,12 +73,15 @@ struct MemberHandOver: ParsableCommand {
         do {
             let chosen = try replica.ask("hand-over" + (to.map { " \($0)" } ?? ""))
             for _ in 0..<Self.patienceMilliseconds / 10 {
-                if let report = try replica.page().report, report.role != .sequencer, let sequencer = report.sequencer {
+                // During an election a report still names the former sequencer.
+                if let report = try replica.page().report, let sequencer = report.sequencer, sequencer != report.me {
                     return Terminal.say("replica \(sequencer) orders now")
                 }
                 usleep(10_000)
             }
-            throw BenchError("replica \(chosen) did not take over: it may be too far behind; try another one with --to")
+            throw BenchError(
+                "replica \(chosen) did not take over: it may be too far behind, or hear too few members; try another one with --to"
+            )
         } catch {
             throw fail("member hand-over", error)
         }

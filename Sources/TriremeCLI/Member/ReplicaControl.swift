@@ -82,7 +82,10 @@ struct ReplicaControl {
                     ? "replica \(wanted) is not heard, so it cannot order"
                     : "\(wanted) is no other member; there are \(others.map(String.init).joined(separator: ", "))")
         }
-        guard let chosen = wanted ?? others.min(by: { report.members[$0].slotsBehind < report.members[$1].slotsBehind })
+        func rank(_ id: Int) -> (Int, UInt64) {
+            (report.members[id].isSlow || report.members[id].isDeaf ? 1 : 0, report.members[id].slotsBehind)
+        }
+        guard let chosen = wanted ?? others.min(by: { rank($0) < rank($1) })
         else { throw BenchError("no other replica is heard, so nobody can take over") }
         host.handOver(to: chosen)
         return chosen

@@ -16,7 +16,7 @@ public enum ElectionObstacle: UInt64, Sendable, CaseIterable {
         case .none: "one is being elected"
         case .tooFewVoters: "too few voting members are heard to elect one; start the missing members"
         case .notHeard: "too few members hear this replica; check the network from here to them"
-        case .othersFollow: "too few members agree that it has failed; check the network from the sequencer to here"
+        case .othersFollow: "too few members agree that one is needed; check the network from the sequencer to here"
         case .logFull: "this replica cannot take part in an election while its log is full; check its disk"
         case .ownDisk: "the election waits for this replica's disk"
         case .promises: "the election waits for the other members' disks, or for the network"

@@ -12,7 +12,8 @@ public enum SequencerPolicy: Sendable, Equatable {
 
 /// Keeps each member's measurements and load, and picks a successor from them.
 package struct SequencerPlacement: ~Copyable {
-    private struct Report {
+    /// Not private, for the same reason as ``RoundTrips/Sent``.
+    struct Report {
         var measurements = Measurements()
         var at: UInt64?
     }

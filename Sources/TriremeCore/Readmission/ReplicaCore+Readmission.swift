@@ -165,6 +165,7 @@ extension ReplicaCore {
     mutating func giveOrderBack() {
         guard let former = readmission.former, sequencing.successor == nil, epochs.wish == nil else { return }
         readmission.former = nil
+        guard placement.isPreferred(former) || !placement.isPreferred(me) else { return }
         if former != me, mayFollow(former) { sequencing.handOver(to: former) }
     }
 

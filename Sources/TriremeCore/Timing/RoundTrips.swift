@@ -3,7 +3,8 @@
 /// The shortest round trip to each member in the last one to two seconds. The minimum leaves out queues, pauses, and the time until the
 /// member's next status.
 package struct RoundTrips: ~Copyable {
-    private struct Sent {
+    /// Not private: Swift 6.3 fails to compile a debug build with a ``SlotRing`` of a private type.
+    struct Sent {
         var counter: UInt64 = 0
         var at: UInt64 = 0
     }

@@ -48,12 +48,13 @@ public struct Timeouts: ~Copyable {
     /// How long a candidate may take: two durable writes, which each may wait for an earlier one, and its round trips. Doubles with each
     /// ballot that fails, up to eight times.
     public var election: UInt64 {
-        let wait = 4 * absence + 4 * electionDisk + 3 * electionRoundTrip
-        return limited(wait << min(ballots - min(ballots, 1), 3), atLeast: 4 * absence)
+        let least = absence + 3 * timing.suspicionNanoseconds
+        let wait = least + 4 * electionDisk + 3 * electionRoundTrip
+        return limited(wait << min(ballots - min(ballots, 1), 3), atLeast: least)
     }
     /// How long a slot may stay undecided under a sequencer that is heard. Doubles each time that happens again, up to four times.
     public var stuck: UInt64 {
-        let least = max(timing.stuckNanoseconds, 2 * suspicion)
+        let least = max(timing.stuckNanoseconds, suspicion + timing.suspicionNanoseconds)
         return limited((least + 4 * disk + 4 * electionRoundTrip) << min(stalls - min(stalls, 1), 2), atLeast: least)
     }
     /// How long to wait for a member's answer before asking again.

@@ -21,6 +21,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// State that is older is old enough to send clients elsewhere.
     private var lagNanoseconds: UInt64 { 1_000_000_000 + core.timeouts.quorumRoundTrip + core.timeouts.disk }
 
+    /// A member that has been silent for longer is reported as that, and not as slow.
+    private static var pauseNanoseconds: UInt64 { 200_000_000 }
+
     /// - Parameter unicastMembers: those who are sent copies of their own, one bit each.
     public mutating func report(unicastMembers: UInt16, into report: inout ReplicaReport) {
         let me = settings.core.me.index
@@ -82,7 +85,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.knows = core.status(of: id).pointee.knows
         told.isByUnicast = unicastMembers & 1 << UInt16(member) != 0
         told.roundTripNanoseconds = core.timeouts.roundTrip(to: id)
-        told.isSlow = core.timeouts.slowMembers.contains(id) && isHeard(id, within: hearingNanoseconds)
+        told.isSlow = core.timeouts.slowMembers.contains(id) && told.silentNanoseconds < Self.pauseNanoseconds
         // Until a member may vote, it only names the incarnations that it has heard of.
         let isUnconfirmed = core.status(of: id).echo(of: settings.core.me) == StatusNumber(settings.generation, 0)
         told.isDeaf =

@@ -48,7 +48,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let since = progress.since ?? now
             progress.since = since
             guard now - since >= settings.refuseAfterNanoseconds else { return }
-            note("clients are refused: \(standstillReason.sentence)")
+            note("clients are refused: \(standstillReason.sentence)\(slowDisksAdvice)")
         }
         let reason = standstillReason
         progress.standstill = reason
@@ -61,6 +61,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         progress.standstill = nil
         gateway.tell(standstill: nil)
         note("clients are served again")
+    }
+
+    /// A decision takes up to four durable writes.
+    private var slowDisksAdvice: String {
+        guard standstillReason == .undecided, 4 * core.timeouts.disk >= settings.refuseAfterNanoseconds else {
+            return ""
+        }
+        return
+            "; a quorum's disks take \(core.timeouts.disk / 1_000_000) ms for a write: check them, or raise refuseAfterMilliseconds"
     }
 
     private var standstillReason: Standstill {

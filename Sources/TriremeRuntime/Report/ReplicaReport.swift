@@ -95,7 +95,9 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Why this replica is not ready, after "not ready: ". Without a sequencer it names what is in the election's way.
     public var reason: String {
         guard sequencer == nil, readiness == .noSequencer || readiness == .undecided else { return readiness.sentence }
-        return "no member is the sequencer at present: \(obstacle.sentence)"
+        let state =
+            obstacle == .othersFollow ? "this replica hears no sequencer" : "no member is the sequencer at present"
+        return "\(state): \(obstacle.sentence)"
     }
 
     /// Which way batches take, and why.

@@ -89,7 +89,17 @@ enum ClusterSchema {
     }
 
     private static func unknown(_ name: String, _ general: String) -> String {
-        let nearest = settings.map(\.path).min { distance($0, general) < distance($1, general) }
+        if let known = settings.first(where: { general.hasPrefix($0.path + ".") }) {
+            return
+                "\(known.path.replacing(".*", with: "[…]")) is a list or an object; it must be \(known.kind.rawValue)"
+        }
+        if let part = settings.first(where: { $0.path.hasPrefix(general + ".") && !$0.path.contains("*") }) {
+            return
+                "\(name) is a single value; it must be an object, with settings such as \"\(part.path.dropFirst(general.count + 1))\""
+        }
+        // A setting in the wrong object is nearer than any other name.
+        let misplaced = settings.first { $0.path.hasSuffix("." + general) }?.path
+        let nearest = misplaced ?? settings.map(\.path).min { distance($0, general) < distance($1, general) }
         let shown = (nearest ?? "").replacing(".*", with: "[…]")
         return "the setting \"\(name)\" is not known; the nearest is \"\(shown)\": correct it, or take it out"
     }

@@ -96,6 +96,10 @@ private final class Observer {
         observer.run(milliseconds: 20)
         #expect(observer.suspicion == 30)
     }
+    @Test func aLongSuspicionTimeoutIsNotMultiplied() {
+        let observer = Observer(bounds: 10_000 * ms...10_000 * ms)
+        #expect(observer.election == 10_150 && observer.timeouts.stuck == 10_050 * ms)
+    }
     @Test func roundTripsComeFromEchoesAndFollowAChange() {
         let observer = Observer(members: 5)
         observer.run(milliseconds: 4_000, heartbeats: [0, 2, 8, 66, 80])

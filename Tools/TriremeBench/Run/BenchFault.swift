@@ -53,7 +53,7 @@ package struct BenchFault: Sendable, Equatable {
             throw BenchError("\(name) is of a run on this machine: leave it out, or --cluster")
         }
         guard kind != .slowDisk || options.durability == .disk else {
-            throw BenchError("--slow-disk needs a disk: leave it out, or --durability memory")
+            throw BenchError("--slow-disk needs a disk, and --durability is memory: leave one of the two out")
         }
     }
 
