@@ -219,6 +219,11 @@ public struct Configuration: Sendable, Equatable {
     /// others' throughput must not suffer. The disks of both give it the same share of their time.
     /// Batches that others lost are sent again within a share as large.
     public var catchUpPercent: Int = 10
+    /// What a replica does when its ``StateMachine/digest`` differs from that of a majority which agrees.
+    public var onDivergence: OnDivergence = .alarm
+    /// Whether a replica goes on when a restored state has another ``StateMachine/digest`` than it had in its snapshot. Otherwise it does not
+    /// start, or ends.
+    public var acceptsLossyRestore: Bool = false
     /// The highest level of messages and stored data that this replica offers to the others; `nil`: the newest that it knows. The cluster goes to a
     /// level when all members offer it, and never back: until then each of them can be replaced by the program before.
     public var level: Int?

@@ -59,6 +59,8 @@ extension ReactorOptions {
             configuration.way == .multicast ? .multicast : configuration.usesRing && members > 2 ? .ring : .unicast
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
+        engine.refusesWhenDiverged = configuration.onDivergence == .refuse
+        engine.acceptsLossyRestore = configuration.acceptsLossyRestore
         engine.readmits = configuration.readmission == .automatic
         engine.refuseAfterNanoseconds = UInt64(configuration.refuseAfterMilliseconds) * 1_000_000
         if let rate = InterfaceRate.bytesPerSecond(of: configuration.interface) {

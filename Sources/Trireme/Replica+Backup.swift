@@ -16,6 +16,7 @@ extension Replica {
                 .invalidConfiguration,
                 "a replica with durability \"memory\" writes no snapshots, so it has nothing to copy")
         }
+        try host.checkBackupSource()
         let request = askForSnapshot()
         while board.report.snapshotRequest < request {
             guard !board.report.isSnapshotRefused else {

@@ -11,7 +11,7 @@ public struct SurvivingState: Sendable, Equatable {
     public var member: Int
     /// The last slot of the order that is here with everything before it.
     public var slot: UInt64
-    /// When the last command was ordered, by the clock of the member that ordered: microseconds since 1970.
+    /// When the last command was ordered, by the agreed time: microseconds since 1970.
     public var timestamp: UInt64
     /// So many slots up to ``slot`` are not known to be decided. They count as decided because this member has voted for them: another one may
     /// have answered a client on the strength of that.
@@ -20,6 +20,8 @@ public struct SurvivingState: Sendable, Equatable {
     public var slotsBehindGap: UInt64
     /// The disk has lost something of the log, so that another member may have more.
     public var isDamaged: Bool
+    /// This member refused its clients, since its state differed from a majority's. Another member's directory is the better one.
+    public var hasDiverged = false
 }
 
 extension Replica {
@@ -99,7 +101,9 @@ extension ReplicaHost {
             }
             var core = CoreConfiguration(quorums: quorums, me: member)
             core.knows.machine = try ReactorOptions.version(machine.newestVersion)
-            var last = try LastState(directory, EngineSettings(core: core), progress: progress)
+            var settings = EngineSettings(core: core)
+            settings.acceptsLossyRestore = configuration.acceptsLossyRestore
+            var last = try LastState(directory, settings, progress: progress)
             guard last.cut.timestamp > 0 else {
                 throw StorageError(
                     .unformatted,
@@ -135,6 +139,6 @@ extension SurvivingState {
     init(_ last: borrowing LastState) {
         self.init(
             member: last.member.index, slot: last.slot, timestamp: last.cut.timestamp, votedSlots: last.votedSlots,
-            slotsBehindGap: last.slotsBehindGap, isDamaged: last.isDamaged)
+            slotsBehindGap: last.slotsBehindGap, isDamaged: last.isDamaged, hasDiverged: last.hasDiverged)
     }
 }

@@ -47,6 +47,9 @@ package final class ReplicaHost: Sendable {
             configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
             newestVersion: machine.newestVersion, replicasHere: replicasHere, logger: logger)
         try checkFileSystem(configuration, dataDirectory: dataDirectory, logger: logger)
+        if !joins, let refusal = chosen.identity.refusalOfEmptyStart(at: dataDirectory, format: format) {
+            throw TriremeError(RuntimeError(refusal))
+        }
         chosen.joins = joins
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
@@ -172,6 +175,10 @@ package final class ReplicaHost: Sendable {
         return (report.role == .sequencer || report.sequencer == report.me) && hasOthers && !hasEnded
     }
     package func slowDisk(by factor: UInt64) { reactor.slowDisk(by: factor) }
+    /// The time that a command would see now, in microseconds since 1970; `nil` while the replica does not know it.
+    package var agreedTime: UInt64? {
+        board.report.timeOffsetMicroseconds.map { UInt64(clamping: Int64(trm_monotonic_nanoseconds() / 1_000) + $0) }
+    }
     package var board: ReportBoard { reactor.board }
     package var hasEnded: Bool { reactor.hasEnded }
     package func stop() { reactor.stop() }

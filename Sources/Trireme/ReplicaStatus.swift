@@ -18,6 +18,19 @@ public struct ReplicaStatus: Sendable, Equatable {
         case observer
     }
 
+    /// Where two states began to differ. Replicas compare their ``StateMachine/digest`` about once a second, so the cause lies between these slots.
+    public struct Divergence: Sendable, Equatable {
+        /// `nil`: they were never seen equal since one of them was restored or started.
+        public let lastEqualSlot: UInt64?
+        public let firstUnequalSlot: UInt64
+
+        init?(_ comparison: Comparison) {
+            guard comparison.differs else { return nil }
+            lastEqualSlot = comparison.lastEqualSlot > 0 ? comparison.lastEqualSlot : nil
+            firstUnequalSlot = comparison.firstUnequalSlot
+        }
+    }
+
     /// How another member, or this one, looks from here.
     public struct Member: Sendable, Equatable, Identifiable {
         public let id: Int
@@ -35,6 +48,10 @@ public struct ReplicaStatus: Sendable, Equatable {
         public let isSlow: Bool
         /// Whether it is heard here and does not hear this replica.
         public let isDeaf: Bool
+        /// How far its wall clock is ahead of the members' median; negative where it is behind, `nil` until it is known.
+        public let clockOffset: Duration?
+        /// Set while its state differs from this replica's. For this replica itself it is ``ReplicaStatus/divergence``.
+        public let divergence: Divergence?
         /// The highest level of messages and stored data that it offers (``Configuration/level``), and the newest version of the state machine that
         /// it has (``StateMachine/newestVersion``), when it was last heard.
         public let level: Int
@@ -59,6 +76,10 @@ public struct ReplicaStatus: Sendable, Equatable {
     public let stateMachineVersion: Int
     /// How long the sequencer may leave a question unanswered at present before this replica suspects it.
     public let suspicionTimeout: Duration
+    /// Set once this replica's state has differed from that of a majority which agrees, until ``Replica/resync(from:)``.
+    public let divergence: Divergence?
+    /// How far ``CommandBatch/timestamp`` is ahead of the members' clocks, after most of them were ahead; otherwise zero.
+    public let timeLead: Duration
     /// All members, by their ids.
     public let members: [Member]
 
@@ -77,12 +98,16 @@ public struct ReplicaStatus: Sendable, Equatable {
         level = Int(report.versions.level)
         stateMachineVersion = Int(report.versions.machine)
         suspicionTimeout = .nanoseconds(Int64(clamping: report.suspicionNanoseconds))
+        divergence = Divergence(report.members[report.me].state)
+        timeLead = .nanoseconds(Int64(clamping: report.timeLeadNanoseconds))
         members = report.members.enumerated().map { id, member in
             Member(
                 id: id, isHeard: member.isHeard, slotsBehind: Int(clamping: member.slotsBehind),
                 isByUnicast: member.isByUnicast, diskDelay: .nanoseconds(Int64(clamping: member.diskNanoseconds)),
                 roundTrip: .nanoseconds(Int64(clamping: member.roundTripNanoseconds)), isSlow: member.isSlow,
-                isDeaf: member.isDeaf, level: Int(member.knows.level), stateMachineVersion: Int(member.knows.machine))
+                isDeaf: member.isDeaf, clockOffset: member.clockOffsetNanoseconds.map { .nanoseconds($0) },
+                divergence: Divergence(member.state), level: Int(member.knows.level),
+                stateMachineVersion: Int(member.knows.machine))
         }
     }
 }
@@ -94,7 +119,7 @@ extension Replica {
     public var members: [ReplicaStatus.Member] { status.members }
 
     /// The present status, and then each one in which the role, the readiness, the sequencer, or whether a member is heard, reached by
-    /// multicast, or writes to its disk differs from before. Slots alone are no change. A slow reader misses
+    /// multicast, writes to its disk, has a wrong clock or has another state differs from before. Slots alone are no change. A slow reader misses
     /// those in between. Ends with the replica.
     public var statusChanges: AsyncStream<ReplicaStatus> {
         AsyncStream(bufferingPolicy: .bufferingNewest(1)) { [board] continuation in

@@ -73,6 +73,7 @@ struct Serve: ParsableCommand {
     private func serve(_ signals: SignalWatch) throws {
         var configuration = try ClusterFile.load(config).resolved()
         configuration.skipsLostCommands = skipLost
+        configuration.onDivergence = .refuse
         guard configuration.members.indices.contains(replica) else {
             throw TriremeError(
                 .invalidConfiguration,
@@ -110,6 +111,7 @@ struct Serve: ParsableCommand {
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
         var settings = RespConfiguration()
         settings.figures = figures
+        settings.agreedTime = { host.agreedTime }
         settings.information = { [configuration, replica] in
             [
                 ("cluster", "\(configuration.clusterID)"), ("replica", "\(replica)"),

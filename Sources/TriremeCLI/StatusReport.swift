@@ -8,7 +8,7 @@ package enum ReportText {
         var lines = [headline(name, report)]
         guard report.readiness != .ended, report.readiness != .starting else { return lines }
         let rows =
-            [["replica", "heard", "behind", "reached by", "round trip", "disk", "level"]]
+            [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level"]]
             + report.members.enumerated().map { row($0, $1, isMe: $0 == report.me) }
         lines += Format.table(rows).map { "  " + $0 }
         lines.append("  " + report.waySentence)
@@ -31,11 +31,16 @@ package enum ReportText {
         }
     }
 
+    private static func alarms(_ report: ReplicaReport) -> [String] {
+        Alarm.all(members: report.members.count).filter { $0.isRaised(in: report) }.map { $0.sentence(report) }
+    }
+
     private static func troubles(_ report: ReplicaReport) -> [String] {
-        report.members.enumerated().flatMap { id, member in
-            (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
-                + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
-        }
+        alarms(report)
+            + report.members.enumerated().flatMap { id, member in
+                (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
+                    + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
+            }
     }
 
     /// Empty where an earlier release wrote the page.
@@ -87,6 +92,8 @@ package enum ReportText {
             "\(id)", heard, member.silentNanoseconds == .max ? "" : Format.grouped(member.slotsBehind),
             isMe ? "" : member.isByUnicast ? "unicast" : "multicast",
             duration(member.roundTripNanoseconds), duration(member.diskNanoseconds),
+            member.clockOffsetNanoseconds.map { ($0 < 0 ? "-" : "+") + Alarm.span($0.magnitude) } ?? "",
+            member.state.differs ? "differs" : member.state.lastEqualSlot > 0 ? "equal" : "",
             member.silentNanoseconds == .max
                 ? "" : "\(member.knows.level)" + (member.knows.machine > 1 ? ", version \(member.knows.machine)" : ""),
         ]
@@ -101,6 +108,9 @@ package enum ReportText {
                 "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
                 "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
                 "isDeaf": .bool(member.isDeaf),
+                "clockOffsetNanoseconds": member.clockOffsetNanoseconds.map { .integer(Int($0)) } ?? .null,
+                "lastEqualSlot": .unsigned(member.state.lastEqualSlot),
+                "firstUnequalSlot": .unsigned(member.state.firstUnequalSlot),
             ])
         }
         return [
@@ -111,6 +121,12 @@ package enum ReportText {
             .init(name: "dissemination", value: .string(report.waySentence)),
             .init(name: "suspicionTimeoutNanoseconds", value: .unsigned(report.suspicionNanoseconds)),
             .init(name: "electionTimeoutNanoseconds", value: .unsigned(report.electionNanoseconds)),
+            .init(name: "timeLeadNanoseconds", value: .unsigned(report.timeLeadNanoseconds)),
+            .init(name: "areClocksInDoubt", value: .bool(report.areClocksInDoubt)),
+            .init(
+                name: "hasDiverged",
+                value: .bool(report.members.indices.contains(report.me) && report.members[report.me].state.differs)),
+            .init(name: "alarms", value: .array(alarms(report).map(JSON.string))),
             .init(name: "members", value: .array(members)),
         ]
     }

@@ -33,7 +33,9 @@ public struct Timing: Sendable, Equatable {
     public var decidedNoteNanoseconds: UInt64 = 100_000_000
     /// How often each replica tells who the members are, once that has changed. It expects no answer.
     public var membersNanoseconds: UInt64 = 1_000_000_000
-    /// Most that C(s)'s timestamp rises in one slot, in microseconds (PROTOCOL §5).
+    /// How often a replica tells the others its wall clock and its digests. 0: never, and its own clock stamps its cuts.
+    public var readingNanoseconds: UInt64 = 100_000_000
+    /// Most that C(s)'s timestamp rises in one slot below ``Versions/clockLevel``, in microseconds (PROTOCOL §5).
     public var timestampStepMicroseconds: UInt64 = 60_000_000
 
     public init() {}

@@ -18,6 +18,7 @@ public enum FreeMessage: Equatable, Sendable {
     case members
     /// The engine asks ``ReplicaCore/encodeMeasurements(into:)``.
     case measurements
+    case clock(ClockReading)
     case recall(Recall)
     /// The engine asks ``ReplicaCore/encodeMemory(of:asked:into:)``.
     case memory(of: ReplicaID, asked: Generation)

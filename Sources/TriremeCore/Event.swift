@@ -37,6 +37,10 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case members = 34
     /// Round trips and slow members, as the sender has measured them (PROTOCOL §4, placement).
     case measurements = 35
+    /// The sender's wall clock (PROTOCOL §5, time).
+    case clock = 36
+    /// The digests of the sender's state; the engine compares them, not the core.
+    case digests = 37
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.

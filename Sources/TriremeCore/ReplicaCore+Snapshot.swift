@@ -7,6 +7,8 @@ public struct CoveredState {
     public internal(set) var cut = Cut()
     /// It cannot be read (PROTOCOL §9): until another one is installed this replica acts as a forgetful one, and executes nothing.
     public internal(set) var isLost = false
+    /// The operator wants another member's state in the place of this one. Until that is installed nothing is executed; votes go on.
+    public var isRejected = false
 }
 
 extension ReplicaCore {
@@ -79,6 +81,7 @@ extension ReplicaCore {
         election.pendingSince = nil
         // One that missed nothing but the snapshot is whole again (◆ at least as new as the one that the superblock named).
         snapshot.isLost = false
+        snapshot.isRejected = false
         snapshot.slot = slot
         snapshot.cut = cut
         for lane in 0..<members { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: learner.committed[lane]) }

@@ -18,7 +18,7 @@ public struct ReplicaCore: ~Copyable {
 
     // Time and chance.
     public internal(set) var now: UInt64 = 0
-    var wallClock: UInt64 = 0
+    public internal(set) var clock: AgreedClock
     var random: CoreRandom
     /// The engine adds the disks' times.
     public var timeouts: Timeouts
@@ -38,7 +38,7 @@ public struct ReplicaCore: ~Copyable {
     // By role: what each keeps stands in the file of its functions.
     public internal(set) var acceptor: Acceptor
     public internal(set) var learner: Learner
-    public internal(set) var snapshot = CoveredState()
+    public var snapshot = CoveredState()
     public internal(set) var recalling: Recalling
     public var readmission = Readmission()
     public internal(set) var epochs: Epochs
@@ -68,6 +68,7 @@ public struct ReplicaCore: ~Copyable {
         self.configuration = configuration
         recalling = Recalling(isForgetful: isForgetful)
         epochs = Epochs(epoch: configuration.epoch)
+        clock = AgreedClock(configuration)
         random = CoreRandom(seed: seed)
         timeouts = Timeouts(configuration.timing, me: configuration.me, members: configuration.members)
         placement = SequencerPlacement(configuration)
@@ -98,7 +99,7 @@ public struct ReplicaCore: ~Copyable {
     /// - Parameter paused: how much of the time since the last turn this replica did not run. The others may not have run either.
     public mutating func advanceClock(now: UInt64, wallClock: UInt64, paused: UInt64 = 0) {
         self.now = max(self.now, now)
-        self.wallClock = wallClock
+        clock.advance(now: self.now, wallClock: wallClock, paused: paused)
         guard paused > 0 else { return }
         timeouts.notePause(paused)
         election.notePause(paused, now: self.now)
@@ -204,11 +205,44 @@ public struct ReplicaCore: ~Copyable {
             if let measured = Measurements.decode(body, members: members) {
                 placement.take(measured, from: from, now: now)
             }
+        case .clock:
+            guard let reading = ClockReading.decode(body) else { return }
+            clock.take(reading, from: from, roundTripNanoseconds: timeouts.roundTrip(to: from))
+            election.calmUntil = 0
+            if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
-            .snapshotOffer,
-            .snapshotPull:
+            .snapshotOffer, .snapshotPull, .digests:
             break
         }
+    }
+
+    /// Gives ``clock`` what it needs, and sends its reading when that is due.
+    mutating func reviewClock(into effects: inout Effects) {
+        let isInForce = versions.level >= Versions.clockLevel
+        var (partners, hasOlder) = (MemberSet(), false)
+        for index in 0..<members where index != me.index && peers[index].heardAt > 0 {
+            if !isInForce, peers[index].status.knows.level < Versions.clockLevel {
+                hasOlder = true
+            } else if isPresent(ReplicaID(index)) {
+                partners.insert(ReplicaID(index))
+            }
+        }
+        let exchanges = isInForce || configuration.offers.level >= Versions.clockLevel
+        // A low level alone is no reason to stamp without readings: this replica's log may be behind.
+        let own = MemberSet(bits: 1 << me.rawValue)
+        let needsNobody = configuration.quorums.isPhase1(own) && configuration.quorums.isClassic(own)
+        clock.review(
+            orderTime: executor.cut.timestamp, partners: exchanges ? partners : nil,
+            mayStampAlone: hasOlder || (needsNobody && partners.isEmpty))
+        guard recalling.isProven, clock.takeTurnToTell() else { return }
+        guard !isInForce else { return tellClock(to: .all, into: &effects) }
+        for index in 0..<members where partners.contains(ReplicaID(index)) {
+            tellClock(to: .one(ReplicaID(index)), into: &effects)
+        }
+    }
+    func tellClock(to destination: Destination, into effects: inout Effects) {
+        guard recalling.isProven, timing.readingNanoseconds > 0 else { return }
+        effects.add(.immediate(.clock(clock.reading(start: generation)), destination))
     }
 
     private mutating func advanceDurable(_ index: LogIndex) {

@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, and the version of the state machine. Four bytes; both only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 6
+    public static let newestLevel: UInt8 = 7
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -15,6 +15,10 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let incarnationLevel: UInt8 = 5
     /// From this level on members report their measurements, and a status says when its sender ends (PROTOCOL §4, placement).
     public static let placementLevel: UInt8 = 6
+    /// From this level on members exchange clock readings, and the order's time may rise by any amount in one slot (PROTOCOL §5).
+    public static let clockLevel: UInt8 = 7
+    /// From this level on members exchange the digests of their states, and a snapshot carries its digest (PROTOCOL §5).
+    public static let digestLevel: UInt8 = 7
     /// A status has three bits for the level that its sender knows.
     public static let levelMaximum: UInt8 = 8
 

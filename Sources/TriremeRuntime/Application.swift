@@ -7,7 +7,7 @@ public protocol Application: AnyObject {
     func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
     /// From here on batches are executed, and snapshots written and restored, as this version of the state machine does it.
     func use(version: UInt16)
-    /// Hash of the state, for comparing replicas.
+    /// Hash of the state, for comparing replicas. It waits for batches that other threads execute.
     var stateDigest: UInt64 { get }
 
     /// Begins a snapshot of the state of this moment, between two slots. Execution goes on while it is written.
@@ -46,11 +46,26 @@ public protocol Application: AnyObject {
     var hasExecuted: Bool { get }
     /// Another thread makes the next bytes of the snapshot ready, and wakes the reactor then.
     var awaitsSnapshot: Bool { get }
+    /// The digest of the state after every batch that was handed over. `nil`: other threads compute it at that place in the order, and
+    /// ``takeDigest()`` gives it later.
+    func beginDigest() -> TimedDigest?
+    /// The oldest of those, once it is there.
+    func takeDigest() -> TimedDigest?
     /// Called ten times a second on the reactor's thread: may give batches to other threads from here on, or to fewer. Returns a line for the
     /// log when it does.
     func reviewExecution(now: UInt64) -> String?
     /// Nothing more is executed, and no thread reads a batch any more.
     func end()
+}
+
+/// A digest, and the processor time that it took.
+public struct TimedDigest: Sendable, Equatable {
+    public var value: UInt64
+    public var nanoseconds: UInt64
+    public init(_ value: UInt64, nanoseconds: UInt64 = 0) {
+        self.value = value
+        self.nanoseconds = nanoseconds
+    }
 }
 
 /// How a replica executes its commands.
@@ -81,6 +96,8 @@ extension Application {
     public func takeExecuted() -> Int { 0 }
     public var hasExecuted: Bool { false }
     public var awaitsSnapshot: Bool { false }
+    public func beginDigest() -> TimedDigest? { TimedDigest(stateDigest) }
+    public func takeDigest() -> TimedDigest? { nil }
     public func reviewExecution(now: UInt64) -> String? { nil }
     public func end() {}
 }

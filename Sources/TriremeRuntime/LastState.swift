@@ -22,6 +22,8 @@ public struct LastState: ~Copyable {
     public let slotsBehindGap: UInt64
     /// The disk has lost something of the log.
     public let isDamaged: Bool
+    /// A majority had outvoted this replica's state.
+    public var hasDiverged: Bool { directory.superblock.divergedSlot > 0 }
     public var member: ReplicaID { directory.superblock.identity.replica }
 
     /// Reads everything, to see that it is whole and how far it reaches.
@@ -83,7 +85,8 @@ public struct LastState: ~Copyable {
     public mutating func execute(in application: any Application) throws(StorageError) {
         if let snapshot = directory.superblock.snapshot {
             var readBytes: UInt64 = 0
-            try application.restore(snapshot) { (take) throws(StorageError) in
+            _ = try application.restore(snapshot, digest: directory.snapshot?.digest, recovered.restoreCheck) {
+                (take) throws(StorageError) in
                 try directory.readSnapshot { (piece, isLast) throws(StorageError) in
                     try take(piece, isLast)
                     readBytes += UInt64(piece.count)
@@ -121,10 +124,11 @@ public struct LastState: ~Copyable {
                 throw StorageError(.unsupported, "the state machine could not write its snapshot: \(error)")
             }
         }
+        let digest = application.stateDigest
         try written { try application.beginSnapshot() }
         defer { application.endSnapshot() }
         var writtenBytes: UInt64 = 0
-        return try Backup.write(to: path, of: directory.superblock, slot: slot, cut: cut) {
+        return try Backup.write(to: path, of: directory.superblock, slot: slot, cut: cut, digest: digest) {
             (room) throws(StorageError) in
             let piece = try written { try application.continueSnapshot(into: room) }
             writtenBytes += UInt64(piece.bytes)

@@ -80,6 +80,7 @@ private func takeDatagrams(_ bytes: [UInt8]) {
             _ = BatchRequest.decode(body, members: members)
             _ = SnapshotRequest.decode(body)
             _ = SnapshotOffer.decode(body, members: members)
+            _ = Digests.decode(body)
             _ = SnapshotPull.decode(body, members: members)
             core.step(.message(kind, from: from, body: body), into: &effects)
             effects.removeAll()
@@ -123,6 +124,8 @@ private func exampleDatagrams() -> [[UInt8]] {
     let others = [
         example(.entryRequest) { EntryRequest(first: 1, last: 3).encode(into: &$0) },
         example(.reject) { Reject(ballot: ballot, promise: ballot).encode(into: &$0) },
+        example(.clock) { ClockReading(start: .zero, takenAt: 1, wallClock: 2).encode(into: &$0) },
+        example(.digests) { Digests().encode(into: &$0) },
         example(.handOver) { HandOver(ballot: ballot, successor: ReplicaID(0)).encode(into: &$0) },
         example(.close) { Close(ballot: ballot, first: 1, last: 2).encode(into: &$0) },
         example(.recall) { Recall(generation: Generation(epoch: 1, counter: 1), epoch: 1).encode(into: &$0) },

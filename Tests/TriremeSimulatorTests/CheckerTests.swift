@@ -114,6 +114,7 @@ import TriremeSimulator
         #expect(finding.contains("order or time goes back"))
     }
     @Test func timeLeaps() {
+        let time = TimeCheck(referee: referee, step: 60_000_000, knowsTruth: false)
         for (sequence, timestamp) in [(1, 10_000_000_000), (2, 10_120_000_000), (3, 10_180_000_001)]
             as [(UInt64, UInt64)]
         {
@@ -122,8 +123,20 @@ import TriremeSimulator
                 batch(0, sequence), UnsafeRawBufferPointer(start: nil, count: 0),
                 slot: sequence == 1 ? 1 : sequence + 1,
                 timestamp: timestamp, chain: sequence, count: Int(sequence - 1), by: one)
+            time.check(ledger, DecidedEntries(referee: referee), now: 0)
         }
         #expect(finding.contains("time leaps by 60000001 µs within 1 slots"))
+    }
+    @Test func aTimeInTheFuture() {
+        let time = TimeCheck(referee: referee, step: 60_000_000, knowsTruth: true)
+        for (sequence, ahead) in [(1, 1_000_000), (2, 2_000_000)] as [(UInt64, UInt64)] {
+            #expect(finding == "none")
+            ledger.executed(
+                batch(0, sequence), UnsafeRawBufferPointer(start: nil, count: 0), slot: sequence,
+                timestamp: time.truth(at: 0) + ahead, chain: sequence, count: Int(sequence - 1), by: one)
+            time.check(ledger, DecidedEntries(referee: referee), now: 0)
+        }
+        #expect(finding.contains("2000 ms in the future"))
     }
     @Test func aSnapshotThatIsNoPrefix() {
         execute(0, 1, slot: 1, chain: 11, count: 0, by: one)

@@ -49,6 +49,9 @@ import Trireme
             await refusal {
                 try await Replica.restore(old.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
             }.contains("clusterID"))
+        for format in [true, false] {
+            #expect(await refusal { try await new.start(1, format: format) }.contains("begins with a backup"))
+        }
         for id in 0..<3 {
             try await Replica.restore(new.configuration, id: id, dataDirectory: "\(new.directory)/\(id)", from: file)
         }

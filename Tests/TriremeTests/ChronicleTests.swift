@@ -34,6 +34,26 @@ private func wellReport() -> ReplicaReport {
         for _ in 0..<1_000 { #expect(lines(wellReport()).isEmpty) }
     }
 
+    @Test mutating func aWrongClockIsToldOnceItLastsAndWhenItIsRight() {
+        _ = lines(wellReport())
+        var report = wellReport()
+        report.members[2].clockOffsetNanoseconds = -8 * 3_600 * Int64(second)
+        #expect(lines(report).isEmpty)
+        #expect(lines(report, after: 1).map(\.text).joined().contains("replica 2 is 8.0 h behind the members' median"))
+        #expect(lines(report, after: 100).isEmpty)
+        report.members[2].clockOffsetNanoseconds = 5_000
+        #expect(lines(report).map(\.text) == ["clock: the clock of replica 2 agrees with the others again"])
+    }
+
+    @Test mutating func aDifferenceIsToldAtOnceWithItsSlots() {
+        _ = lines(wellReport())
+        var report = wellReport()
+        report.members[0].state = Comparison(lastEqualSlot: 20, firstUnequalSlot: 31)
+        let told = lines(report)
+        #expect(told.count == 1 && told[0].isWarning)
+        #expect(told[0].text.contains("from the majority's (last equal after slot 20, first unequal after slot 31)"))
+    }
+
     @Test mutating func anElectionThatLastsNamesItsObstacle() {
         _ = lines(wellReport())
         var report = wellReport()

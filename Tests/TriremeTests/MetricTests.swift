@@ -43,6 +43,17 @@ import TriremeRuntime
             ])
     }
 
+    @Test func aClocksOffsetHasASignAndIsLeftOutWhereItIsNotKnown() {
+        #expect(
+            lines([
+                ("member0ClockOffsetNanoseconds", UInt64(bitPattern: -1_500_000_000)),
+                ("member1ClockOffsetNanoseconds", UInt64(bitPattern: .min)),
+            ]) == [
+                "# TYPE trireme_member_clock_offset_seconds gauge",
+                "trireme_member_clock_offset_seconds{member=\"0\"} -1.5",
+            ])
+    }
+
     /// A name that two families shared would be refused by the collector.
     @Test func everyCounterHasAPlace() {
         let entries = (CounterRow.all.map(\.name) + ReplicaReport.names(members: 3)).map {

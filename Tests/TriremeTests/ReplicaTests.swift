@@ -6,7 +6,7 @@ import Trireme
 
 /// A cluster in temporary directories, on ports of its own.
 final class TestCluster {
-    let configuration: Configuration
+    var configuration: Configuration
     let directory: String
     var replicas: [Int: Replica] = [:]
 
@@ -33,10 +33,11 @@ final class TestCluster {
         TestPorts.giveBack(configuration.group.port)
         try? FileManager.default.removeItem(atPath: directory)
     }
-    func start(_ id: Int, format: Bool = false) async throws {
+    func start(_ id: Int, format: Bool = false) async throws { try await start(id, format: format, Ledger()) }
+    func start(_ id: Int, format: Bool = false, _ machine: some StateMachine & Sendable) async throws {
         try? FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
         replicas[id] = try await Replica(
-            configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, stateMachine: Ledger())
+            configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, stateMachine: machine)
     }
     func stop(_ id: Int) { replicas.removeValue(forKey: id)?.stop() }
 }

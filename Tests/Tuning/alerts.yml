@@ -41,3 +41,25 @@ tests:
             exp_annotations:
               summary: "One in a hundred writes of replica a takes longer than 100 ms."
               description: "Clients wait for a quorum of disks. trireme tune check names settings that slow a disk down."
+  - name: a clock that is behind, and a state that differs
+    interval: 15s
+    input_series:
+      - {series: 'trireme_member_clock_offset_seconds{job="trireme", instance="a", member="1"}', values: '0.002x20'}
+      - {series: 'trireme_member_clock_offset_seconds{job="trireme", instance="a", member="2"}', values: '-28800x20'}
+      - {series: 'trireme_member_first_unequal_slot{job="trireme", instance="a", member="1"}', values: '0x20'}
+      - {series: 'trireme_member_first_unequal_slot{job="trireme", instance="a", member="2"}', values: '0x4 931x16'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TriremeClockWrong
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, member: "2"}
+            exp_annotations:
+              summary: "The clock of member 2 is more than a second off the members' median."
+              description: "Correct it before a second clock goes wrong: a majority moves the agreed time."
+      - eval_time: 3m
+        alertname: TriremeStatesDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, job: trireme, instance: a, member: "2"}
+            exp_annotations:
+              summary: "Replica a finds another state at member 2."
+              description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."

@@ -122,6 +122,7 @@ package struct Bounds: Sendable {
         timing.suspicionNanoseconds = 1 << 40
         timing.stuckNanoseconds = 1 << 50
         timing.probeNanoseconds = 1 << 50
+        timing.readingNanoseconds = 0
         return timing
     }
     func configuration(_ id: ReplicaID) -> CoreConfiguration {

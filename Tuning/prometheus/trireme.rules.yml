@@ -36,6 +36,26 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} has lost commands that come next in the order."
           description: "Its log names them, and how to go on."
+      - alert: TriremeStatesDiffer
+        expr: trireme_member_first_unequal_slot > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Replica {{ $labels.instance }} finds another state at member {{ $labels.member }}."
+          description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."
+      - alert: TriremeClockWrong
+        expr: max by (job, member) (abs(trireme_member_clock_offset_seconds)) > 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of member {{ $labels.member }} is more than a second off the members' median."
+          description: "Correct it before a second clock goes wrong: a majority moves the agreed time."
+      - alert: TriremeTimeAhead
+        expr: max by (job) (trireme_time_lead_seconds) > 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The agreed time is ahead of the members' clocks."
+          description: "Spans take a ninth longer, and absolute deadlines come early, until the clocks have caught up."
       - alert: TriremeDiskLosesData
         expr: increase(trireme_damaged_batches_total[1d]) + increase(trireme_damaged_segments_total[1d]) + increase(trireme_damaged_snapshots_total[1d]) > 0
         labels: {severity: warning}

@@ -39,7 +39,7 @@ final class ExecutionCrew: @unchecked Sendable {
     private var crossed: UnsafeMutablePointer<UInt64> { words + Self.line }
     private var ending: UnsafeMutablePointer<UInt64> { words + 2 * Self.line }
     private var ahead: UnsafeMutablePointer<UInt64> { ending + 1 }
-    /// Workers that are not done with a job; after it 1 once all are, and how many of the job's commands were routed.
+    /// Workers that are not done with a job; after it 1 once all are, how many of the job's commands were routed, and a digest and its time.
     private func left(_ job: UInt64) -> UnsafeMutablePointer<UInt64> {
         words + (3 + Int(job % UInt64(Self.places))) * Self.line
     }
@@ -105,6 +105,7 @@ final class ExecutionCrew: @unchecked Sendable {
         jobs[Int(given % UInt64(Self.places))] = job
         trm_store_relaxed_u64(left(given), UInt64(workers.count))
         trm_store_relaxed_u64(left(given) + 1, 0)
+        if job.isDigest { (left(given)[3], left(given)[4]) = (0, 0) }
         given += 1
         trm_store_release_u64(published, given)
         if threads == 0 {
@@ -122,6 +123,11 @@ final class ExecutionCrew: @unchecked Sendable {
         answer.pointee.withBytes { body(jobs[place], $0) }
         answer.pointee.removeAll()
         taken += 1
+    }
+
+    /// What the workers have found for the oldest job, which is a finished digest.
+    var digest: TimedDigest {
+        TimedDigest(trm_load_relaxed_u64(left(taken) + 3), nanoseconds: trm_load_relaxed_u64(left(taken) + 4))
     }
 
     /// Ends the threads. A batch in the middle stays so when it waits for others; nothing is executed any more.
@@ -152,6 +158,10 @@ final class ExecutionCrew: @unchecked Sendable {
     }
 
     func note(routed count: Int, of job: UInt64) { trm_store_relaxed_u64(left(job) + 2, UInt64(count)) }
+    func add(_ digest: TimedDigest, to job: UInt64) {
+        _ = trm_fetch_add_u64(left(job) + 3, digest.value)
+        _ = trm_fetch_add_u64(left(job) + 4, digest.nanoseconds)
+    }
     func publish(_ account: WorkerAccount, of worker: Int) { account.write(to: own(worker) + 3) }
 
     /// A worker is done with a job. The last one puts the replies in order.

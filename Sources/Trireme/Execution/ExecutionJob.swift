@@ -8,6 +8,8 @@ struct ExecutionJob {
         case beginSnapshot
         case continueSnapshot(partition: Int, budgetBytes: Int)
         case endSnapshot
+        /// Of the state after the batches before it.
+        case digest
     }
     var work = Work.batch
     var payload = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -19,6 +21,8 @@ struct ExecutionJob {
     var isOwn = false
     /// Somebody waits for its replies.
     var isWanted = false
+
+    var isDigest: Bool { if case .digest = work { true } else { false } }
 
     /// Some of its commands, which lie at `bytes`.
     func commands(_ bytes: UnsafeRawBufferPointer, count: Int) -> CommandBatch {

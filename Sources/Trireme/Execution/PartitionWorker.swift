@@ -24,7 +24,6 @@ final class PartitionWorker {
     @exclusivity(unchecked) private var isAtCrossing = false
     @exclusivity(unchecked) private var crossings: UInt64 = 0
     @exclusivity(unchecked) private var account = WorkerAccount()
-    @exclusivity(unchecked) private var toldDigestAt: UInt64 = 0
 
     private struct Share {
         /// Nil for another worker's partition.
@@ -50,7 +49,7 @@ final class PartitionWorker {
             (shares + partition).initialize(to: Share(memory: memory))
         }
         scratch = .allocate(capacity: ExecutionCrew.commandsMaximum)
-        tell(now: trm_monotonic_nanoseconds())
+        tell()
     }
     deinit {
         for partition in 0..<allPartitions { shares[partition].memory?.deallocate() }
@@ -70,22 +69,15 @@ final class PartitionWorker {
         guard canStep, let job = crew.job(next) else { return false }
         let since = trm_monotonic_nanoseconds()
         let isDone = execute(job)
-        let now = trm_monotonic_nanoseconds()
-        account.busyNanoseconds &+= now &- since
+        if !job.pointee.isDigest { account.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since }
         guard isDone else { return false }
         isUnderWay = false
-        tell(now: now)
+        tell()
         crew.finish(next)
         next += 1
         return true
     }
-    /// A state machine may walk its whole state for a digest, and between two batches nobody needs it.
-    private static let digestNanoseconds: UInt64 = 100_000_000
-    private func tell(now: UInt64) {
-        if now &- toldDigestAt >= Self.digestNanoseconds {
-            toldDigestAt = now
-            account.digest = partitions.reduce(0) { $0 &+ crew.state.machines[$1].digest }
-        }
+    private func tell() {
         account.snapshotBacklogBytes = 0
         for partition in partitions {
             account.snapshotBacklogBytes += UInt64(crew.state.machines[partition].snapshotBacklogBytes)
@@ -108,6 +100,7 @@ final class PartitionWorker {
         case .continueSnapshot(let partition, let budget):
             if partition % workers == number { crew.snapshots[partition].fill(budgetBytes: budget) }
         case .endSnapshot: for partition in partitions { crew.snapshots[partition].end() }
+        case .digest: crew.add(crew.state.digest(of: partitions), to: next)
         }
         return true
     }

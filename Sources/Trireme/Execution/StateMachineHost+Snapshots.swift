@@ -10,12 +10,12 @@ extension StateMachineHost {
     /// Has the crew do it at this place in the order, or does it at once.
     private func step(_ work: ExecutionJob.Work) {
         if let crew, crew.threads > 0 {
-            while !crew.hasRoom { collect() }
+            while !crew.hasRoom { awaitWorkers() }
             snapshotSteps += 1
             return crew.give(ExecutionJob(work: work, version: version))
         }
         switch work {
-        case .batch: preconditionFailure("a batch is no step of a snapshot")
+        case .batch, .digest: preconditionFailure("that is no step of a snapshot")
         case .beginSnapshot: for snapshot in snapshots { snapshot.begin(version: version) }
         case .continueSnapshot(let partition, let budget): snapshots[partition].fill(budgetBytes: budget)
         case .endSnapshot: for snapshot in snapshots { snapshot.end() }

@@ -32,6 +32,11 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) var version = 1
     /// Batches that the crew is done with and the engine does not know of yet.
     @exclusivity(unchecked) private var executed = 0
+    /// The same of digests, oldest first; and what the last one took.
+    @exclusivity(unchecked) private var digests: [TimedDigest] = []
+    @exclusivity(unchecked) private var digestNanoseconds: UInt64 = 0
+    /// Waking a thread takes longer than such a digest.
+    private static let quickDigestNanoseconds: UInt64 = 20_000
 
     // Snapshots (StateMachineHost+Snapshots.swift).
     let snapshots: [PartitionSnapshot]
@@ -126,7 +131,7 @@ package final class StateMachineHost: Application {
         while crew.hasFinished {
             crew.take { job, replies in
                 guard case .batch = job.work else {
-                    snapshotSteps -= 1
+                    if job.isDigest { digests.append(crew.digest) } else { snapshotSteps -= 1 }
                     return
                 }
                 executed += 1
@@ -141,16 +146,39 @@ package final class StateMachineHost: Application {
         guard let crew else { return }
         var looks = 0
         while crew.taken < crew.given {
-            if settings.isDriven { for worker in 0..<crew.threads { step(worker: worker) } }
-            collect()
+            awaitWorkers()
             looks += 1
             if looks < 1_000 { trm_pause() } else { usleep(20) }
         }
     }
 
+    /// One look at what the workers have done.
+    func awaitWorkers() {
+        if settings.isDriven { for worker in 0..<(crew?.threads ?? 0) { step(worker: worker) } }
+        collect()
+    }
+
     package var stateDigest: UInt64 {
-        guard let crew, crew.taken < crew.given else { return state.digest }
-        return crew.account.digest
+        drain()
+        return state.digest
+    }
+    package func beginDigest() -> TimedDigest? {
+        if let crew, crew.threads > 0,
+            crew.taken < crew.given || !digests.isEmpty || digestNanoseconds > Self.quickDigestNanoseconds
+        {
+            while !crew.hasRoom { awaitWorkers() }
+            crew.give(ExecutionJob(work: .digest))
+            return nil
+        }
+        let digest = state.digest(of: 0..<state.count)
+        digestNanoseconds = digest.nanoseconds
+        return digest
+    }
+    package func takeDigest() -> TimedDigest? {
+        collect()
+        guard !digests.isEmpty else { return nil }
+        digestNanoseconds = digests[0].nanoseconds
+        return digests.removeFirst()
     }
     package func use(version: UInt16) { self.version = Int(version) }
 

@@ -1,4 +1,6 @@
 // All that a replica's commands change: one state machine, or the partitions of one.
+import CTrireme
+import TriremeRuntime
 
 /// The state of one replica. Owned by the threads that execute, one partition by one thread at a time.
 package struct StateMachines {
@@ -21,6 +23,12 @@ package struct StateMachines {
     package var count: Int { machines.count }
     package var newestVersion: Int { machines[0].newestVersion }
     package var digest: UInt64 { machines.reduce(0) { $0 &+ $1.digest } }
+    /// What some partitions add to the digest.
+    func digest(of partitions: some Sequence<Int>) -> TimedDigest {
+        let since = trm_monotonic_nanoseconds()
+        let value = partitions.reduce(UInt64(0)) { $0 &+ machines[$1].digest }
+        return TimedDigest(value, nanoseconds: trm_monotonic_nanoseconds() &- since)
+    }
 }
 
 /// Finds the partitions of a batch's commands: one dynamic call a batch, none a command.

@@ -87,6 +87,10 @@ package struct MetricFamily: Sendable, Equatable {
         var name = "trireme_" + snake(base)
         // A member that was never heard has been silent for ever.
         var number = value == .max ? .infinity : Double(value)
+        if ReplicaReport.isSigned(counter) {
+            guard Int64(bitPattern: value) != .min else { return nil }
+            number = Double(Int64(bitPattern: value))
+        }
         if name.hasSuffix("_nanoseconds") {
             name = name.dropLast("nanoseconds".count) + "seconds"
             number /= 1e9

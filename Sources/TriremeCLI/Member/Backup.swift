@@ -4,6 +4,7 @@ import CTrireme
 import Glibc
 import Trireme
 import TriremeBench
+import TriremeCore
 import TriremeService
 import TriremeStorage
 
@@ -42,8 +43,8 @@ struct RestoreCommand: ParsableCommand {
         commandName: "restore", abstract: "Make a member of a new cluster that begins with the state of a backup.",
         discussion: """
             Run it for every member of the new cluster, with the same backup, before any of them starts. Then start them with trireme \
-            serve, without --format. The new cluster's file needs a clusterID of its own (uuidgen makes one): members of the old cluster \
-            are strangers to it.
+            serve, without --format. The new cluster's file needs a clusterID of its own: a first run with the old file names one. \
+            Members of the old cluster are strangers to it, and no member can found it empty.
             """)
 
     @Argument(help: ArgumentHelp("What trireme backup has written.", valueName: "file"))
@@ -58,11 +59,20 @@ struct RestoreCommand: ParsableCommand {
     func run() throws {
         do {
             var progress = ByteProgress()
+            let configuration = try ClusterFile.load(config)
             let found = try ReplicaHost.restore(
-                try ClusterFile.load(config), replica: replica, dataDirectory: data, from: file
+                configuration, replica: replica, dataDirectory: data, from: file
             ) { progress.tell("writing the state", $0, of: $1) }
             Terminal.say(
                 "\(data) begins with the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
+            let cluster = configuration.clusterID
+            guard
+                !LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: ReplicaID(replica))
+                    .beginsWithBackup
+            else { return }
+            Terminal.complain(
+                "trireme restore: this clusterID does not keep members from starting empty, as \(found.drawClusterID()) would: restore every "
+                    + "member before any of them starts, and give none of them --format")
         } catch {
             throw fail("restore", error)
         }

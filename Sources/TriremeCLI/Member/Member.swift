@@ -6,9 +6,13 @@ import TriremeRuntime
 
 struct Member: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Show the members of a cluster, give one's place to another machine, or have another one order.",
+        abstract:
+            "Show the members of a cluster, give one's place to another machine, have another one order, or replace one's state.",
         discussion: "Asks a running replica through a socket in its data directory, as the user who runs it.",
-        subcommands: [MemberList.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self])
+        subcommands: [
+            MemberList.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
+            MemberResync.self,
+        ])
 }
 
 struct RunningReplica: ParsableArguments {

@@ -89,6 +89,11 @@ struct RecoverCommand: ParsableCommand {
                 "Lost: \(Self.slots(state.slotsBehindGap)) after slot \(state.slot), since something is missing here before them."
             )
         }
+        if state.hasDiverged {
+            Terminal.say(
+                "This member's state differed from the majority's: if another member is left, take its directory instead."
+            )
+        }
         if state.isDamaged {
             Terminal.say(
                 "This directory is damaged (trireme log verify says where): if another member is left, look at its state, too."

@@ -39,6 +39,7 @@ struct ReplicaControl {
             guard configuration.durability == .disk else {
                 throw BenchError("this replica keeps its state in memory, and writes no snapshots")
             }
+            try host.checkBackupSource()
             return "\(host.askForSnapshot())"
         case "snapshot-taken":
             guard !report.isSnapshotRefused else {
@@ -49,6 +50,13 @@ struct ReplicaControl {
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
             return "this replica's votes count again once every other member is up and has told it what binds it"
+        case "resync":
+            let before = try host.beginResync(from: words.count > 1 ? Int(words[1]) ?? -1 : nil)
+            return "\(before.done) \(before.givenUp)"
+        case "resynced" where words.count == 3:
+            var before = Resync.Counts()
+            (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
+            return try host.hasResynced(since: before) ? "yes" : "no"
         case "seat":
             let member = words.count > 1 ? Int(words[1]) ?? -1 : -1
             return report.members.indices.contains(member) ? "\(report.members[member].seat)" : "none"

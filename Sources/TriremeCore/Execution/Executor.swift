@@ -38,8 +38,10 @@ public struct Executor {
         if !hasNext {
             next = cut
             guard join(&next) else { return nil }
-            // It never falls, and rises by a bounded step; the first one is taken as it is.
-            if cut.timestamp > 0 { next.timestamp = cut.timestamp + min(next.timestamp - cut.timestamp, step) }
+            // It never falls. While one host's clock makes it, it rises by a bounded step ◆; the first one is taken as it is.
+            if cut.versions.level < Versions.clockLevel, cut.timestamp > 0 {
+                next.timestamp = cut.timestamp + min(next.timestamp - cut.timestamp, step)
+            }
             hasNext = true
             lanesDone = 0
         }

@@ -7,7 +7,7 @@
 /// Functions take it, and what contains it, as `@_addressable`: Swift would otherwise copy all of it for each element that a loop reads.
 public struct Cut: Sendable {
     public var positions: InlineArray<16, Position>
-    /// Microseconds since 1970, proposed by the sequencer's clock; execution makes it monotone and bounds its steps.
+    /// Microseconds since 1970, by its proposer's ``AgreedClock``; execution makes it monotone.
     public var timestamp: UInt64
     public var epoch: UInt32
     /// What is in force after the slots that this cut stands for. A cut that is proposed raises nothing.

@@ -110,6 +110,7 @@ extension ReplicaCore {
             effects.add(.immediate(.measurements, .all))
         }
         recall(into: &effects)
+        reviewClock(into: &effects)
         pursueReadmission(into: &effects)
         pursueWish(into: &effects)
         tellMembers(into: &effects)

@@ -36,7 +36,9 @@ public struct Learner: ~Copyable {
 
 extension ReplicaCore {
     /// Set while nobody has the entries or the batches that this replica lacks any more (PROTOCOL §8).
-    public var isStranded: Bool { learner.lacksEntries || learner.lackedSlot > executor.slot || snapshot.isLost }
+    public var isStranded: Bool {
+        learner.lacksEntries || learner.lackedSlot > executor.slot || snapshot.isLost || snapshot.isRejected
+    }
 
     /// A member's account of itself.
     mutating func received(_ status: UnsafePointer<StatusMessage>, from: ReplicaID) {

@@ -100,6 +100,7 @@ extension ReplicaCore {
     mutating func received(_ recall: Recall, from: ReplicaID, into effects: inout Effects) {
         peers[from.index].learn(start: recall.generation, members: members)
         effects.add(.immediate(.memory(of: from, asked: recall.generation), .one(from)))
+        if versions.level >= Versions.clockLevel { tellClock(to: .one(from), into: &effects) }
     }
 
     public func encodeMemory(of member: ReplicaID, asked: Generation, into w: inout WireWriter) {

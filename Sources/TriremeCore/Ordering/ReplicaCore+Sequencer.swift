@@ -117,10 +117,10 @@ extension ReplicaCore {
                 grew = true
             }
         }
-        guard grew, now >= sequencing.nextCutAt else { return }
+        guard grew, now >= sequencing.nextCutAt, let time = clock.time else { return }
         sequencing.nextCutAt = now + max(fullLinkWait, cutSpacing)
         // Not the join's: one clock far ahead would be carried on by every sequencer after it (PROTOCOL §5).
-        cut.timestamp = wallClock
+        cut.timestamp = time
         cut.epoch = epoch
         proposeNext(Entry(cut), into: &effects)
     }

@@ -10,7 +10,7 @@ extension ReplicaCore {
         w.visit(&logHasRoom)
         w.visit(&fullLinkWait)
         w.leaveOut(time: &now)
-        w.leaveOut(&wallClock, as: 0)
+        w.leaveOut(&clock, as: AgreedClock(configuration))
         w.leaveOut(&random, as: CoreRandom(seed: 0))
         w.visit(index: &appended)
         w.visit(index: &durable)
@@ -121,6 +121,7 @@ extension CoveredState {
         w.visit(&slot)
         w.visit(&cut)
         w.visit(&isLost)
+        w.visit(&isRejected)
     }
 }
 

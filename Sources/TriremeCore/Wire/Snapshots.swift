@@ -49,7 +49,12 @@ public struct SnapshotOffer: Equatable, Sendable {
     public var checksum: UInt32
     /// `C(slot)` with its timestamp.
     public var cut: Cut
-    public init(name: SnapshotName, lengthBytes: UInt64, blockBytes: UInt32, checksum: UInt32, cut: Cut) {
+    /// Of the state, from ``Versions/digestLevel`` on.
+    public var digest: UInt64?
+    public init(
+        name: SnapshotName, lengthBytes: UInt64, blockBytes: UInt32, checksum: UInt32, cut: Cut, digest: UInt64? = nil
+    ) {
+        self.digest = digest
         self.name = name
         self.lengthBytes = lengthBytes
         self.blockBytes = blockBytes
@@ -63,6 +68,7 @@ public struct SnapshotOffer: Equatable, Sendable {
         w.put(checksum)
         w.put(Entry(cut), members: members)
         if w.level > 1 { w.put(cut.versions) }
+        if w.level >= Versions.digestLevel, let digest { w.put(digest) }
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> SnapshotOffer? {
         var r = WireReader(bytes)
@@ -70,6 +76,7 @@ public struct SnapshotOffer: Equatable, Sendable {
             name: .decode(&r, members: members), lengthBytes: r.take(), blockBytes: r.take(), checksum: r.take(),
             cut: r.takeEntry(members: members).cut)
         if r.hasMore { offer.cut.versions = r.takeVersions() }
+        if r.hasMore { offer.digest = r.take(UInt64.self) }
         return r.isComplete && offer.name.slot > 0 && offer.lengthBytes < 1 << 56 ? offer : nil
     }
 }

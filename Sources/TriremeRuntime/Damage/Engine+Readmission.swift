@@ -14,21 +14,23 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The operator's word that this replica may take part again although its disk has forgotten something twice.
     public mutating func allowReadmission() { readmission.isAsked = true }
 
-    mutating func considerReadmission(wallClock: UInt64) {
-        guard core.recalling.mayHaveLostVows else { return }
-        core.readmission.isAllowed = mayAskForReadmission(wallClock)
+    mutating func considerReadmission() {
+        guard core.recalling.mayHaveLostVows, let time = core.clock.time else { return }
+        let seconds = time / 1_000_000
+        core.readmission.isAllowed = mayAskForReadmission(seconds)
         guard core.readmission.step == .recorded, !readmission.isWritten else { return }
         guard log.isForgetful else { return becameWhole() }
         readmission.isWritten = true
-        log.becomeWhole(at: UInt32(truncatingIfNeeded: wallClock / 1_000_000))
+        log.becomeWhole(at: UInt32(clamping: seconds))
     }
 
-    private mutating func mayAskForReadmission(_ wallClock: UInt64) -> Bool {
+    private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
         // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
         guard core.versions.level >= Versions.readmissionLevel, snapshots.damagedBefore == nil else { return false }
         if readmission.isAsked { return true }
-        let seconds = wallClock / 1_000_000
-        let isEarly = log.readmittedAt > 0 && seconds < UInt64(log.readmittedAt) + settings.readmissionPauseSeconds
+        // A note from far in the future was made by a wrong clock.
+        let since = UInt64(log.readmittedAt)
+        let isEarly = since > 0 && max(seconds, since) - min(seconds, since) < settings.readmissionPauseSeconds
         if settings.readmits, !isEarly { return true }
         if !readmission.isToldToWait {
             readmission.isToldToWait = true

@@ -46,9 +46,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 cursor = ExecutionCursor(
                     lane: lane, generation: generation, next: first, last: last, slot: slot, timestamp: timestamp,
                     isActive: true)
-            case .endOfSlot:
+            case .endOfSlot(let slot):
                 dropAbandoned()
                 guard follow(core.executor.cut.versions) else { return }
+                states.endSlot(slot, time: core.executor.cut.timestamp, now: now)
                 continue
             case nil: return
             }

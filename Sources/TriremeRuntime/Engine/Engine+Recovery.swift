@@ -26,8 +26,11 @@ public struct RecoveredState: ~Copyable {
     private var ahead: [BatchName: StoredBatch] = [:]
     /// Batches whose record is damaged, and of which no other copy was read.
     var damage = Damage()
+    var notices = Notices()
+    let restoreCheck: RestoreCheck
 
     public init(_ settings: EngineSettings) {
+        restoreCheck = RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
         core = ReplicaCore(settings.core, isForgetful: settings.isForgetful, seed: settings.seed)
         snapshots = Snapshots(members: settings.core.members)
         store = BatchStore(members: settings.core.members, capacity: settings.batchIndexCapacity)
@@ -60,12 +63,15 @@ public struct RecoveredState: ~Copyable {
     ) throws(StorageError) -> StorageError? {
         guard let snapshot = log.snapshotDescription else { return nil }
         do throws(StorageError) {
-            try application.restore(snapshot) { (take) throws(StorageError) in
+            let digest = log.currentSnapshot?.digest
+            let warning = try application.restore(snapshot, digest: digest, restoreCheck) {
+                (take) throws(StorageError) in
                 try log.readSnapshotNow { (piece, isLast) throws(StorageError) in
                     try take(piece, isLast)
                     try advanced(piece.count)
                 }
             }
+            if let warning { notices.add(warning) }
             return nil
         } catch {
             guard error.code == .damaged, core.configuration.members > 1 else { throw error }
@@ -143,10 +149,12 @@ public struct RecoveredState: ~Copyable {
 
 extension Application {
     /// Replaces the state by a snapshot, whose pieces `read` gives in their order.
+    ///
+    /// - Returns: a warning for the log, if there is one.
     func restore(
-        _ snapshot: SnapshotDescription,
+        _ snapshot: SnapshotDescription, digest: UInt64?, _ check: RestoreCheck,
         read: ((UnsafeRawBufferPointer, Bool) throws(StorageError) -> Void) throws(StorageError) -> Void
-    ) throws(StorageError) {
+    ) throws(StorageError) -> String? {
         func taken(_ body: () throws -> Void) throws(StorageError) {
             do {
                 try body()
@@ -159,6 +167,11 @@ extension Application {
         try taken { try beginRestore() }
         try read { (piece, isLast) throws(StorageError) in
             try taken { try restore(piece, isLast: isLast) }
+        }
+        do {
+            return try check.check(self, written: digest, slot: snapshot.slot)
+        } catch {
+            throw StorageError(.unsupported, error.description)
         }
     }
 }

@@ -17,6 +17,11 @@ struct Reporting {
     var sequencerKnownAt: UInt64 = 0
 }
 
+/// Spans of more than 292 years are cut off.
+private func nanoseconds(_ microseconds: Int64) -> Int64 {
+    min(max(microseconds, -Int64.max / 1_000), .max / 1_000) * 1_000
+}
+
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// State that is older is old enough to send clients elsewhere.
     private var lagNanoseconds: UInt64 { 1_000_000_000 + core.timeouts.quorumRoundTrip + core.timeouts.disk }
@@ -53,7 +58,16 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         for member in 0..<settings.core.members {
             report.members[member] = self.member(member, decided: decided, unicastMembers)
             report.members[member].seat = core.epochs.current.seats[member]
+            report.members[member].state = states.comparison[member]
+            report.members[member].isOutvoted = states.comparison.isOutvoted(member)
+            report.members[member].clockOffsetNanoseconds = core.clock.offset(of: ReplicaID(member)).map(nanoseconds)
         }
+        report.timeLeadNanoseconds = UInt64(nanoseconds(Int64(core.clock.leadMicroseconds)))
+        report.areClocksInDoubt = core.clock.isInDoubt
+        report.timeOffsetMicroseconds = core.clock.time.map { Int64(clamping: $0) - Int64(core.now / 1_000) }
+        report.knowsMajority = isOutvoted
+        report.isRefusing = states.isRefusing
+        report.resyncs = resync.counts
         if executedSlot >= reporting.target {
             reporting.target = decided
             reporting.targetMetAt = now
@@ -98,6 +112,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private func readiness(knowsSequencer: Bool) -> Readiness {
         if loss.isStopped { return .damaged }
         if !core.recalling.isProven { return .recalling }
+        if states.isRefusing { return resync.donors == nil ? .diverged : .needsSnapshot }
         if let standstill { return Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
         if diskIsFull { return .diskFull }

@@ -37,7 +37,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     /// After what was decided has been executed.
-    mutating func endRound(wallClock: UInt64) {
+    mutating func endRound() {
         considerSnapshot()
         catchUp()
         serveSnapshot()
@@ -46,7 +46,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         giveUpDamagedSegments()
         scrubber.turn(now: now, hasSnapshot: !core.snapshot.isLost, log: &log)
         takeExposure()
-        considerReadmission(wallClock: wallClock)
+        considerReadmission()
+        if failure == nil { states.turn(now: now, slot: wholeSlot, core: core, log: &log, network: &network) }
+        if resync.donors != nil {
+            let fetched = fetcher.holdsExecution ? nil : fetcher.progress(log).0
+            if let line = resync.turn(now: now, fetched: fetched, comparison: states.comparison, core: &core) {
+                note(line)
+            }
+        }
         vouch()
         rounds.turnDueAt = roundDue
         let hasSnapshotWork =

@@ -13,6 +13,8 @@ public enum Standstill: UInt64, Sendable, CaseIterable {
     case catchingUp = 3
     /// Others are heard, and yet nothing of this replica's own clients is decided.
     case undecided = 4
+    /// Its state differs from that of a majority.
+    case diverged = 11
 }
 
 /// Since when this replica's clients have waited in vain.
@@ -27,6 +29,11 @@ struct ClientProgress {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Before anything is sealed.
     mutating func considerStandstill() {
+        guard !states.isRefusing else {
+            progress.standstill = .diverged
+            return gateway.tell(standstill: .diverged)
+        }
+        if progress.standstill == .diverged { endStandstill() }
         guard settings.refuseAfterNanoseconds > 0 else { return }
         // Time in which this process did not run does not count as waiting.
         let pause = now - min(now, progress.turnAt)
@@ -105,6 +112,7 @@ extension Standstill {
         case .diskFull: "this replica's disk is full: free some room there"
         case .catchingUp: "this replica has fallen behind and fetches a snapshot from another one"
         case .undecided: "this replica hears a quorum, but no command of its clients is being decided"
+        case .diverged: "this replica's state differs from the majority's: trireme member resync replaces it"
         }
     }
 }

@@ -7,7 +7,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Takes everything that has arrived, lets the core act on it, carries that out. Never waits.
     ///
     /// - Parameters:
-    ///   - now: nanoseconds of a monotonic clock. - wallClock: microseconds since 1970, for the sequencer's timestamps.
+    ///   - now: nanoseconds of a monotonic clock. - wallClock: microseconds since 1970, for the order's time.
     /// - Returns: when the engine wants its next turn at the latest, in nanoseconds.
     public mutating func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
         guard failure == nil else { return .max }
@@ -43,7 +43,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         quickNanosecondsLeft = Self.quickNanoseconds
         executeInStage()
         askForBatches()
-        if rounds.isNow { endRound(wallClock: wallClock) }
+        if rounds.isNow { endRound() }
         stages.end(.order, work: 0)
         beginWrites()
         finishWhatIsDone()

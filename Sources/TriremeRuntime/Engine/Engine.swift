@@ -91,6 +91,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var readmission = ReadmissionPolicy()
     var scrubber: DiskScrubber
 
+    var states: StateWatch
+    var resync = Resync()
+
     /// What an operator should know.
     public var notices = Notices()
 
@@ -118,6 +121,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         server = SnapshotServer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         laggards = Laggards(settings, isDurable: log.device.isDurable)
+        states = StateWatch(application, settings: settings, divergedSlot: log.divergedSlot)
+        notices = recovered.notices
         self.log = log
         self.network = network
         self.pool = pool
@@ -142,6 +147,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         tellStart()
         countedSlots = core.learner.commitIndex
         _ = follow(core.executor.cut.versions)
+        states.start(at: core.executor.cut.timestamp)
         if core.snapshot.slot > 0 {
             let boundary = boundary(of: core.snapshot.slot, cut: core.snapshot.cut, from: log.endOffset)
             snapshots.previous = (core.snapshot.slot, boundary)
@@ -152,6 +158,29 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     /// Own batches sealed and not executed yet.
     public var ownInFlight: UInt64 { own.inFlight }
+
+    // MARK: The state
+
+    /// The last slot that was executed, if the state machine has or will have exactly the state after it.
+    var wholeSlot: UInt64? { core.executor.isBetweenSlots && !cursor.isActive ? restoredSlot : nil }
+
+    /// The newest digest of the state. It is that of this moment where a digest costs little.
+    public mutating func freshDigest() -> UInt64 {
+        if failure == nil, let slot = wholeSlot { states.refresh(slot: slot, now: now) }
+        return states.latest
+    }
+    /// This replica's state against a member's. For this replica itself: against that of a majority.
+    public func comparison(with member: ReplicaID) -> Comparison { states.comparison[member.index] }
+    /// Whether a majority has outvoted its state since it started.
+    public var isOutvoted: Bool { !states.comparison.majority.isEmpty }
+
+    /// The operator's word that this replica takes the state of `donor`; without one, that of the majority which has outvoted it.
+    public mutating func beginResync(from donor: ReplicaID?) {
+        let donors = donor.map { MemberSet([$0.index]) } ?? states.comparison.majority
+        resync.begin(donors: donors, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)
+        // A sequencer that executes nothing would soon order nothing.
+        if let successor = donors.members.first { step(.handOver(to: ReplicaID(successor))) }
+    }
 
     // MARK: The core's effects
 
@@ -218,6 +247,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .measurements:
             core.encodeMeasurements(into: &writer)
             kind = .measurements
+        case .clock(let reading):
+            reading.encode(into: &writer)
+            kind = .clock
         case .recall(let recall):
             recall.encode(into: &writer)
             kind = .recall
@@ -291,6 +323,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
                 rounds.isWanted = true
                 takeSnapshotMessage(kind, from: from, body)
+            case .digests:
+                rounds.isWanted = true
+                states.receive(body, from: from)
             default:
                 step(.message(kind, from: from, body: body))
                 if kind == .status, from.index < settings.core.members, from != settings.core.me { timeDisk(of: from) }

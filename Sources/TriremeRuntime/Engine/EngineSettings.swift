@@ -36,6 +36,11 @@ public struct EngineSettings: Sendable {
     /// Whether origins slow down for a slow member, and wait longer for a silent one (PROTOCOL §3.5).
     public var waitsForSlowMembers = false
 
+    /// Whether a replica whose state differs from a majority's refuses clients and gives no snapshot.
+    public var refusesWhenDiverged = false
+    /// Whether a replica goes on when a restored state has another digest than its snapshot names.
+    public var acceptsLossyRestore = false
+
     /// Clients are refused when nothing of theirs was decided for so long, in nanoseconds; 0: never.
     public var refuseAfterNanoseconds: UInt64 = 0
 

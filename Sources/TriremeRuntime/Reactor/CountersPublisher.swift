@@ -57,7 +57,7 @@ struct CountersPublisher {
     mutating func count(systemCalls more: UInt64) { systemCalls &+= more }
 
     mutating func publish<Device: StorageDevice & ~Copyable>(
-        _ report: ReplicaReport, engine: borrowing Engine<Device, UDPNetwork>, ring: OpaquePointer,
+        _ report: ReplicaReport, engine: inout Engine<Device, UDPNetwork>, ring: OpaquePointer,
         application: any Application, now: UInt64
     ) {
         guard let page else { return }
@@ -71,7 +71,7 @@ struct CountersPublisher {
         }
         var source = CounterSource(engine)
         source.ring = trm_ring_statistics(ring)
-        source.stateDigest = application.stateDigest
+        source.stateDigest = engine.freshDigest()
         source.snapshotPause = application.longestSnapshotPause
         source.execution = application.execution
         source.residentBytes = resident

@@ -36,6 +36,7 @@ extension Reactor {
         }
         engine.askForSnapshot(request: snapshotRequest)
         if isReadmissionAsked { engine.allowReadmission() }
+        if let donor = takeResync() { engine.beginResync(from: donor) }
         if let successor = takeHandOver() { engine.step(.handOver(to: successor)) }
         if isRetirementAsked { engine.step(.retire) }
         engine.log.device.slowDown(by: diskSlowdownFactor)
@@ -46,6 +47,6 @@ extension Reactor {
         if let change = engine.network.takePathChange(now: now) { options.tell(.warning(PathAdvice.sentence(change))) }
         lookout.reporter.report(&engine, board: board, now: now)
         pages.publish(
-            lookout.reporter.report, engine: engine, ring: ring, application: neighbours.application, now: now)
+            lookout.reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: now)
     }
 }

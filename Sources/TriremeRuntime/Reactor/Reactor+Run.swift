@@ -70,6 +70,7 @@ extension Reactor {
         let neighbours = makeNeighbours(pool, waker)
         // Whoever executes beside this thread reads the buffers.
         defer { neighbours.application.end() }
+        let joiningEpoch = options.joins ? try chooseJoiningEpoch() : nil
         let network = try openNetwork(ground.ring, pool: pool)
         var pages = CountersPublisher(options, configuredBytes: UInt64(configured))
         let wakerFile = Layout.wakerFile(options.geometry)
@@ -83,7 +84,7 @@ extension Reactor {
         settings.windowBatches = min(settings.windowBatches, settings.unacknowledgedBatches)
         if options.isDurable {
             var recovered = RecoveredState(settings)
-            var log = try openLog(ground.ring, memory: logPages, into: &recovered, &pages)
+            var log = try openLog(ground.ring, memory: logPages, joiningAs: joiningEpoch, into: &recovered, &pages)
             settings.generation = log.generation
             try restoreSnapshot(of: &log, into: neighbours.application, &recovered, &pages)
             let engine = Engine(
@@ -91,7 +92,7 @@ extension Reactor {
                 application: neighbours.application, gateway: neighbours.gateway)
             try turn(engine, ground.ring, wakerFile: wakerFile, &pages, neighbours)
         } else {
-            let directory = try openMemoryDirectory()
+            let directory = try openMemoryDirectory(joiningAs: joiningEpoch)
             pages.open()
             settings.generation = directory.generation
             let log = Log(
@@ -148,11 +149,18 @@ extension Reactor {
         network.firstFile = Layout.networkFiles
         network.providedBuffers = pool.count
         network.reservedBuffers = EngineSettings.repairBuffers
+        return try whenPortsAreFree { () throws(TransportError) in
+            try UDPNetwork(
+                ring: ring, options: network, boot: .random(in: 1 ... .max), now: trm_monotonic_nanoseconds())
+        }
+    }
+    private func whenPortsAreFree<Opened: ~Copyable>(
+        _ open: () throws(TransportError) -> Opened
+    ) throws(RuntimeError) -> Opened {
         let begin = trm_monotonic_nanoseconds()
         while true {
             do {
-                return try UDPNetwork(
-                    ring: ring, options: network, boot: trm_realtime_nanoseconds(), now: trm_monotonic_nanoseconds())
+                return try open()
             } catch {
                 // The ring of a process that has just ended keeps its ports until its last writes are over.
                 // Nothing is measured yet. A start that gives up says so, and can be repeated.
@@ -171,12 +179,22 @@ extension Reactor {
         }
     }
 
-    /// The epoch of a member's generations that has lost its data: seconds since 1970 are more than all that it can have had.
-    private var joiningEpoch: UInt32? {
-        options.joins ? UInt32(truncatingIfNeeded: trm_realtime_nanoseconds() / 1_000_000_000) : nil
+    private func chooseJoiningEpoch() throws(RuntimeError) -> UInt32 {
+        let core = options.engine.core
+        var choice = JoinEpoch(founding: core.epoch)
+        if core.members > 1 {
+            choice.ask(try whenPortsAreFree { () throws(TransportError) in try Inquiry(options.network) }, core)
+            if choice.answered.isEmpty {
+                options.tell(
+                    .warning(
+                        "join: no other member answers, so this machine's clock alone numbers its starts; if the others refuse it as replaced, "
+                            + "empty its directory, and join again while they are up"))
+            }
+        }
+        return choice.epoch(wallClock: trm_realtime_nanoseconds() / 1_000)
     }
 
-    private func openMemoryDirectory() throws(RuntimeError) -> MemoryDirectory {
+    private func openMemoryDirectory(joiningAs joiningEpoch: UInt32?) throws(RuntimeError) -> MemoryDirectory {
         do {
             return try MemoryDirectory(
                 at: options.dataDirectory, identity: options.identity, epoch: options.engine.core.epoch,
@@ -185,8 +203,8 @@ extension Reactor {
     }
 
     private func openLog(
-        _ ring: OpaquePointer, memory: UnsafeMutableRawBufferPointer, into recovered: inout RecoveredState,
-        _ pages: inout CountersPublisher
+        _ ring: OpaquePointer, memory: UnsafeMutableRawBufferPointer, joiningAs joiningEpoch: UInt32?,
+        into recovered: inout RecoveredState, _ pages: inout CountersPublisher
     ) throws(RuntimeError) -> Log<RingDevice> {
         do {
             let isNew = options.format || options.joins
@@ -311,7 +329,7 @@ extension Reactor {
             engine.stages.end(.kernel, work: completed)
         }
         pages.publish(
-            lookout.reporter.report, engine: engine, ring: ring, application: neighbours.application, now: .max)
+            lookout.reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: .max)
     }
 
     /// Takes what the kernel has finished. Returns how much that was, and whether any of it needs a turn.

@@ -39,6 +39,7 @@ public final class Reactor: @unchecked Sendable {
     private var seatChange: UnsafeMutablePointer<UInt64> { words + 35 }
     private var retirement: UnsafeMutablePointer<UInt64> { words + 36 }
     private var diskSlowdown: UnsafeMutablePointer<UInt64> { words + 37 }
+    private var resync: UnsafeMutablePointer<UInt64> { words + 38 }
     /// Bytes read by the start, and those of the snapshot.
     private var progress: UnsafeMutablePointer<UInt64> { words + 48 }
     /// Written before `state` becomes `ended`.
@@ -147,6 +148,12 @@ public final class Reactor: @unchecked Sendable {
         waker.wake()
     }
 
+    /// The operator's word that this replica takes the state of `donor`, or else that of the majority which has outvoted it.
+    public func beginResync(from donor: ReplicaID?) {
+        trm_store_release_u64(resync, donor.map { UInt64($0.rawValue) + 2 } ?? 1)
+        waker.wake()
+    }
+
     /// Asks for a change of the members: this replica orders for as long as that takes.
     public func change(_ change: SeatChange) {
         let flags: UInt64 = change.keepsData ? 1 << 8 : 0
@@ -186,6 +193,12 @@ public final class Reactor: @unchecked Sendable {
         guard trm_load_relaxed_u64(successor) != 0 else { return nil }
         let value = trm_exchange_u64(successor, 0)
         return value == 0 ? nil : ReplicaID(Int(value) - 1)
+    }
+    /// The donor of a resync that was asked for, which may name none.
+    func takeResync() -> ReplicaID?? {
+        guard trm_load_relaxed_u64(resync) != 0 else { return .none }
+        let value = trm_exchange_u64(resync, 0)
+        return .some(value == 1 ? nil : ReplicaID(Int(value) - 2))
     }
     func takeSeatChange() -> SeatChange? {
         guard trm_load_relaxed_u64(seatChange) != 0 else { return nil }

@@ -18,7 +18,8 @@ public struct Chronicle {
     static let pauseNanoseconds: UInt64 = 500_000_000
 
     private enum Kind: Int, CaseIterable {
-        case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow
+        case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow, clock,
+            state
     }
 
     /// A replica that has just started has not heard the others yet, and that is no news.
@@ -32,6 +33,8 @@ public struct Chronicle {
     private var still: [UInt64?]
     private var deaf: [Spell]
     private var slow: [Spell]
+    /// Each with whether the log has told of it, and not yet of its end.
+    private var alarms: [(alarm: Alarm, spell: Spell, isOpen: Bool)]
     private var noSequencer = Spell()
     private var toldObstacle: (obstacle: ElectionObstacle, at: UInt64)?
     private var noQuorum = Spell()
@@ -45,6 +48,7 @@ public struct Chronicle {
         still = silent
         deaf = Array(repeating: Spell(), count: members)
         slow = deaf
+        alarms = Alarm.all(members: members).map { ($0, Spell(), false) }
     }
 
     /// The next line, if there is one. They come in the order of what happened.
@@ -62,6 +66,7 @@ public struct Chronicle {
         noteVersions(report, now)
         noteEpoch(report, now)
         noteWay(report, now)
+        noteAlarms(report, now)
         last = report
     }
 
@@ -175,6 +180,27 @@ public struct Chronicle {
     private mutating func noteWay(_ report: ReplicaReport, _ now: UInt64) {
         guard let last, last.way != report.way else { return }
         say(.way, now, .info("network: \(report.waySentence)"))
+    }
+
+    // MARK: Clocks and states
+
+    private mutating func noteAlarms(_ report: ReplicaReport, _ now: UInt64) {
+        for index in alarms.indices {
+            let alarm = alarms[index].alarm
+            // A reading that was held up makes a clock look wrong for a moment. A digest does not.
+            let (kind, wait): (Kind, UInt64) =
+                if case .stateDiffers = alarm { (.state, 0) } else { (.clock, Self.pauseNanoseconds) }
+            let isRaised = alarm.isRaised(in: report)
+            if case .begun = alarms[index].spell.note(isRaised, now: now, after: wait) {
+                alarms[index].isOpen = true
+                // The verdict on this replica is what its operator needs most, and it cannot repeat by itself.
+                let line = LogLine.warning(alarm.sentence(report))
+                if alarm == .stateDiffers(member: report.me) { lines.append(line) } else { say(kind, now, line) }
+            } else if !isRaised, alarms[index].isOpen, let relief = alarm.relief(report) {
+                alarms[index].isOpen = false
+                say(kind, now, .info(relief))
+            }
+        }
     }
 
     // MARK: Quorums

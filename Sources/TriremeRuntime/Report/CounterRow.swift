@@ -78,7 +78,7 @@ public struct CounterRow: Sendable {
         },
         CounterRow(
             "stateHash",
-            "Digest of the state; equal on all replicas at one executedSlot while nothing is under way.", .gauge
+            "Newest digest of the state; equal on all replicas at one executedSlot while they are idle.", .gauge
         ) { $0.stateDigest },
         CounterRow("isSequencer", "1 while this replica orders.", .gauge) { $0.isSequencer ? 1 : 0 },
         CounterRow("ballotRound", "Number of the present round of ordering.", .gauge) { UInt64($0.ballot.round) },

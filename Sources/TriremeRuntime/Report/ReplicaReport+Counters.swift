@@ -4,12 +4,13 @@ import TriremeCore
 extension ReplicaReport {
     private static let own = [
         "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
-        "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds",
+        "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds", "timeLeadNanoseconds", "areClocksInDoubt",
+        "hasDiverged",
     ]
     private static func names(ofMember member: Int) -> [String] {
         [
             "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
-            "RoundTripNanoseconds", "IsSlow", "IsDeaf",
+            "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -26,9 +27,12 @@ extension ReplicaReport {
         ("electionObstacle", "While no sequencer is known: what is in the election's way; 0: nothing that is known."),
         ("suspicionTimeoutNanoseconds", "How long the sequencer may leave a question unanswered at present."),
         ("electionTimeoutNanoseconds", "How long a candidate may take at present."),
+        ("timeLeadNanoseconds", "How far the agreed time is ahead of the members' clocks; 0 while it follows them."),
+        ("areClocksInDoubt", "1 while only two members' clocks are known, and they disagree."),
+        ("hasDiverged", "1 while this replica's state differs from that of a majority which agrees."),
         (
             "member0SilentNanoseconds",
-            "How long member 0 has not been heard; 0 for this replica. Each member has these nine."
+            "How long member 0 has not been heard; 0 for this replica. Each member has these twelve."
         ),
         ("member0SlotsBehind", "Decided slots that it has not executed."),
         ("member0DiskNanoseconds", "How long its disk takes for a batch."),
@@ -38,7 +42,21 @@ extension ReplicaReport {
         ("member0RoundTripNanoseconds", "The shortest recent round trip to it; 0: not measured."),
         ("member0IsSlow", "1 while it pauses all the time, or its disk is far slower than the others'."),
         ("member0IsDeaf", "1 while it is heard here and does not hear this replica."),
+        (
+            "member0ClockOffsetNanoseconds",
+            "How far its clock is ahead of the members' median: a signed number, whose least value stands for not known."
+        ),
+        (
+            "member0LastEqualSlot",
+            "The last slot after which its state was equal to this replica's; for this replica itself, to a majority's."
+        ),
+        (
+            "member0FirstUnequalSlot",
+            "The first slot after which it was found to differ from that state; 0: it does not."
+        ),
     ]
+    /// Whether a counter is a signed number. Its least value stands for none.
+    public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
     public static func names(members: Int) -> [String] { own + (0..<members).flatMap(names(ofMember:)) }
     /// Whether a counter is part of a report, which people read as sentences.
     public static func holds(_ name: String) -> Bool {
@@ -56,6 +74,9 @@ extension ReplicaReport {
         body(obstacle.rawValue)
         body(suspicionNanoseconds)
         body(electionNanoseconds)
+        body(timeLeadNanoseconds)
+        body(areClocksInDoubt ? 1 : 0)
+        body(members[me].state.differs ? 1 : 0)
         for member in members {
             body(member.silentNanoseconds)
             body(member.slotsBehind)
@@ -66,6 +87,9 @@ extension ReplicaReport {
             body(member.roundTripNanoseconds)
             body(member.isSlow ? 1 : 0)
             body(member.isDeaf ? 1 : 0)
+            body(UInt64(bitPattern: member.clockOffsetNanoseconds ?? .min))
+            body(member.state.lastEqualSlot)
+            body(member.state.firstUnequalSlot)
         }
     }
 
@@ -93,6 +117,8 @@ extension ReplicaReport {
         obstacle = values["electionObstacle"].flatMap(ElectionObstacle.init(rawValue:)) ?? .none
         suspicionNanoseconds = values["suspicionTimeoutNanoseconds"] ?? 0
         electionNanoseconds = values["electionTimeoutNanoseconds"] ?? 0
+        timeLeadNanoseconds = values["timeLeadNanoseconds"] ?? 0
+        areClocksInDoubt = values["areClocksInDoubt"] == 1
         epoch = UInt32(clamping: values["epoch"] ?? 1)
         role = values["isForgetful"] == 1 ? .observer : values["isSequencer"] == 1 ? .sequencer : .follower
         for member in 0..<count {
@@ -105,6 +131,9 @@ extension ReplicaReport {
             members[member].roundTripNanoseconds = found[6]
             members[member].isSlow = found[7] == 1
             members[member].isDeaf = found[8] == 1
+            members[member].clockOffsetNanoseconds = values[Self.names(ofMember: member)[9]]
+                .map(Int64.init(bitPattern:)).flatMap { $0 == .min ? nil : $0 }
+            members[member].state = Comparison(lastEqualSlot: found[10], firstUnequalSlot: found[11])
             if found[0] == 0 { me = member }
         }
     }

@@ -33,11 +33,16 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isSlow = false
         /// It is heard here, and does not hear this replica.
         public var isDeaf = false
+        /// How far its wall clock is ahead of the members' median, or behind it; `nil`: not known.
+        public var clockOffsetNanoseconds: Int64?
+        /// Its state against this replica's. For this replica itself: against that of a majority which agrees.
+        public var state = Comparison()
         /// What it offers to speak and execute, when it was last heard.
         public var knows = Versions.first
 
-        /// What the order says of its place. Not in the counters.
+        /// What the order says of its place, and whether it says that a majority has outvoted its state. Not in the counters.
         public var seat = Seat()
+        public var isOutvoted = false
 
         /// After so long a member is reported as silent. Heartbeats stream at any distance, and no decision depends on it.
         public static let silenceNanoseconds: UInt64 = 500_000_000
@@ -45,6 +50,7 @@ public struct ReplicaReport: Sendable, Equatable {
         /// After so long a disk is reported as stalled. No decision depends on it.
         public static let standstillNanoseconds: UInt64 = 1_000_000_000
         public var isDiskStill: Bool { diskNanoseconds >= Self.standstillNanoseconds }
+        public var isClockWrong: Bool { (clockOffsetNanoseconds ?? 0).magnitude / 1_000 > AgreedClock.tolerance }
         public init() {}
     }
 
@@ -77,6 +83,17 @@ public struct ReplicaReport: Sendable, Equatable {
     /// How much is here of the snapshot that is being fetched, or read at the start; both 0 where there is none.
     public var progressBytes: UInt64 = 0
     public var progressTotalBytes: UInt64 = 0
+    /// How far the order's time is ahead of the members' clocks.
+    public var timeLeadNanoseconds: UInt64 = 0
+    /// Only two clocks are known, and they disagree.
+    public var areClocksInDoubt = false
+    /// The time that a cut would get now, less this host's monotonic clock, in microseconds. Not in the counters, nor are the next three.
+    public var timeOffsetMicroseconds: Int64?
+    /// Whether a majority has outvoted this replica's state since it started.
+    public var knowsMajority = false
+    /// Whether it refuses clients and gives no snapshot for that, whatever else its readiness says.
+    public var isRefusing = false
+    public var resyncs = Resync.Counts()
     /// All of them, in the order of their numbers; this replica, too.
     public var members: [Member]
 
@@ -89,6 +106,7 @@ public struct ReplicaReport: Sendable, Equatable {
         else { return true }
         return zip(members, other.members).contains {
             $0.isHeard != $1.isHeard || $0.isByUnicast != $1.isByUnicast || $0.isDiskStill != $1.isDiskStill
+                || $0.state.differs != $1.state.differs || $0.isClockWrong != $1.isClockWrong
         }
     }
 
@@ -137,6 +155,8 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     /// It reads its state from the disk. Only `trireme status` sees this.
     case starting = 9
     case ended = 10
+    /// As in ``Standstill``.
+    case diverged = 11
 
     public init(_ standstill: Standstill) { self = Readiness(rawValue: standstill.rawValue)! }
 
@@ -148,6 +168,7 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .diskFull: Standstill.diskFull.sentence
         case .needsSnapshot: Standstill.catchingUp.sentence
         case .undecided: Standstill.undecided.sentence
+        case .diverged: Standstill.diverged.sentence
         case .damaged: "commands that come next in the order are lost; its log says which, and how to go on"
         case .recalling: "it has just started, and asks the other members what it may have forgotten"
         case .noSequencer: "no member is the sequencer at present: one is being elected"

@@ -25,7 +25,7 @@ extension EngineSettings {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Nothing is executed while another state is on its way in, or while the snapshot has to keep up with what it changes.
     var executionWaits: Bool {
-        fetcher.holdsExecution || core.snapshot.isLost
+        fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
             || (snapshots.isTaking && application.snapshotBacklogBytes > Self.backlogBytesMaximum)
     }
     /// The last slot whose state the application has whole.
@@ -34,10 +34,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func catchUp() {
         let mayBegin = mayBeginSnapshot
         guard fetcher.phase == .restoring else {
+            fetcher.donors = resync.donors
             return fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }
         do throws(EngineFailure) {
-            try fetcher.restore(into: application, log: &log)
+            if let warning = try fetcher.restore(into: application, log: &log) { note(warning) }
         } catch {
             failure = error
         }
@@ -63,6 +64,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     mutating func takeSnapshotMessage(_ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer) {
         guard from.index < settings.core.members else { return }
+        // A state that a majority has outvoted must not spread ◆.
+        guard kind == .snapshotOffer || !states.isRefusing else { return }
         switch kind {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:

@@ -9,6 +9,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func install() {
         let slot = fetcher.file.name.slot
         let cut = fetcher.file.description.cut
+        // Its own batches would be executed a second time.
+        guard cut.covers(core.executor.cut) else {
+            failure = EngineFailure(
+                "this replica has executed commands that are not in another member's snapshot of slot \(slot): one of the two began with a "
+                    + "backup, and the other with --format; stop all members, empty their directories, and run trireme restore for each"
+            )
+            return
+        }
         // The promise, which is appended again, may join the last record that there is (◆).
         let end = log.lastOffset
         step(.snapshotInstalled(slot: slot, cut: cut))
@@ -29,6 +37,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         } catch {
             failure = error
         }
+        states.replaceState(at: cut.timestamp)
     }
 
     /// What execution was about to do, and the buffers that it held, is void.

@@ -155,6 +155,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // Without a disk no pace goes on from there (Engine+Pace.swift).
         core.reports.limitsRelease = log.device.isDurable
         core.reports.releaseLimit = cut
+        states.beginSnapshot(slot: slot, versions: cut.versions)
         do {
             try application.beginSnapshot()
         } catch {
@@ -251,7 +252,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 snapshots.estimate.took(
                     length: snapshots.schedule.takenBytes, former: log.snapshotDescription?.lengthBytes ?? 0,
                     appended: snapshots.takenAt - min(snapshots.takenAt, snapshots.takenBefore))
-                return log.finishSnapshot()
+                return log.finishSnapshot(digest: states.endSnapshot())
             }
             noteBlocks()
             guard bytes > 0, now >= snapshots.resumeAt else { return }

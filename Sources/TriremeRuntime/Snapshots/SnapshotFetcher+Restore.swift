@@ -6,16 +6,17 @@ extension SnapshotFetcher {
     /// Bytes that the state machine takes in one turn.
     private static var restoredBytesPerTurn: Int { 128 << 10 }
 
-    /// Each turn in which ``phase`` is `restoring`: one read, or one piece.
+    /// Each turn in which ``phase`` is `restoring`: one read, or one piece. Returns a warning for the log, if there is one.
     mutating func restore<Device: StorageDevice & ~Copyable>(
         into application: any Application, log: inout Log<Device>
-    ) throws(EngineFailure) {
-        guard !isReading else { return }
+    ) throws(EngineFailure) -> String? {
+        guard !isReading else { return nil }
         guard isLoaded else {
             guard restored < file.blocks else {
                 return try feed(UnsafeRawBufferPointer(start: nil, count: 0), isLast: true, application)
             }
-            return read(restored, into: memory, &log)
+            read(restored, into: memory, &log)
+            return nil
         }
         let content = file.contentBytes(restored)
         let bytes = min(Self.restoredBytesPerTurn, content - restoredBytes)
@@ -27,13 +28,17 @@ extension SnapshotFetcher {
             restoredBytes = 0
             restored += 1
         }
-        try feed(piece, isLast: isWhole && restored == file.blocks, application)
+        return try feed(piece, isLast: isWhole && restored == file.blocks, application)
     }
     private mutating func feed(
         _ piece: UnsafeRawBufferPointer, isLast: Bool, _ application: any Application
-    ) throws(EngineFailure) {
+    ) throws(EngineFailure) -> String? {
         try taking { try application.restore(piece, isLast: isLast) }
-        if isLast { endRestore() }
+        guard isLast else { return nil }
+        let warning = try RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
+            .check(application, written: file.digest, slot: file.name.slot)
+        endRestore()
+        return warning
     }
     /// Calls the state machine; what it throws ends the replica.
     func taking(_ body: () throws -> Void) throws(EngineFailure) {

@@ -24,7 +24,9 @@ struct SnapshotFetcher: ~Copyable {
     /// The log is reading a block into ``memory``, or back into its own.
     private(set) var isReading = false
 
-    private let settings: EngineSettings
+    let settings: EngineSettings
+    /// The only members whose snapshots will do; `nil`: anybody's.
+    var donors: MemberSet?
     /// Since when this replica cannot catch up from logs, or since when it can again.
     private var since: UInt64?
     private var donor = ReplicaID(0)
@@ -90,7 +92,10 @@ struct SnapshotFetcher: ~Copyable {
 
     /// The slot above which a snapshot is of use: the last one executed; where the own snapshot is lost, one as new as that (§9 ◆).
     private func wantedAbove(_ core: borrowing ReplicaCore) -> UInt64 {
-        core.snapshot.isLost ? core.snapshot.slot - 1 : core.executor.slot
+        if core.snapshot.isLost { return core.snapshot.slot - 1 }
+        // A rejected state is replaced by one of the same slot, too: an idle cluster has no later one.
+        let isReplaced = core.snapshot.isRejected && core.executor.isBetweenSlots && core.executor.slot > 0
+        return core.executor.slot - (isReplaced ? 1 : 0)
     }
 
     // MARK: The turn
@@ -184,8 +189,12 @@ struct SnapshotFetcher: ~Copyable {
             dueAt = now + Self.askNanoseconds / 20
             return
         }
-        var others = MemberSet.first(settings.core.members)
+        var others = donors ?? .first(settings.core.members)
         others.remove(settings.core.me)
+        guard !others.isEmpty else {
+            dueAt = now + Self.askNanoseconds
+            return
+        }
         // All others were asked twice, and have none or are silent: a member that failed is better than nobody.
         if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) { shunned = MemberSet() }
         let members = others.intersection(shunned.complement(settings.core.members)).members
@@ -206,7 +215,7 @@ struct SnapshotFetcher: ~Copyable {
         guard offer.name.slot > wantedAbove(core), Int(offer.blockBytes) == log.snapshotBlockBytes else { return nil }
         switch phase {
         case .asking:
-            guard mayBegin else { return nil }
+            guard mayBegin, donors?.contains(member) ?? true else { return nil }
             return begin(offer, from: member, now, &core, &log)
         case .pulling where member == donor && offer.name != file.name: startOver(now, &core, &log, &notices)
         case .idle, .resuming, .pulling, .naming, .restoring: break
@@ -227,7 +236,7 @@ struct SnapshotFetcher: ~Copyable {
             description: SnapshotDescription(
                 file: log.writtenSnapshot.description.file, slot: offer.name.slot, cut: offer.cut,
                 lengthBytes: offer.lengthBytes, checksum: offer.checksum),
-            name: offer.name, blockBytes: Int(offer.blockBytes))
+            name: offer.name, blockBytes: Int(offer.blockBytes), digest: offer.digest)
         pieces.clear()
         pieceBytes = settings.pieceBytes
         asked = 0..<0
@@ -368,7 +377,7 @@ struct SnapshotFetcher: ~Copyable {
     ) {
         guard log.writtenSnapshot.description == file.description else { return askAnother(now, &core, &log) }
         phase = .naming
-        log.finishSnapshot()
+        log.finishSnapshot(digest: file.digest)
     }
 
     // MARK: For others

@@ -92,7 +92,7 @@ struct SnapshotServer: ~Copyable {
         guard let file = log.currentSnapshot, file.name.slot > slot else { return false }
         let offer = SnapshotOffer(
             name: file.name, lengthBytes: file.description.lengthBytes, blockBytes: UInt32(file.blockBytes),
-            checksum: file.description.checksum, cut: file.description.cut)
+            checksum: file.description.checksum, cut: file.description.cut, digest: file.digest)
         let members = settings.core.members
         network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: members) }
         return true

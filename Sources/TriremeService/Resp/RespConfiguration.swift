@@ -28,6 +28,8 @@ package struct RespConfiguration: Sendable {
     package var keepAliveSeconds = 300
     /// Whether the agreed time is kept going where nobody sends commands, so that keys expire there, too.
     package var keepsTime = true
+    /// What TIME tells, in microseconds since 1970; `nil`: this host's clock.
+    package var agreedTime: @Sendable () -> UInt64? = { nil }
     /// What INFO tells beside the front end's own lines: name and value.
     package var information: @Sendable () -> [(String, String)] = { [] }
     /// Of the state of this replica, for INFO: one for each partition.

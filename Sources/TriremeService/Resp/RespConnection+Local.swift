@@ -1,4 +1,5 @@
 // What the front end answers itself: nothing here touches the replicated state.
+import CTrireme
 import Glibc
 
 extension RespConnection {
@@ -56,12 +57,11 @@ extension RespConnection {
     }
 
     private func time() {
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
+        let now = loop.configuration.agreedTime() ?? trm_realtime_nanoseconds() / 1_000
         reply {
             $0.array(2)
-            $0.bulk("\(now.tv_sec)")
-            $0.bulk("\(now.tv_nsec / 1_000)")
+            $0.bulk("\(now / 1_000_000)")
+            $0.bulk("\(now % 1_000_000)")
         }
     }
 

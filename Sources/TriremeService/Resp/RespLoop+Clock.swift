@@ -17,7 +17,7 @@ struct RespClock {
 extension RespLoop {
     /// Of the ticks' completions: no connection has it.
     static var clockTag: UInt64 { .max }
-    /// The agreed time rises by no more than a minute with each decision (PROTOCOL §5), so it must not rest for so long.
+    /// Below level 7 the agreed time rises by no more than a minute with each decision (PROTOCOL §5), so it must not rest for so long.
     private static var regularSeconds: Int64 { 20 }
     private static var restSeconds: Int64 { 50 }
     private static var stepMilliseconds: UInt64 { 59_000 }

@@ -55,7 +55,7 @@ extension RespSpec {
             "config", .special(.config), -2, "admin", .none, since: "2.0.0", "GET pattern…",
             "Settings as Redis names them"),
         RespSpec("info", .special(.info), -1, "", .none, since: "1.0.0", "[section…]", "Figures of this replica"),
-        RespSpec("time", .special(.time), 1, "fast", .none, since: "2.6.0", "", "This replica's clock"),
+        RespSpec("time", .special(.time), 1, "fast", .none, since: "2.6.0", "", "The time that the replicas agree on"),
         RespSpec(
             "role", .special(.role), 1, "fast", .none, since: "2.8.12", "",
             "Always master, since every replica takes writes"),

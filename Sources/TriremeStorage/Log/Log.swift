@@ -103,6 +103,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public var isForgetful: Bool { superblock.current.isForgetful }
     /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 { superblock.current.readmittedAt }
+    public var divergedSlot: UInt64 { superblock.current.divergedSlot }
     public var snapshotBlockBytes: Int { stream.options.snapshotBlockBytes }
     public var failure: StorageError? { stream.failure }
     /// Bytes of records that may be appended before the log is full, the reserve not counted.
@@ -290,6 +291,11 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
             $0.isForgetful = false
             $0.readmittedAt = seconds
         }
+        beginSuperblock()
+    }
+    /// The next start shall know that this replica's state differed from a majority's after this slot; 0: it does no more.
+    public mutating func note(divergedSlot slot: UInt64) {
+        superblock.want { $0.divergedSlot = slot }
         beginSuperblock()
     }
 }

@@ -9,7 +9,7 @@ public struct StoppedDirectory: ~Copyable {
     private let lock: SharedLock
     private var inspection: LogInspection<ReadOnlyDirectory>
     /// Nil until the log is read, and where the file has another header than the superblock says.
-    private var snapshot: SnapshotFile?
+    public private(set) var snapshot: SnapshotFile?
     /// With the quorums of the configuration, if a log of the first release does not name its own.
     public let superblock: Superblock
 

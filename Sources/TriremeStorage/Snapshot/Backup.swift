@@ -10,11 +10,8 @@ public struct BackupDescription: Sendable, Equatable {
     /// Chained over its blocks; the last eight digits of the clusterID of every cluster that begins with it.
     public var checksum: UInt32
 
-    /// A clusterID that a new cluster may have: drawn, but for its end.
-    public func drawClusterID() -> String {
-        LogIdentity.digits(.random(in: 0 ... .max), 16) + LogIdentity.digits(.random(in: 0...UInt64(UInt32.max)), 8)
-            + LogIdentity.digits(UInt64(checksum), 8)
-    }
+    /// A clusterID that a new cluster may have. Its first half is drawn.
+    public func drawClusterID() -> String { LogIdentity.drawCluster(backupChecksum: checksum) }
 }
 
 public enum Backup {
@@ -52,9 +49,10 @@ public enum Backup {
     /// - Parameters:
     ///   - superblock: of the replica whose state it is.
     ///   - cut: what the state has executed.
+    ///   - digest: of the state.
     ///   - piece: puts the next bytes of it into memory. Returns how many, and whether they were the last.
     public static func write(
-        to path: String, of superblock: Superblock, slot: UInt64, cut: Cut,
+        to path: String, of superblock: Superblock, slot: UInt64, cut: Cut, digest: UInt64? = nil,
         _ piece: (UnsafeMutableRawBufferPointer) throws(StorageError) -> (bytes: Int, isFinished: Bool)
     ) throws(StorageError) -> BackupDescription {
         try checkNew(path)
@@ -68,7 +66,7 @@ public enum Backup {
             while true {
                 let (bytes, isFinished) = try piece(writer.room!)
                 writer.fill(bytes)
-                if isFinished { writer.finish() }
+                if isFinished { writer.finish(digest: digest) }
                 while case .block(_, let offset, let block) = writer.next(options) {
                     try target.write(block, at: offset)
                     _ = writer.written(block: UInt32(truncatingIfNeeded: writer.begun - 1))

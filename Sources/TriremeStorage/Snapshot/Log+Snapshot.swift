@@ -46,11 +46,13 @@ extension Log where Device: ~Copyable {
     public var snapshotBlocks: (taken: UInt64, durable: UInt64) { (snapshot.sealed, snapshot.durable) }
     /// Everything has come: the rest is written, then the header, then the superblock names the file:
     /// ``LogEvent/snapshotDurable(slot:)``.
-    public mutating func finishSnapshot() {
-        snapshot.finish()
+    ///
+    /// - Parameter digest: of the state.
+    public mutating func finishSnapshot(digest: UInt64? = nil) {
+        snapshot.finish(digest: digest)
         pumpSnapshot()
     }
-    /// Gives it up before ``finishSnapshot()``. ``isWritingSnapshot`` until what is under way has ended.
+    /// Gives it up before ``finishSnapshot(digest:)``. ``isWritingSnapshot`` until what is under way has ended.
     public mutating func abandonSnapshot() { snapshot.abandon() }
 
     mutating func pumpSnapshot() {

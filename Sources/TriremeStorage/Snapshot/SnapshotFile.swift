@@ -8,8 +8,11 @@ public struct SnapshotFile: Equatable, Sendable {
     public var name: SnapshotName
     /// Bytes of a block, its header included: whole pages.
     public var blockBytes: Int
+    /// Of the state that it holds; `nil` below ``Versions/digestLevel``.
+    public var digest: UInt64?
 
-    public init(description: SnapshotDescription, name: SnapshotName, blockBytes: Int) {
+    public init(description: SnapshotDescription, name: SnapshotName, blockBytes: Int, digest: UInt64? = nil) {
+        self.digest = digest
         self.description = description
         self.name = name
         self.blockBytes = blockBytes
@@ -138,6 +141,10 @@ public enum SnapshotHeader {
         out.put(file.name.generation.rawValue)
         // A program of level 1 leaves these bytes at zero.
         if file.description.cut.versions != .first { out.put(file.description.cut.versions) }
+        if file.description.cut.versions.level >= Versions.digestLevel, let digest = file.digest {
+            out.put(UInt8(1))
+            out.put(digest)
+        }
         page.put(trm_crc32c(0, page, Limits.pageBytes), at: 8)
     }
     /// The snapshot whose header this page is, whoever took it: a backup has no superblock beside it.
@@ -174,6 +181,7 @@ public enum SnapshotHeader {
         let generation: UInt64 = reader.take()
         var snapshot = snapshot
         snapshot.cut.versions = reader.takeVersions()
+        let digest = reader.take(UInt8.self) == 0 ? nil : reader.take(UInt64.self)
         guard !reader.failed, blockBytes >= UInt32(Limits.pageBytes), blockBytes < 1 << 24, origin < Limits.members,
             Int(blockBytes) % Limits.pageBytes == 0
         else { return nil }
@@ -181,7 +189,7 @@ public enum SnapshotHeader {
             description: snapshot,
             name: SnapshotName(
                 origin: ReplicaID(Int(origin)), generation: Generation(rawValue: generation), slot: snapshot.slot),
-            blockBytes: Int(blockBytes))
+            blockBytes: Int(blockBytes), digest: digest)
         return withUnsafeTemporaryAllocation(byteCount: Limits.pageBytes, alignment: 16) { expected in
             encode(file, identity, to: expected.baseAddress!)
             return UnsafeRawBufferPointer(expected).elementsEqual(

@@ -112,7 +112,9 @@ struct SnapshotFileWriter: ~Copyable {
         return true
     }
     /// Nothing more comes.
-    mutating func finish() {
+    mutating func finish(digest: UInt64?) {
+        // An earlier program compares the whole header, and would take the file for damaged.
+        if file.description.cut.versions.level >= Versions.digestLevel { file.digest = digest }
         precondition(phase == .open)
         if filled > 0 { sealBlock() }
         phase = .closing

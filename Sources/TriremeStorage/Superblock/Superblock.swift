@@ -41,12 +41,17 @@ public struct Superblock: Equatable, Sendable {
     public var isForgetful = false
     /// When they last did, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 = 0
+    /// The slot after which this replica's state was found to differ from a majority's; 0: it was not, or has been replaced since.
+    public var divergedSlot: UInt64 = 0
     public var snapshot: SnapshotDescription?
     /// Of the cluster that this log is part of; nil until a start has told.
     public var quorums: QuorumFingerprint?
     private static let quorumsOffset = 484
     private static let saltOffset = 492
     private static let readmittedOffset = 502
+    /// Six bytes, so that a copy still lies in one sector.
+    private static let divergedOffset = 506
+    private static let divergedMaximum: UInt64 = 1 << 48 - 1
 
     public init(identity: LogIdentity, geometry: LogGeometry, generation: Generation) {
         self.identity = identity
@@ -83,6 +88,7 @@ public struct Superblock: Equatable, Sendable {
         quorums?.write(to: page + Self.quorumsOffset)
         page.put(identity.salt, at: Self.saltOffset)
         page.put(readmittedAt, at: Self.readmittedOffset)
+        page.put(min(divergedSlot, Self.divergedMaximum), at: Self.divergedOffset)
         page.put(trm_crc32c(0, page, Limits.pageBytes), at: 8)
     }
 
@@ -124,6 +130,7 @@ public struct Superblock: Equatable, Sendable {
         }
         quorums = QuorumFingerprint(page + Self.quorumsOffset)
         readmittedAt = page.get(UInt32.self, at: Self.readmittedOffset)
+        divergedSlot = page.get(UInt64.self, at: Self.divergedOffset) & Self.divergedMaximum
         guard !reader.failed, (try? geometry.check()) != nil else { return nil }
     }
 }

@@ -5,7 +5,10 @@
 public struct DelayMeter: Sendable {
     /// It follows from the drift of clocks, and not from distance.
     public static let bucketNanoseconds: UInt64 = 2_000_000_000
+    /// No queue grows by so much between two batches: one of the clocks was set.
+    private static let stepNanoseconds: Int64 = 1_000_000_000
 
+    private var last: Int64 = 0
     private var older = Int64.max
     private var newer = Int64.max
     private var rotatesAt: UInt64 = 0
@@ -18,6 +21,8 @@ public struct DelayMeter: Sendable {
     /// - Parameters: both in nanoseconds, of whatever clocks; `now` is monotonic.
     public mutating func arrived(sentAt: UInt64, arrivedAt: UInt64, now: UInt64) {
         let delay = Int64(bitPattern: arrivedAt &- sentAt)
+        if delay &- last > Self.stepNanoseconds { (older, newer, least) = (.max, .max, .max) }
+        last = delay
         if now >= rotatesAt {
             // After a long silence nothing that was learned before is worth anything.
             older = now >= rotatesAt &+ Self.bucketNanoseconds ? .max : newer

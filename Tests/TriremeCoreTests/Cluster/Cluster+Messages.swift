@@ -85,6 +85,8 @@ extension Cluster {
         case .memory(let member, let asked):
             let body = Packet.bytes { node.core.encodeMemory(of: member, asked: asked, into: &$0) }
             send(Packet(kind: .memory, from: node.id, to: member, body: body, text: "memory"))
+        case .clock(let reading):
+            send(.clock, from: node.id, destination, Packet.bytes { reading.encode(into: &$0) }, "clock")
         case .measurements:
             let body = Packet.bytes { node.core.encodeMeasurements(into: &$0) }
             send(.measurements, from: node.id, destination, body, "measurements")

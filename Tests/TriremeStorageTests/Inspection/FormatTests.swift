@@ -190,7 +190,7 @@ struct FormatTests {
             ("group", 3), ("cluster, low", example.clusterLow), ("cluster, high", example.clusterHigh), ("replica", 1),
         ]
         try check(
-            "## Superblock", whole, length: 506,
+            "## Superblock", whole, length: 512,
             owner + [
                 ("magic", UInt64(Superblock.magic)), ("version", UInt64(Superblock.version)),
                 ("CRC of the page", number(whole, 8, 4)), ("number of the update", 9), ("generation", 1 << 32 | 6),
@@ -211,12 +211,13 @@ struct FormatTests {
         let header = bytes { SnapshotHeader.encode(file, example, to: $0) }
         try compare("snapshot", Array(header[..<112]))
         try check(
-            "## Snapshot file", header, length: 456,
+            "## Snapshot file", header, length: 465,
             owner + [
                 ("magic", UInt64(SnapshotHeader.magic)), ("version", UInt64(SnapshotHeader.version)),
                 ("CRC of the page", number(header, 8, 4)), ("slot", 12), ("bytes of the payload", 5_000),
                 ("checksum of the snapshot", 0x0102_0304), ("bytes of a block", 1_048_576), ("origin", 2),
                 ("generation of the origin", 1 << 32 | 4), ("what was in force", 0),
+                ("1: a digest follows", 0), ("digest of the state", 0),
             ])
         #expect(header[456...].allSatisfy { $0 == 0 })
 
@@ -228,6 +229,12 @@ struct FormatTests {
         laterHeader.withUnsafeBytes {
             #expect(SnapshotHeader.read($0.baseAddress!, snapshot, example) == laterFile)
         }
+
+        var digested = laterFile
+        (digested.description.cut.versions.level, digested.digest) = (Versions.digestLevel, 0x0102_0304_0506_0708)
+        let digestedHeader = bytes { SnapshotHeader.encode(digested, example, to: $0) }
+        #expect(number(digestedHeader, 456, 1) == 1 && number(digestedHeader, 457, 8) == digested.digest)
+        digestedHeader.withUnsafeBytes { #expect(SnapshotHeader.read($0.baseAddress!, snapshot, example) == digested) }
     }
     private static let name = SnapshotName(origin: ReplicaID(2), generation: Generation(epoch: 1, counter: 4), slot: 12)
 

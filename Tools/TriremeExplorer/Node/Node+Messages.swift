@@ -69,6 +69,7 @@ extension Node {
         case .handOver(let handOver): send(.handOver, to: to) { handOver.encode(into: &$0) }
         case .members: send(.members, to: to) { core.encodeMembers(into: &$0) }
         case .measurements: send(.measurements, to: to) { core.encodeMeasurements(into: &$0) }
+        case .clock(let reading): send(.clock, to: to) { reading.encode(into: &$0) }
         case .recall(let recall): send(.recall, to: to) { recall.encode(into: &$0) }
         case .memory(let member, let asked):
             send(.memory, to: to) { core.encodeMemory(of: member, asked: asked, into: &$0) }

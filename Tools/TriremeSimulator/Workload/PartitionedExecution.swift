@@ -89,6 +89,7 @@ package final class PartitionedExecution: Application {
     private let sideBySide: StateMachineHost
     /// Replies to own batches that are not compared yet.
     private var expected: [[UInt8]] = []
+    private var digests: [(inOrder: UInt64, recorded: UInt64)] = []
     private let found = Replies()
     private let workers: Int
     private var random: CoreRandom
@@ -156,6 +157,18 @@ package final class PartitionedExecution: Application {
         return executed
     }
     package var stateDigest: UInt64 { recording.stateDigest }
+    /// The workers' sum must be that of the place at which it was asked for. The engine gets the recorded state's.
+    package func beginDigest() -> TimedDigest? {
+        digests.append((inOrder.digest, recording.stateDigest))
+        return sideBySide.beginDigest().map(compared)
+    }
+    package func takeDigest() -> TimedDigest? { sideBySide.takeDigest().map(compared) }
+    private func compared(_ digest: TimedDigest) -> TimedDigest {
+        let expected = digests.removeFirst()
+        referee.demand(
+            digest.value == expected.inOrder, "replica \(recording.replica) has a digest of another place in the order")
+        return TimedDigest(expected.recorded)
+    }
     package func use(version: UInt16) {
         recording.use(version: version)
         sideBySide.use(version: version)

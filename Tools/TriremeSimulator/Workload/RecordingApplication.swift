@@ -37,7 +37,11 @@ package final class RecordingApplication: Application {
         self.paddingBytes = paddingBytes
         self.trace = trace
     }
-    package var stateDigest: UInt64 { chain }
+    /// A part of the state that no command explains. Snapshots carry it, and only the digest shows it.
+    private(set) var isChanged = false
+    var changesWithNextBatch = false
+    private static let changedBit: UInt64 = 1 << 63
+    package var stateDigest: UInt64 { isChanged ? ~chain : chain }
     private var version: UInt16 = 1
     package func use(version: UInt16) { self.version = version }
 
@@ -52,6 +56,7 @@ package final class RecordingApplication: Application {
         ledger.executed(
             batch, bytes, slot: slot, timestamp: timestamp, chain: chain, count: count, by: replica)
         count += 1
+        if exchange(&changesWithNextBatch, with: false) { isChanged = true }
         outputs.removeAll(keepingCapacity: true)
         _ = CommandBook.forEach(bytes, count: Int(batch.count), stride: Int(batch.stride)) { command in
             guard command.count >= 8 else { return outputs.append(0) }
@@ -111,7 +116,8 @@ package final class RecordingApplication: Application {
             return
         }
         reading.withUnsafeBytes { bytes in
-            count = Int(truncatingIfNeeded: bytes.loadUnaligned(as: UInt64.self))
+            let first = bytes.loadUnaligned(as: UInt64.self)
+            (count, isChanged) = (Int(first & ~Self.changedBit), first & Self.changedBit != 0)
             chain = bytes.loadUnaligned(fromByteOffset: 8, as: UInt64.self)
             executedCommands = Int(truncatingIfNeeded: bytes.loadUnaligned(fromByteOffset: 16, as: UInt64.self))
             for i in 0..<Registers.count {
@@ -130,7 +136,7 @@ package final class RecordingApplication: Application {
     private var bytes: [UInt8] {
         var result = [UInt8](repeating: 0, count: Self.stateBytes)
         result.withUnsafeMutableBytes {
-            $0.storeBytes(of: UInt64(count), as: UInt64.self)
+            $0.storeBytes(of: UInt64(count) | (isChanged ? Self.changedBit : 0), as: UInt64.self)
             $0.storeBytes(of: chain, toByteOffset: 8, as: UInt64.self)
             $0.storeBytes(of: UInt64(executedCommands), toByteOffset: 16, as: UInt64.self)
             for (i, value) in registers.values.enumerated() {

@@ -130,6 +130,14 @@ package final class EngineParticipant: Participant {
     package func handOver(to successor: ReplicaID) { engine.step(.handOver(to: successor)) }
     package func retire() { engine.step(.retire) }
     package func sayLastStatus() { engine.sayLastStatus() }
+    package func comparison(with member: ReplicaID) -> Comparison { engine.comparison(with: member) }
+    package var isOutvoted: Bool { engine.isOutvoted }
+    package func resync(from donor: ReplicaID?) { engine.beginResync(from: donor) }
+    package func report() -> ReplicaReport? {
+        var report = ReplicaReport(members: engine.settings.core.members)
+        engine.report(unicastMembers: 0, into: &report)
+        return report
+    }
     package var account: String {
         let log =
             "log \(engine.log.oldestNeeded)…\(engine.log.durableOffset)…\(engine.log.endOffset), free \(engine.log.freeBytes)"
@@ -169,6 +177,7 @@ extension Scenario {
         settings.catchUpPercent = file.catchUpPercent
         settings.scrubNanoseconds = scrubNanoseconds
         settings.readmissionPauseSeconds = 0
+        settings.refusesWhenDiverged = refusesWhenDiverged
         settings.waitsForSlowMembers = waitsForSlowMembers
         if ring ?? usesRing { settings.way = .ring }
         return settings

@@ -1,5 +1,6 @@
 // What the world drives and watches: one life of a replica, an engine over simulated devices.
 import TriremeCore
+import TriremeRuntime
 
 /// What a replica does at present, for traces, counts and aimed faults.
 package enum ParticipantRole: Equatable, Sendable {
@@ -70,6 +71,13 @@ package protocol Participant: AnyObject {
     /// It will end soon; it ends now.
     func retire()
     func sayLastStatus()
+    /// Its state against a member's, or against a majority's for itself; and whether it knows a majority that has outvoted it.
+    func comparison(with member: ReplicaID) -> Comparison
+    var isOutvoted: Bool { get }
+    /// An operator asks it to take another member's state.
+    func resync(from donor: ReplicaID?)
+    /// What it tells its operator.
+    func report() -> ReplicaReport?
 }
 extension Participant {
     package var installs: Int { 0 }
@@ -94,6 +102,10 @@ extension Participant {
     package func handOver(to successor: ReplicaID) {}
     package func retire() {}
     package func sayLastStatus() {}
+    package func comparison(with member: ReplicaID) -> Comparison { Comparison() }
+    package var isOutvoted: Bool { false }
+    package func resync(from donor: ReplicaID?) {}
+    package func report() -> ReplicaReport? { nil }
 }
 
 /// What a new life is built from.

@@ -44,6 +44,7 @@ extension Scenario {
     /// What runs at a replica's n-th start while there are faults. Most starts bring a newer program, some an older one.
     func program(_ replica: ReplicaID, incarnation: Int) -> Program {
         guard isUpgraded else { return .only }
+        guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix == .returning ? .newest : .older }
         guard seed % 4 > 0 || incarnation > 1, mix != .combined && mix != .distant || seed % 4 == 1 else {

@@ -19,6 +19,8 @@ package enum Mix: String, CaseIterable, Sendable {
     case combined
     /// Round trips of up to 400 ms and disk writes of up to a second, with a bound on the time that a failover may take.
     case distant
+    /// One clock is wrong by years and jumps, all replicas are off for days, and one's state changes by itself.
+    case discordant
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined }
@@ -46,6 +48,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .returning: .returning(seed: seed)
         case .combined: .combined(seed: seed)
         case .distant: .distant(seed: seed)
+        case .discordant: .discordant(seed: seed)
         }
     }
 }

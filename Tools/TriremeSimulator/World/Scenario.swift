@@ -52,6 +52,11 @@ package struct Scenario: Sendable {
     /// Per replica: speed of its clock in 1,024ths, and what its wall clock is off by, in microseconds.
     package var clockRates: [UInt64]
     package var wallClockOffsets: [Int64]
+    /// The only member whose clock may be wrong, where the time is held against the truth.
+    package var wrongClock: Int?
+    /// The member whose state changes by itself at times. An operator resyncs whoever is outvoted.
+    package var diverging: Int?
+    package var refusesWhenDiverged = true
     package var maximumEvents = 5_000_000
     /// Whether at first only a quorum is healed, which must make progress by itself, and the rest later.
     package var healsQuorumFirst = false

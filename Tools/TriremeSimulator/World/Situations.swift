@@ -37,6 +37,10 @@ package struct Situations: Sendable {
     /// Disks that were replaced by empty ones, and replicas that the others readmitted after they had forgotten something.
     package var replacedDisks = 0
     package var readmissions = 0
+    /// Stops of the whole cluster for days, states that changed without a command, and the resyncs that followed.
+    package var longStops = 0
+    package var changedStates = 0
+    package var resyncs = 0
     package var damagedBatches = 0
     package var mendedBatches = 0
     // What the faults of the wide mix did.
@@ -121,7 +125,9 @@ package struct Situations: Sendable {
     /// Of runs that are under a circumstance, which those of the standard mix are not.
     package nonisolated(unsafe) static let ofCircumstances: [(name: String, count: WritableKeyPath<Situations, Int>)] =
         [
-            ("replaced disks", \.replacedDisks), ("readmissions", \.readmissions), ("new epochs", \.epochs),
+            ("replaced disks", \.replacedDisks), ("readmissions", \.readmissions), ("long stops", \.longStops),
+            ("changed states", \.changedStates),
+            ("resyncs", \.resyncs), ("new epochs", \.epochs),
             ("evictions", \.evictions), ("turns after a thaw", \.thawedTurns), ("ended after a thaw", \.thawedEnds),
             ("batches passed on", \.passedOn),
             ("starts with changed settings", \.changedSettings),

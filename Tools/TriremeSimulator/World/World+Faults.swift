@@ -11,6 +11,8 @@ extension World {
         changeMembers()
         if scenario.mix == .combined { replaceMachine() }
         if scenario.mix == .distant { disturbMachines() }
+        if scenario.mix == .discordant { sowDiscord() }
+        guard queue.now >= faultsHeldUntil || scenario.mix != .discordant else { return }
         // Every third time things get better for a while instead.
         if random.below(3) == 0 {
             wire.openAllLinks()

@@ -25,6 +25,7 @@ package final class World {
     package let book = CommandBook()
     let ledger: Ledger
     let entries: DecidedEntries
+    let time: TimeCheck
     let nodes: [Node]
     /// By member: the process that froze in its place, for as long as it lives (World+Frozen.swift).
     var frozen: [Int: Node] = [:]
@@ -50,9 +51,9 @@ package final class World {
         self.factory = factory
         random = CoreRandom(seed: scenario.seed)
         referee = Referee(seed: scenario.seed, queue: queue)
-        ledger = Ledger(
-            referee: referee, commands: book,
-            timestampStepMicroseconds: scenario.timing.timestampStepMicroseconds)
+        ledger = Ledger(referee: referee, commands: book)
+        time = TimeCheck(
+            referee: referee, step: scenario.timing.timestampStepMicroseconds, knowsTruth: scenario.wrongClock != nil)
         entries = DecidedEntries(referee: referee)
         book.clock = queue
         wire = Wire(
@@ -76,6 +77,7 @@ package final class World {
         images = DurableImages(
             referee: referee, quorums: scenario.quorums, frail: scenario.frail, images: nodes.map(\.image))
         if let geography = scenario.geography { lay(geography) }
+        if let wrong = scenario.wrongClock { setClocks(wrong: wrong) }
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
         referee.replay = scenario.replay ?? (scenario.mix == .standard ? nil : "--mix \(scenario.mix)")
     }
@@ -205,6 +207,8 @@ package final class World {
     func observe(_ node: Node, _ participant: any Participant) {
         wire.witness.begins(participant.epoch, node.replica)
         observeOrder(node, participant)
+        time.check(ledger, entries, now: queue.now)
+        observeState(node, participant)
         wire.witness.checkPossession(
             of: node.replica, passed: { entries.cut($0 - 1) },
             isDurable: {
@@ -265,7 +269,7 @@ package final class World {
                 executed <= commit, "replica \(node.replica) executes slot \(executed) above its commit index \(commit)"
             )
             node.executedSlot = executed
-            ledger.observe(slot: executed, count: application.count, digest: application.stateDigest, by: node.replica)
+            ledger.observe(slot: executed, count: application.count, digest: application.chain, by: node.replica)
         }
     }
 

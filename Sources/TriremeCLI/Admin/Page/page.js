@@ -76,6 +76,7 @@ function card(member) {
     if (other.isDeaf) box.append(element("p", `replica ${other.id} does not hear it`, "bad"));
     if (other.isSlow) box.append(element("p", `it finds replica ${other.id} slow`, "bad"));
   }
+  for (const alarm of status.alarms ?? []) box.append(element("p", alarm, "bad"));
   box.append(figures(status), spark(member.id), element("p", status.binds, "dim"));
   return box;
 }

@@ -13,8 +13,10 @@ extension ReplicaCore {
         if known < own { cut[me.index] = own }
         if election.role == .sequencer { takeUpIdle(into: &cut) }
         let slot = max(fast.from, learner.commitIndex + 1, fast.highest + 1)
-        guard !cut.isEmpty, slot <= min(learner.commitIndex + fastPipeline, lastSlot) else { return }
-        cut.timestamp = wallClock
+        guard !cut.isEmpty, slot <= min(learner.commitIndex + fastPipeline, lastSlot), let time = clock.time else {
+            return
+        }
+        cut.timestamp = time
         let entry = Entry(cut)
         effects.add(
             .immediate(

@@ -1,0 +1,24 @@
+// A restored state must have the digest that it had when its snapshot was written.
+
+struct RestoreCheck {
+    /// The operator's word that a replica goes on with another one.
+    let acceptsLoss: Bool
+
+    /// Call it when the state machine has taken the whole snapshot.
+    ///
+    /// - Parameter written: the digest in the snapshot, if it has one.
+    /// - Returns: a warning for the log, where another digest is accepted.
+    func check(_ application: any Application, written: UInt64?, slot: UInt64) throws(EngineFailure) -> String? {
+        guard let written else { return nil }
+        let restored = application.stateDigest
+        guard restored != written else { return nil }
+        let found =
+            "the state machine's digest is \(restored) after it has restored the snapshot of slot \(slot), and was \(written) when it wrote it"
+        guard acceptsLoss else {
+            throw EngineFailure(
+                "\(found): make snapshot and restore keep everything that the digest covers, or set Configuration.acceptsLossyRestore to go on with "
+                    + "this state; nothing on the disk is lost")
+        }
+        return "state: \(found); this replica goes on, as acceptsLossyRestore says"
+    }
+}

@@ -1,0 +1,119 @@
+// Has the state machine compute digests at the right slots, and exchanges them with the other members (PROTOCOL §5, comparing states).
+import TriremeCore
+import TriremeStorage
+import TriremeTransport
+
+struct StateWatch {
+    private enum Purpose { case checkpoint, extra, snapshot }
+
+    private let application: any Application
+    private let settings: EngineSettings
+    private var schedule = DigestSchedule()
+    private(set) var comparison: StateComparison
+    /// Digests that other threads compute, oldest first.
+    private var pending: [(slot: UInt64, purpose: Purpose)] = []
+    private var dueAt: UInt64 = 0
+    /// What the superblock says, or will say.
+    private var notedSlot: UInt64
+    /// The newest digest, for the counters.
+    private(set) var latest: UInt64 = 0
+    private var ofSnapshot: UInt64?
+
+    /// - Parameter divergedSlot: as the superblock has it.
+    init(_ application: any Application, settings: EngineSettings, divergedSlot: UInt64) {
+        self.application = application
+        self.settings = settings
+        notedSlot = divergedSlot
+        comparison = StateComparison(
+            members: settings.core.members, me: settings.core.me, start: settings.generation,
+            divergedSlot: settings.refusesWhenDiverged ? divergedSlot : 0)
+        pending.reserveCapacity(16)
+    }
+
+    /// Whether this replica refuses clients and gives no snapshot ◆.
+    var isRefusing: Bool { settings.refusesWhenDiverged && comparison.verdict.differs }
+
+    // MARK: Own digests
+
+    /// - Parameter time: the order's, at the end of that slot.
+    @inline(__always)
+    mutating func endSlot(_ slot: UInt64, time: UInt64, now: UInt64) {
+        guard time >= schedule.nextSecondAt else { return }
+        if schedule.takeCheckpoint(slot: slot, time: time, now: now) { compute(slot, for: .checkpoint) }
+    }
+    /// Execution is between two slots: computes the digest of the last one, unless that costs too much.
+    mutating func refresh(slot: UInt64, now: UInt64) {
+        collect()
+        if pending.isEmpty, schedule.takeExtra(slot: slot, now: now) { compute(slot, for: .extra) }
+    }
+    /// Just before the state machine begins a snapshot.
+    mutating func beginSnapshot(slot: UInt64, versions: Versions) {
+        ofSnapshot = nil
+        if versions.level >= Versions.digestLevel { compute(slot, for: .snapshot) }
+    }
+    /// The digest of the snapshot, once the state machine has written all of it.
+    mutating func endSnapshot() -> UInt64? {
+        collect()
+        return ofSnapshot
+    }
+    /// Execution begins at this time of the order.
+    mutating func start(at time: UInt64) { schedule.restart(at: time) }
+    /// The state machine has begun to take another member's snapshot. It has finished all that it was given before.
+    mutating func replaceState(at time: UInt64) {
+        collect()
+        schedule.restart(at: time)
+        comparison.replaceOwnState()
+    }
+
+    @inline(never)
+    private mutating func compute(_ slot: UInt64, for purpose: Purpose) {
+        collect()
+        guard let digest = application.beginDigest() else { return pending.append((slot, purpose)) }
+        take(digest, of: slot, for: purpose)
+    }
+    private mutating func collect() {
+        while !pending.isEmpty, let digest = application.takeDigest() {
+            let (slot, purpose) = pending.removeFirst()
+            take(digest, of: slot, for: purpose)
+        }
+    }
+    private mutating func take(_ digest: TimedDigest, of slot: UInt64, for purpose: Purpose) {
+        schedule.note(cost: digest.nanoseconds, isCheckpoint: purpose == .checkpoint)
+        latest = digest.value
+        if purpose == .snapshot { ofSnapshot = digest.value }
+        comparison.addOwn(SlotDigest(slot: slot, value: digest.value), isCheckpoint: purpose == .checkpoint)
+    }
+
+    // MARK: The others
+
+    mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID) {
+        guard member.index < settings.core.members, let digests = Digests.decode(body) else { return }
+        comparison.take(digests, from: member)
+    }
+
+    /// Tells the others when that is due, and keeps the verdict for the next start.
+    ///
+    /// - Parameter slot: the last one that was executed, if the state is exactly that after it.
+    mutating func turn<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+        now: UInt64, slot: UInt64?, core: borrowing ReplicaCore, log: inout Log<Device>, network: inout Wire
+    ) {
+        collect()
+        let diverged = isRefusing ? comparison.verdict.firstUnequalSlot : 0
+        if diverged != notedSlot, log.device.isDurable {
+            notedSlot = diverged
+            log.note(divergedSlot: diverged)
+        }
+        let interval = settings.core.timing.readingNanoseconds
+        guard now >= dueAt, interval > 0, settings.core.members > 1, core.recalling.isProven,
+            core.versions.level >= Versions.digestLevel
+        else { return }
+        dueAt = now + interval
+        if let slot { refresh(slot: slot, now: now) }
+        let digests = comparison.digests
+        withUnsafeTemporaryAllocation(byteCount: Limits.controlBodyBytes, alignment: 16) { memory in
+            var writer = WireWriter(memory, level: network.level)
+            digests.encode(into: &writer)
+            network.multicast(.digests, writer.bytes)
+        }
+    }
+}

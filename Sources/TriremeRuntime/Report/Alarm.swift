@@ -1,0 +1,95 @@
+// What is wrong with clocks and states, in the words that the log and `trireme status` share.
+
+public enum Alarm: Hashable, Sendable {
+    case wrongClock(member: Int)
+    case clocksInDoubt
+    case timeLeads
+    /// Of this replica itself: a majority has outvoted it.
+    case stateDiffers(member: Int)
+
+    /// All that there can be.
+    public static func all(members: Int) -> [Alarm] {
+        (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads] + (0..<members).map(stateDiffers)
+    }
+
+    public func isRaised(in report: ReplicaReport) -> Bool {
+        switch self {
+        // Of two clocks nobody can tell which one is wrong.
+        case .wrongClock(let member): report.members[member].isClockWrong && !report.areClocksInDoubt
+        case .clocksInDoubt: report.areClocksInDoubt
+        case .timeLeads: report.timeLeadNanoseconds > 0
+        case .stateDiffers(let member): report.members[member].state.differs
+        }
+    }
+
+    /// What is wrong, and what to do.
+    public func sentence(_ report: ReplicaReport) -> String {
+        switch self {
+        case .wrongClock(let member):
+            let offset = report.members[member].clockOffsetNanoseconds ?? 0
+            return
+                "clock: the clock of \(Self.name(member, report)) is \(Self.span(offset.magnitude)) \(offset > 0 ? "ahead of" : "behind") the members' "
+                + "median; the agreed time does not follow it. Check that host's time service"
+        case .clocksInDoubt:
+            let known = report.members.indices.filter { report.members[$0].clockOffsetNanoseconds != nil }
+            let offsets = report.members.compactMap(\.clockOffsetNanoseconds)
+            let gap = (offsets.max() ?? 0).magnitude + (offsets.min() ?? 0).magnitude
+            let names = known.map { Self.name($0, report) }.joined(separator: " and ")
+            return known.count < 2
+                ? "clock: only two clocks are known, and they disagree; this replica waits for a third"
+                : "clock: only the clocks of \(names) are known, and they differ by \(Self.span(gap)); the agreed time goes on at its own pace. "
+                    + "Correct the wrong one"
+        case .timeLeads:
+            return
+                "clock: the agreed time is \(Self.span(report.timeLeadNanoseconds)) ahead of the members' clocks, which were ahead before or made the "
+                + "backup. It never falls, and runs a tenth slower until they catch up: spans run out, but absolute deadlines come early"
+        case .stateDiffers(let member):
+            let state = report.members[member].state
+            let slots =
+                (state.lastEqualSlot > 0 ? "last equal after slot \(state.lastEqualSlot)" : "never seen equal")
+                + ", first unequal after slot \(state.firstUnequalSlot)"
+            guard member == report.me else {
+                return "state: the states of replica \(member) and this replica differ (\(slots))"
+                    + (report.members[report.me].state.differs
+                        ? "" : "; trireme status there says whether it is outvoted")
+            }
+            let cause =
+                state.lastEqualSlot > 0
+                ? ""
+                : "If only this member began with a backup, its state is the right one: restore all members. Otherwise: "
+            return
+                "state: this replica's state differs from the majority's (\(slots)). \(cause)Look for a state machine that is not deterministic, or bad "
+                + "memory; then trireme member resync, or Replica.resync(), fetches the majority's state"
+        }
+    }
+
+    /// That it is over.
+    func relief(_ report: ReplicaReport) -> String? {
+        switch self {
+        case .wrongClock(let member):
+            let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
+            return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
+        case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"
+        case .timeLeads: return "clock: the members' clocks have caught up with the agreed time"
+        case .stateDiffers(let member):
+            let slot = report.members[member].state.lastEqualSlot
+            let other = member == report.me ? "the majority" : "replica \(member)"
+            return slot > 0 ? "state: this replica's state equals that of \(other) again, after slot \(slot)" : nil
+        }
+    }
+
+    private static func name(_ member: Int, _ report: ReplicaReport) -> String {
+        member == report.me ? "this replica" : "replica \(member)"
+    }
+    /// With the unit that suits it, from microseconds to years.
+    public static func span(_ nanoseconds: UInt64) -> String {
+        let second: UInt64 = 1_000_000_000
+        let units: [(size: UInt64, name: String)] = [
+            (31_557_600 * second, "years"), (86_400 * second, "days"), (3_600 * second, "h"), (60 * second, "min"),
+            (second, "s"), (1_000_000, "ms"),
+        ]
+        guard let unit = units.first(where: { nanoseconds >= $0.size }) else { return "\(nanoseconds / 1_000) µs" }
+        let tenths = (nanoseconds / (unit.size / 100) + 5) / 10
+        return "\(tenths / 10).\(tenths % 10) \(unit.name)"
+    }
+}

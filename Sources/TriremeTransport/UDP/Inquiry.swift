@@ -1,0 +1,81 @@
+// Questions to the other members before a replica runs: a plain socket on its unicast port, used by a thread that may wait.
+import CTrireme
+import Glibc
+import TriremeCore
+
+public struct Inquiry: ~Copyable {
+    private let options: UDPNetworkOptions
+    private let descriptor: Int32
+    private let verifier: DatagramVerifier
+    private let memory: UnsafeMutableRawPointer
+
+    /// The port is free again when this value ends.
+    public init(_ options: UDPNetworkOptions) throws(TransportError) {
+        try options.validate()
+        var socket = Sockets.sendOptions(options, interface: try Sockets.find(interface: options.interface))
+        socket.bind_port = Self.port(of: options.origin.me, options)
+        descriptor = try Sockets.open(socket, groups: [])
+        self.options = options
+        verifier = DatagramVerifier(
+            origin: options.origin, members: options.memberBits, batchBytes: Limits.batchBytesMaximum,
+            addresses: options.addresses)
+        memory = .allocate(byteCount: WireFormat.datagramBytesMaximum, alignment: 16)
+    }
+    deinit {
+        close(descriptor)
+        memory.deallocate()
+    }
+
+    private static func port(of member: ReplicaID, _ options: UDPNetworkOptions) -> UInt16 {
+        options.port + 2 + UInt16(member.rawValue)
+    }
+
+    /// Sends a control message to every other member. It may be lost.
+    public func ask(_ kind: DatagramKind, _ fill: (inout WireWriter) -> Void) {
+        var writer = WireWriter(
+            UnsafeMutableRawBufferPointer(start: memory + Limits.datagramHeaderBytes, count: Limits.controlBodyBytes))
+        fill(&writer)
+        let count = Limits.datagramHeaderBytes + writer.count
+        DatagramHeader.write(
+            to: memory, kind, from: options.origin, lane: options.origin.me, payloadBytes: writer.count)
+        DatagramHeader.seal(memory, count: count)
+        for member in options.members where member.id != options.origin.me {
+            for address in [member.address, member.formerAddress].compactMap(\.self) {
+                var target = sockaddr_in()
+                target.sin_family = sa_family_t(AF_INET)
+                target.sin_port = Self.port(of: member.id, options).bigEndian
+                target.sin_addr.s_addr = address.bigEndian
+                withUnsafeBytes(of: &target) {
+                    _ = sendto(
+                        descriptor, memory, count, 0, $0.baseAddress!.assumingMemoryBound(to: sockaddr.self),
+                        socklen_t($0.count))
+                }
+            }
+        }
+    }
+
+    /// Waits for one datagram, and shows the control messages of members in it.
+    public func listen(milliseconds: Int32, _ take: (DatagramKind, ReplicaID, UnsafeRawBufferPointer) -> Void) {
+        var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        guard poll(&waiting, 1, milliseconds) > 0 else { return }
+        var source = sockaddr_in()
+        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
+        let count = withUnsafeMutableBytes(of: &source) {
+            recvfrom(
+                descriptor, memory, WireFormat.datagramBytesMaximum, 0,
+                $0.baseAddress!.assumingMemoryBound(to: sockaddr.self), &length)
+        }
+        var offset = 0
+        while offset < count {
+            let rest = UnsafeRawBufferPointer(start: memory + offset, count: count - offset)
+            let bytes = DatagramHeader.messageBytes(rest.bytes)
+            switch verifier.verify(memory + offset, count: bytes, from: UInt32(bigEndian: source.sin_addr.s_addr)) {
+            case .control(let kind, let member, _):
+                take(kind, member, UnsafeRawBufferPointer(rebasing: rest[Limits.datagramHeaderBytes..<bytes]))
+            case .batch, .fragment: break
+            case .refused: return
+            }
+            offset += bytes
+        }
+    }
+}

@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# Wrong clocks and states that differ, with real processes: a member whose clock is years ahead, a join with such a clock, a backup from the
+# future, and a replica that is outvoted until its resync.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+FAKETIME_LIBRARY=$(find /usr/lib -name libfaketimeMT.so.1 -print -quit)
+[ -n "$FAKETIME_LIBRARY" ] || die "libfaketime is missing: install Debian's faketime"
+BASE_PORT=$((20000 + RANDOM % 10000))
+DIR=$WORK/cluster
+mkdir -p "$DIR"
+LOG=', "log": {"segmentMebibytes": 1, "segments": 8}'
+file cluster "$LOG"
+
+start() { # start REPLICA CLOCK [OPTION]
+    local clock=()
+    [ "$2" = right ] || clock=("LD_PRELOAD=$FAKETIME_LIBRARY" "FAKETIME=$2" DONT_FAKE_MONOTONIC=1)
+    env "${clock[@]}" "$TRIREME" serve --config "$DIR/cluster.json" --replica "$1" --data "$DIR/$1" "${@:3}" >"$WORK/replica-$1.log" 2>&1 &
+    PIDS[$1]=$!
+    CHILDREN+=($!)
+}
+all_count() { for i in 0 1 2; do eventually 60 counts "$i" || die "replica $i does not count"; done; }
+ask() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}"; }
+answers() { [ "$(ask "${@:2}")" = "$1" ]; }
+logs() { grep -q "$2" "$WORK/replica-$1.log"; }
+shows() { grep -q "$2" <("$TRIREME" status --ready "$DIR/$1"); }
+discard_all() {
+    for i in 0 1 2; do
+        kill_it "$i"
+        rm -r "${DIR:?}/$i"
+    done
+}
+restore() { "$TRIREME" restore "$WORK/backup" --config "$DIR/cluster.json" --replica "$1" --data "$DIR/$1"; }
+
+# One clock is ten years ahead.
+start 0 +10y --format
+for i in 1 2; do start "$i" right --format; done
+all_count
+eventually 20 answers OK 0 set session x ex 3600 || die "no key can be set"
+for agreed in $(($(ask 1 expiretime session) - 3600)) "$(ask 0 time | head -n 1)"; do
+    ((agreed - $(date +%s) < 60 && $(date +%s) - agreed < 60)) || die "the agreed time is $agreed"
+done
+eventually 20 logs 1 'replica 0 is 10.0 years ahead' || die "the log does not name the wrong clock"
+shows 0 'this replica is 10.0 years ahead' || die "status does not name the wrong clock"
+
+# A machine joins with a wrong clock, and its successor with a right one.
+for clock in +1d -20y right; do
+    kill_it 0
+    rm -r "${DIR:?}/0"
+    start 0 "$clock" --join
+    eventually 30 counts 0 || die "a machine whose clock is $clock does not join"
+done
+answers x 0 get session || die "a key with an hour to live is gone"
+
+# All clocks are ahead while a backup is made. Spans run out in the cluster that begins with it.
+for i in 0 1 2; do kill_it "$i"; done
+for i in 0 1 2; do start "$i" +2d; done
+all_count
+answers '' 0 get session || die "a key is served two days after its end"
+ask 0 set kept 1 >/dev/null
+"$TRIREME" backup "$WORK/backup" --data "$DIR/0" >/dev/null
+discard_all
+CLUSTER=$(restore 0 2>&1 | grep -o '[0-9a-f]\{32\}' || true)
+file cluster "$LOG"
+start 1 right --format
+wait "${PIDS[1]}" && die "a member founds a restored cluster empty"
+logs 1 'begins with a backup' || die "the refusal does not name the backup"
+for i in 0 1 2; do
+    restore "$i" >/dev/null
+    start "$i" right
+done
+all_count
+answers OK 0 set lock a nx px 500 || die "no lock can be taken"
+eventually 10 answers OK 1 set lock b nx px 500 || die "a lock of half a second does not run out"
+eventually 10 logs 2 'the agreed time is 2.0 days ahead' || die "the log does not say that the time is ahead"
+
+# An earlier release's clusterID does not say that its cluster begins with a backup. Two members found it empty, and outvote the third.
+discard_all
+CLUSTER=${ID:0:16}00000000${CLUSTER:24}
+file cluster "$LOG"
+restore 0 >/dev/null
+for i in 1 2; do start "$i" right --format; done
+eventually 60 answers 1 1 incr n || die "the empty members do not serve"
+for _ in $(seq 100); do echo incr n; done | ask 1 >/dev/null
+start 0 right
+eventually 30 shows 0 "not ready: this replica's state differs" || die "a replica with another state is not refused"
+[[ $(ask 0 get kept) == TRYAGAIN*differs* ]] || die "an outvoted replica answers"
+eventually 10 logs 1 'states of replica 0 and this replica differ' || die "the others do not tell of the difference"
+! "$TRIREME" member resync --data "$DIR/1" 2>"$WORK/resync.log" || die "the majority's state was discarded"
+"$TRIREME" member resync --data "$DIR/0" >"$WORK/resync.log" || die "member resync fails"
+eventually 30 ready 0 || die "the replica does not serve after its resync"
+eventually 30 stay_equal || die "the states differ: $(status_row stateHash)"
+say "comparing: one wrong clock moved nothing, spans ran out after a backup from the future, and an outvoted replica took the majority's state"

@@ -1,0 +1,110 @@
+// What follows from the members' digests.
+import Testing
+import TriremeCore
+import TriremeRuntime
+
+/// All members' comparisons. Digests travel only when told to.
+private struct Members {
+    var all: [StateComparison]
+
+    init(_ count: Int) {
+        all = (0..<count).map {
+            StateComparison(members: count, me: ReplicaID($0), start: Generation(epoch: 1, counter: 1))
+        }
+    }
+    /// Each member that has a value computes it after the slot; then all tell each other.
+    mutating func checkpoint(_ slot: UInt64, _ values: [UInt64?]) {
+        for (member, value) in values.enumerated() {
+            if let value { all[member].addOwn(SlotDigest(slot: slot, value: value), isCheckpoint: true) }
+        }
+        for from in all.indices {
+            let digests = all[from].digests
+            for to in all.indices { all[to].take(digests, from: ReplicaID(from)) }
+        }
+    }
+    var outvoted: [Int] { all.indices.filter { all[$0].verdict.differs } }
+}
+
+@Suite struct StateComparisonTests {
+    @Test func aDifferenceNamesTheLastEqualAndTheFirstUnequalSlot() {
+        var members = Members(3)
+        members.checkpoint(10, [1, 1, 1])
+        members.checkpoint(20, [2, 2, 2])
+        members.checkpoint(30, [3, 3, 9])
+        members.checkpoint(40, [4, 4, 8])
+        let found = Comparison(lastEqualSlot: 20, firstUnequalSlot: 30)
+        #expect(members.all[0][2] == found && members.all[2][0] == found && members.all[2].verdict == found)
+        #expect(members.all[0][1] == Comparison(lastEqualSlot: 40))
+        #expect(members.outvoted == [2] && members.all[2].majority == MemberSet([0, 1]))
+    }
+
+    @Test func onlyDigestsOfOneSlotAreCompared() {
+        var members = Members(3)
+        members.checkpoint(10, [1, nil, nil])
+        members.checkpoint(20, [nil, 2, 2])
+        members.checkpoint(30, [3, nil, nil])
+        #expect(members.outvoted.isEmpty && members.all[0][1] == Comparison() && members.all[1][0] == Comparison())
+    }
+
+    @Test func aReplicaThatLagsComparesWhenItGetsThere() {
+        var members = Members(3)
+        for slot in 1...50 as ClosedRange<UInt64> { members.checkpoint(slot, [slot, slot, nil]) }
+        members.all[2].addOwn(SlotDigest(slot: 2, value: 2), isCheckpoint: true)
+        members.all[2].addOwn(SlotDigest(slot: 3, value: 99), isCheckpoint: true)
+        #expect(members.all[2].verdict == Comparison(lastEqualSlot: 2, firstUnequalSlot: 3))
+    }
+
+    @Test(arguments: [[1, 2], [1, 2, 3], [1, 2, nil], [1, 1, 2, 2], [1, 1, 2, nil, nil]] as [[UInt64?]])
+    func withoutAMajorityThereIsOnlyTheAlarm(values: [UInt64?]) {
+        var members = Members(values.count)
+        members.checkpoint(10, values)
+        #expect(members.outvoted.isEmpty && values.indices.contains { members.all[0][$0].differs })
+    }
+
+    @Test func aCopyOfOneSideDecidesNoDispute() {
+        var members = Members(3)
+        members.checkpoint(10, [1, 9, nil])
+        members.all[2].replaceOwnState()
+        members.checkpoint(20, [2, 8, 8])
+        members.all[1] = StateComparison(members: 3, me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
+        members.checkpoint(25, [3, 7, 7])
+        #expect(members.outvoted.isEmpty)
+        // The operator settles it, and the next difference is judged as usual.
+        for member in 1...2 { members.all[member].replaceOwnState() }
+        members.checkpoint(30, [3, 3, 3])
+        members.checkpoint(40, [7, 4, 4])
+        #expect(members.outvoted == [0])
+    }
+
+    @Test func aVerdictStaysUntilTheStateIsReplaced() {
+        var members = Members(3)
+        members.checkpoint(10, [1, 1, 9])
+        members.checkpoint(20, [2, 2, 2])
+        #expect(members.outvoted == [2] && !members.all[0][2].differs)
+        members.checkpoint(30, [3, 3, 9])
+        members.all[2].replaceOwnState()
+        members.checkpoint(30, [nil, nil, 3])
+        #expect(members.outvoted.isEmpty && members.all[0][2] == Comparison(lastEqualSlot: 30))
+    }
+
+    @Test func anEarlierIncarnationsVerdictHoldsUntilAMajorityAgreesAtOrAfterItsSlot() {
+        var members = Members(3)
+        members.all[2] = StateComparison(
+            members: 3, me: ReplicaID(2), start: Generation(epoch: 1, counter: 2), divergedSlot: 20)
+        members.checkpoint(10, [1, 1, 1])
+        #expect(members.outvoted == [2])
+        members.checkpoint(20, [2, nil, 2])
+        #expect(members.outvoted.isEmpty)
+    }
+
+    @Test func digestsOfAnEarlierIncarnationCountNoMore() {
+        var members = Members(3)
+        members.checkpoint(10, [nil, nil, 9])
+        let old = members.all[2].digests
+        members.all[2] = StateComparison(members: 3, me: ReplicaID(2), start: Generation(epoch: 1, counter: 2))
+        members.checkpoint(10, [nil, nil, 1])
+        members.all[0].take(old, from: ReplicaID(2))
+        members.checkpoint(10, [1, nil, nil])
+        #expect(members.all[0][2] == Comparison(lastEqualSlot: 10))
+    }
+}

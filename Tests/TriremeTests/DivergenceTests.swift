@@ -1,0 +1,146 @@
+// What an embedder sees when its state machine is not deterministic, or its restore loses something.
+import Foundation
+import Testing
+import Trireme
+
+/// Sums the first bytes of its commands.
+private struct Sum: StateMachine {
+    /// What it adds for the command 0, which should be the same at all replicas.
+    var whim: UInt64 = 0
+    var forgets = false
+    var digest: UInt64 = 0
+
+    mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        var commands = batch.commands
+        while let command = commands.next() {
+            let amount = UInt64(command.load(UInt8.self, at: 0))
+            digest += amount == 0 ? whim : amount
+            replies.append(digest)
+            replies.finish()
+        }
+    }
+    func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(digest) }
+    mutating func restore(from reader: inout SnapshotReader) throws {
+        let total = try reader.read(UInt64.self)
+        digest = forgets ? 0 : total
+    }
+}
+
+@Suite(.serialized, .timeLimit(.minutes(2))) struct DivergenceTests {
+    private func add(_ amount: UInt8, at replica: Replica) async throws -> UInt64 {
+        try await replica.submit([amount]).withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
+    }
+    private func status(of replica: Replica, where fits: (ReplicaStatus) -> Bool) async throws -> ReplicaStatus {
+        while !fits(replica.status) { try await Task.sleep(for: .milliseconds(10)) }
+        return replica.status
+    }
+    private func refusal(_ body: () async throws -> Void) async -> String {
+        do { try await body() } catch { return "\(error)" }
+        return ""
+    }
+    /// Starts the members, and has the last one's state differ.
+    private func diverge(_ cluster: TestCluster) async throws -> [Replica] {
+        let count = cluster.configuration.members.count
+        for id in 0..<count { try await cluster.start(id, format: true, Sum(whim: id == count - 1 ? 100 : 0)) }
+        let replicas = (0..<count).map { cluster.replicas[$0]! }
+        _ = try await add(5, at: replicas[0])
+        _ = try await add(0, at: replicas[0])
+        _ = try await status(of: replicas[0]) { $0.members[count - 1].divergence != nil }
+        return replicas
+    }
+
+    @Test(arguments: [Configuration.Durability.disk, .memory])
+    func byDefaultADifferenceIsOnlyAnAlarm(durability: Configuration.Durability) async throws {
+        let cluster = TestCluster(durability: durability)
+        let replicas = try await diverge(cluster)
+        let found = try await status(of: replicas[2]) { $0.divergence != nil }
+        #expect(found.divergence?.firstUnequalSlot == found.executedSlot && replicas[0].status.divergence == nil)
+        #expect(try await add(1, at: replicas[2]) == 106)
+        while await refusal({ try await replicas[0].resync() }).contains("no majority") {
+            try await Task.sleep(for: .milliseconds(10))
+        }
+        #expect(await refusal { try await replicas[0].resync() }.contains("resync replica 2 instead"))
+        #expect(await refusal { try await replicas[0].resync(from: 2) }.contains("resync that replica instead"))
+        try await replicas[2].resync()
+        #expect(try await add(1, at: replicas[2]) == 7)
+        _ = try await status(of: replicas[0]) { $0.members[2].divergence == nil }
+        #expect(await refusal { try await replicas[2].resync() }.contains("nothing was changed"))
+    }
+
+    @Test(arguments: [Configuration.Execution.fused, .split])
+    func anOutvotedReplicaRefusesWhereTheSettingSaysSo(execution: Configuration.Execution) async throws {
+        let cluster = TestCluster()
+        (cluster.configuration.onDivergence, cluster.configuration.execution) = (.refuse, execution)
+        let replicas = try await diverge(cluster)
+        let found = try await status(of: replicas[2]) { $0.divergence != nil }
+        #expect(found.reason?.contains("differs from the majority's") == true)
+        #expect(await refusal { _ = try await add(1, at: replicas[2]) }.contains("differs from the majority's"))
+        #expect(await refusal { try await replicas[2].backup(to: cluster.directory + "/b") }.contains("another member"))
+        #expect(try await add(1, at: replicas[1]) == 6)
+        try await replicas[2].resync()
+        _ = try await status(of: replicas[2]) { $0.isReady }
+        #expect(try await add(1, at: replicas[2]) == 7)
+    }
+
+    @Test func anOutvotedStateFoundsNoClusterUnnoticed() async throws {
+        let cluster = TestCluster()
+        cluster.configuration.onDivergence = .refuse
+        let odd = try await diverge(cluster)[2]
+        _ = try await status(of: odd) { $0.divergence != nil }
+        for id in 0..<3 { cluster.stop(id) }
+        let file = cluster.directory + "/b"
+        let written = try await Replica.recover(
+            cluster.configuration, dataDirectory: cluster.directory + "/2", stateMachine: Sum(), to: file
+        ) { !$0.hasDiverged }
+        #expect(written == nil)
+        try await cluster.start(2, Sum())
+        #expect(await refusal { try await cluster.replicas[2]!.backup(to: file) }.contains("another member"))
+    }
+
+    @Test func ofTwoMembersTheOperatorNamesTheRightOne() async throws {
+        let cluster = TestCluster(members: 2)
+        (cluster.configuration.onDivergence, cluster.configuration.allowSingleCopy) = (.refuse, true)
+        let replicas = try await diverge(cluster)
+        #expect(try await status(of: replicas[1]) { $0.members[0].divergence != nil }.divergence == nil)
+        #expect(await refusal { try await replicas[1].resync() }.contains("no majority"))
+        #expect(await refusal { try await replicas[1].resync(from: 7) }.contains("7 is no other member"))
+        try await replicas[1].resync(from: 0)
+        #expect(try await add(1, at: replicas[1]) == 6)
+    }
+
+    @Test func aLossyRestoreIsRefusedUnlessTheSettingAcceptsIt() async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true, Sum())
+        _ = try await add(9, at: cluster.replicas[0]!)
+        try await cluster.replicas[0]!.backup(to: cluster.directory + "/b")
+        cluster.stop(0)
+        let refused = await refusal { try await cluster.start(0, Sum(forgets: true)) }
+        #expect(
+            refused.contains("digest is 0 after") && refused.contains("was 9")
+                && refused.contains("acceptsLossyRestore"))
+        try await cluster.start(0, Sum())
+        cluster.stop(0)
+        cluster.configuration.acceptsLossyRestore = true
+        try await cluster.start(0, Sum(forgets: true))
+        #expect(try await add(1, at: cluster.replicas[0]!) == 1)
+    }
+
+    @Test func aFetchedSnapshotIsCheckedToo() async throws {
+        let cluster = TestCluster()
+        for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: id == 2 ? 100 : 0, forgets: id == 2)) }
+        for amount in [5, 0] as [UInt8] { _ = try await add(amount, at: cluster.replicas[0]!) }
+        _ = try await status(of: cluster.replicas[2]!) { $0.divergence != nil }
+        #expect(await refusal { try await cluster.replicas[2]!.resync() }.contains("digest is 0 after"))
+    }
+
+    /// An earlier program must be able to read the snapshot.
+    @Test func belowItsLevelASnapshotCarriesNoDigest() async throws {
+        let cluster = TestCluster(members: 1)
+        cluster.configuration.level = 6
+        try await cluster.start(0, format: true, Sum())
+        _ = try await add(9, at: cluster.replicas[0]!)
+        try await cluster.replicas[0]!.backup(to: cluster.directory + "/b")
+        let header = try Data(contentsOf: URL(filePath: cluster.directory + "/b"))
+        #expect(header[453] == 6 && header[456..<465].allSatisfy { $0 == 0 })
+    }
+}
