@@ -13,16 +13,19 @@ file cluster "$LOG"
 
 start() { # start REPLICA CLOCK [OPTION]
     local clock=()
-    [ "$2" = right ] || clock=("LD_PRELOAD=$FAKETIME_LIBRARY" "FAKETIME=$2" DONT_FAKE_MONOTONIC=1)
+    # The library changes the environment of the first process that loads it, and a Swift program would lose its arguments by that.
+    [ "$2" = right ] || clock=("LD_PRELOAD=$FAKETIME_LIBRARY" "FAKETIME=$2" DONT_FAKE_MONOTONIC=1 env)
     env "${clock[@]}" "$TRIREME" serve --config "$DIR/cluster.json" --replica "$1" --data "$DIR/$1" "${@:3}" >"$WORK/replica-$1.log" 2>&1 &
     PIDS[$1]=$!
     CHILDREN+=($!)
 }
+# Only a process that ends by itself removes the library's shared memory.
+unmount() { for pid in "${CHILDREN[@]}"; do rm -f "/dev/shm/faketime_shm_$pid" "/dev/shm/sem.faketime_sem_$pid"; done; }
 all_count() { for i in 0 1 2; do eventually 60 counts "$i" || die "replica $i does not count"; done; }
-ask() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}"; }
+ask() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>/dev/null; }
 answers() { [ "$(ask "${@:2}")" = "$1" ]; }
 logs() { grep -q "$2" "$WORK/replica-$1.log"; }
-shows() { grep -q "$2" <("$TRIREME" status --ready "$DIR/$1"); }
+shows() { grep -q "$2" <("$TRIREME" status --ready "$DIR/$1" 2>&1); }
 discard_all() {
     for i in 0 1 2; do
         kill_it "$i"
@@ -77,7 +80,7 @@ eventually 10 logs 2 'the agreed time is 2.0 days ahead' || die "the log does no
 discard_all
 CLUSTER=${ID:0:16}00000000${CLUSTER:24}
 file cluster "$LOG"
-restore 0 >/dev/null
+[[ $(restore 0 2>&1) == *'does not keep members from starting empty'* ]] || die "restore does not warn of such a clusterID"
 for i in 1 2; do start "$i" right --format; done
 eventually 60 answers 1 1 incr n || die "the empty members do not serve"
 for _ in $(seq 100); do echo incr n; done | ask 1 >/dev/null
