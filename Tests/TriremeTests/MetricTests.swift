@@ -54,6 +54,10 @@ import TriremeRuntime
             ])
     }
 
+    @Test func theCountersOfFifteenMembersFitThePage() {
+        #expect(CounterRow.all.count + ReplicaReport.names(members: 15).count <= CountersLayout.entriesMaximum)
+    }
+
     /// A name that two families shared would be refused by the collector.
     @Test func everyCounterHasAPlace() {
         let entries = (CounterRow.all.map(\.name) + ReplicaReport.names(members: 3)).map {

@@ -17,8 +17,10 @@ public enum CountersLayout {
     public static let nameBytes = 48
     static let valueOffset = 56
     /// Entries at most: the file has one size, so that a reader may map it before the writer has filled it.
-    public static let entriesMaximum = 255
+    public static let entriesMaximum = 511
     public static let fileBytes = headerBytes + entriesMaximum * entryBytes
+    /// The size of the first releases' files.
+    static let formerFileBytes = 16_384
 }
 
 /// Why a counters page cannot be made or read, in one sentence.
@@ -100,10 +102,13 @@ public final class CountersPage {
 /// The reading side, in any process.
 public final class CountersReader {
     private let base: UnsafeMutableRawPointer
+    private let bytes: Int
 
     public init(path: String) throws(CountersPageError) {
         var error: Int32 = 0
-        guard let page = trm_shared_page_map(path, CountersLayout.fileBytes, false, &error) else {
+        let whole = trm_shared_page_map(path, CountersLayout.fileBytes, false, &error)
+        let bytes = whole == nil ? CountersLayout.formerFileBytes : CountersLayout.fileBytes
+        guard let page = whole ?? trm_shared_page_map(path, bytes, false, &error) else {
             throw CountersPageError(
                 description: "there is no counters page at \(path) (\(String(cString: strerror(-error)))); a replica "
                     + "makes it in its data directory when it starts")
@@ -111,7 +116,7 @@ public final class CountersReader {
         let word = UInt64(littleEndian: trm_load_acquire_u64(page.assumingMemoryBound(to: UInt64.self)))
         guard UInt32(truncatingIfNeeded: word) == CountersLayout.magic, word >> 32 == UInt64(CountersLayout.version)
         else {
-            trm_shared_page_unmap(page, CountersLayout.fileBytes)
+            trm_shared_page_unmap(page, bytes)
             throw CountersPageError(
                 description: word == 0
                     ? "\(path) is empty: the replica is starting, or its disk was full"
@@ -119,8 +124,9 @@ public final class CountersReader {
                         + "that wrote it")
         }
         base = page
+        self.bytes = bytes
     }
-    deinit { trm_shared_page_unmap(base, CountersLayout.fileBytes) }
+    deinit { trm_shared_page_unmap(base, bytes) }
 
     private func word(_ byteOffset: Int) -> UInt64 {
         UInt64(littleEndian: trm_load_acquire_u64((base + byteOffset).assumingMemoryBound(to: UInt64.self)))
@@ -134,7 +140,9 @@ public final class CountersReader {
 
     /// Names and values, in the writer's order.
     public var entries: [(name: String, value: UInt64)] {
-        let count = min(Int(truncatingIfNeeded: word(8) & 0xFFFF_FFFF), CountersLayout.entriesMaximum)
+        let count = min(
+            Int(truncatingIfNeeded: word(8) & 0xFFFF_FFFF),
+            (bytes - CountersLayout.headerBytes) / CountersLayout.entryBytes)
         return (0..<count).map { index in
             let offset = CountersLayout.headerBytes + index * CountersLayout.entryBytes
             let bytes = UnsafeRawBufferPointer(start: base + offset, count: CountersLayout.nameBytes)
