@@ -147,6 +147,11 @@ import TriremeStorage
             socket.serve(milliseconds: 100) { _ in throw BenchError("there is no replica 9") }
         }
         #expect(throws: BenchError.self) { try refused.outcome?.get() }
+        #expect(throws: ControlSocket.NoAnswer.self) { try ControlSocket.ask("late", in: path, timeoutSeconds: 1) }
+        socket.serve(milliseconds: 100) { request in
+            Issue.record("\(request) is carried out, though nobody waits for it")
+            return ""
+        }
         #expect(throws: BenchError.self) { try ControlSocket(in: path) }
     }
 }

@@ -44,6 +44,18 @@ import TriremeService
         }
     }
 
+    /// The bit flips before the snapshot. The key is then left alone, or deleted before the snapshot has reached it.
+    @Test(arguments: [false, true]) func aValueThatHasChangedInMemoryFailsTheSnapshot(isDeleted: Bool) throws {
+        var store = KeyValueStore()
+        _ = store.run(encode(.set, ["key", "value"]))
+        _ = try pieces(&store) { _, _ in }
+        let value = try #require(Array("key".utf8).withUnsafeBytes { store.memory(of: $0) })
+        UnsafeMutableRawBufferPointer(mutating: value)[2] ^= 4
+        #expect(throws: DamagedMemory.self) {
+            try pieces(&store) { store, _ in if isDeleted { _ = store.run(encode(.delete, ["key"])) } }
+        }
+    }
+
     /// What is written is the state of the beginning, whatever changes, comes, goes, or is flushed meanwhile.
     @Test(arguments: [20, 300, 2_000], [false, true]) func isTheStateOfItsBeginning(keys: Int, flushes: Bool) throws {
         let model = KeyValueModelTests()

@@ -4,6 +4,14 @@ import TriremeBench
 
 /// The listening side. Nothing in it waits.
 package final class ControlSocket {
+    package struct NoAnswer: Error, CustomStringConvertible {
+        let directory: String
+        let seconds: Int
+        package var description: String {
+            "the process in \(directory) has not answered for \(seconds) s, and drops the request: it is stopped or hangs"
+        }
+    }
+
     private static let done = "done "
     private static let refused = "refused "
     private let descriptor: Int32
@@ -41,6 +49,9 @@ package final class ControlSocket {
         var patience = timeval(tv_sec: 1, tv_usec: 0)
         setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
         guard let request = Self.line(connection) else { return }
+        // Whoever has given up waiting was told that nothing is done.
+        var peer = pollfd(fd: connection, events: 0, revents: 0)
+        guard poll(&peer, 1, 0) == 0 else { return }
         do {
             Terminal.write("\(Self.done)\(try answer(request))\n", to: connection)
         } catch {
@@ -52,14 +63,24 @@ package final class ControlSocket {
     ///
     /// - Parameter absent: says that nobody runs there, and what to do.
     /// - Throws: what it refuses with, too.
-    package static func ask(_ request: String, in directory: String, absent: String? = nil) throws -> String {
+    package static func ask(
+        _ request: String, in directory: String, absent: String? = nil, timeoutSeconds: Int = 20
+    ) throws -> String {
         guard let connection = try? connected(directory + "/control") else {
+            guard errno != EACCES else {
+                throw BenchError(
+                    "\(directory)/control belongs to another user: run this as the user who runs the replica")
+            }
             throw BenchError(
                 absent ?? "no cluster runs in \(directory): start one with trireme cluster --data \(directory)")
         }
         defer { close(connection) }
         Terminal.write(request + "\n", to: connection)
+        var timeout = timeval(tv_sec: timeoutSeconds, tv_usec: 0)
+        setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
+        errno = 0
         guard let answer = line(connection) else {
+            guard errno != EAGAIN else { throw NoAnswer(directory: directory, seconds: timeoutSeconds) }
             throw BenchError("the process in \(directory) ended before it answered")
         }
         guard answer.hasPrefix(done) else { throw BenchError(String(answer.dropFirst(refused.count))) }
@@ -69,7 +90,9 @@ package final class ControlSocket {
     private static func connected(_ path: String) throws -> Int32 {
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard try withAddress(path, { connect(descriptor, $0, $1) }) == 0 else {
+            let cause = errno
             close(descriptor)
+            defer { errno = cause }
             throw BenchError("nobody listens at \(path)")
         }
         return descriptor

@@ -46,17 +46,21 @@ public enum Alarm: Hashable, Sendable {
         case .stateDiffers(let member):
             let state = report.members[member].state
             let slots =
-                (state.lastEqualSlot > 0 ? "last equal after slot \(state.lastEqualSlot)" : "never seen equal")
+                (state.lastEqualSlot > 0
+                    ? "last equal after slot \(state.lastEqualSlot)" : "not seen equal since a start")
                 + ", first unequal after slot \(state.firstUnequalSlot)"
             guard member == report.me else {
                 return "state: the states of replica \(member) and this replica differ (\(slots))"
                     + (report.members[report.me].state.differs
-                        ? "" : "; trireme status there says whether it is outvoted")
+                        ? ""
+                        : report.members.count == 2
+                            ? "; decide whose is right, and run trireme member resync --from at the other one"
+                            : "; trireme status there says whether it is outvoted")
             }
             let cause =
                 state.lastEqualSlot > 0
                 ? ""
-                : "If only this member began with a backup, its state is the right one: restore all members. Otherwise: "
+                : "If you have just restored a backup at this member and not at the others, restore all of them. Otherwise: "
             return
                 "state: this replica's state differs from the majority's (\(slots)). \(cause)Look for a state machine that is not deterministic, or bad "
                 + "memory; then trireme member resync, or Replica.resync(), fetches the majority's state"
@@ -88,7 +92,10 @@ public enum Alarm: Hashable, Sendable {
             (31_557_600 * second, "years"), (86_400 * second, "days"), (3_600 * second, "h"), (60 * second, "min"),
             (second, "s"), (1_000_000, "ms"),
         ]
-        guard let unit = units.first(where: { nanoseconds >= $0.size }) else { return "\(nanoseconds / 1_000) µs" }
+        // What rounds to a whole unit gets that unit.
+        guard let unit = units.first(where: { nanoseconds >= $0.size - $0.size / 2_000 }) else {
+            return "\(nanoseconds / 1_000) µs"
+        }
         let tenths = (nanoseconds / (unit.size / 100) + 5) / 10
         return "\(tenths / 10).\(tenths % 10) \(unit.name)"
     }

@@ -13,6 +13,8 @@ struct KeyValueCursor: ~Copyable {
     /// Old images, as they stand in the snapshot, oldest first.
     private(set) var images = KeyValueImages()
     var imageBytes: Int { images.count }
+    /// A record did not have its digest when it was set aside.
+    private(set) var hasDamagedImage = false
     /// Most snapshots given up in a row, at one a second nine hours of a full disk: after them all records are visited at once.
     static let givenUpMaximum = 32_000
 
@@ -24,7 +26,7 @@ struct KeyValueCursor: ~Copyable {
             givenUp = 0
             return false
         }
-        isActive = true
+        (isActive, hasDamagedImage) = (true, false)
         mark = (mark &+ 1) & KeyValueRecord.markMaximum
         return true
     }
@@ -42,7 +44,8 @@ struct KeyValueCursor: ~Copyable {
     /// The walk goes on in what the store was.
     mutating func freeze(_ store: FrozenStore) { frozen = store }
 
-    mutating func setAside(_ record: KeyValueRecord) {
+    mutating func setAside(_ record: KeyValueRecord, isIntact: Bool) {
+        if !isIntact { hasDamagedImage = true }
         record.mark = mark
         let sizes = UInt64(record.keyBytes) | UInt64(record.valueWord) << 32
         withUnsafeBytes(of: sizes.littleEndian) { images.append($0) }

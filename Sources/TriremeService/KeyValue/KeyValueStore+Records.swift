@@ -141,17 +141,17 @@ extension KeyValueStore {
     /// Counts a record whose value and deadline are complete in the digest.
     @inline(__always)
     mutating func seal(_ record: KeyValueRecord, _ hash: UInt64) {
-        var digest: UInt64
-        if record.form.isEmpty {
-            digest = KeyValueHash.hash(record.value, seed: hash)
-        } else {
-            digest =
-                record.form.contains(.hash)
-                ? KeyValueFields(record.value).digest(hash) : KeyValueHash.hash(record.value, seed: hash)
-            digest &+= Self.digest(ofDeadline: record.deadlineIfAny, hash)
-        }
+        let digest = Self.digest(of: record, hash)
         record.digest = digest
         sum &+= digest
+    }
+    @inline(__always)
+    static func digest(of record: KeyValueRecord, _ hash: UInt64) -> UInt64 {
+        guard !record.form.isEmpty else { return KeyValueHash.hash(record.value, seed: hash) }
+        let value =
+            record.form.contains(.hash)
+            ? KeyValueFields(record.value).digest(hash) : KeyValueHash.hash(record.value, seed: hash)
+        return value &+ digest(ofDeadline: record.deadlineIfAny, hash)
     }
     /// A deadline's part of its record's digest.
     static func digest(ofDeadline deadline: UInt64, _ hash: UInt64) -> UInt64 {

@@ -1,6 +1,12 @@
 // Snapshots of the key-value store: written and read in pieces, while commands go on.
 import Trireme
 
+package struct DamagedMemory: Error, CustomStringConvertible {
+    package let description =
+        "a key or a value has changed in memory without a command; test this machine's memory. The disk has the right state, "
+        + "so a restart repairs it"
+}
+
 extension KeyValueStore {
     /// Format 2 has forms and deadlines. It is written once version 2 of the state machine is in force, which alone has any.
     private static let formats: ClosedRange<UInt32> = 1...2
@@ -9,7 +15,15 @@ extension KeyValueStore {
     /// snapshot runs.
     @inline(__always)
     mutating func preserve(_ record: KeyValueRecord) {
-        if cursor.isActive, record.mark != cursor.mark { cursor.setAside(record) }
+        if cursor.isActive, record.mark != cursor.mark { cursor.setAside(record, isIntact: isIntact(record)) }
+    }
+
+    /// Memory that has changed by itself must not get into a snapshot: no replica could restore that one.
+    @inline(never)
+    private func isIntact(_ record: KeyValueRecord) -> Bool {
+        let key = UnsafeRawBufferPointer(start: record.keyStart, count: record.keyBytes)
+        guard !record.form.contains(.hash) || KeyValueFields(record.value).isWhole else { return false }
+        return record.digest == Self.digest(of: record, hash(key))
     }
 
     private func header(to writer: inout SnapshotWriter) throws {
@@ -17,7 +31,8 @@ extension KeyValueStore {
         try writer.write(UInt64(table.count))
         try writer.write(digest)
     }
-    private static func write(_ record: KeyValueRecord, to writer: inout SnapshotWriter) throws {
+    private func write(_ record: KeyValueRecord, to writer: inout SnapshotWriter) throws {
+        guard isIntact(record) else { throw DamagedMemory() }
         try writer.write(UInt32(record.keyBytes))
         try writer.write(record.valueWord)
         try writer.write(UnsafeRawBufferPointer(start: record.keyStart, count: record.bytesInSnapshots))
@@ -26,7 +41,7 @@ extension KeyValueStore {
     /// Format, number of keys and digest, then each key and value behind their lengths, and its deadline if it has one.
     package func snapshot(to writer: inout SnapshotWriter) throws {
         try header(to: &writer)
-        try table.visitAll { try Self.write($0, to: &writer) }
+        try table.visitAll { try write($0, to: &writer) }
     }
 
     package mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
@@ -44,6 +59,7 @@ extension KeyValueStore {
         to writer: inout SnapshotWriter, budgetBytes: Int
     ) throws -> SnapshotProgress {
         if !waste.isEmpty { waste.release() }
+        guard !cursor.hasDamagedImage else { throw DamagedMemory() }
         let start = writer.byteCount
         try cursor.takeImages(budgetBytes) { try writer.write($0) }
         let mark = cursor.mark
@@ -58,7 +74,7 @@ extension KeyValueStore {
             }
             looks -= 1
             guard record.mark != mark else { continue }
-            try Self.write(record, to: &writer)
+            try write(record, to: &writer)
             record.mark = mark
         }
         return .unfinished

@@ -140,6 +140,8 @@ struct KeyValueStores {
 extension KeyValueStore {
     /// The record under a key. Valid until the store changes.
     func value(of key: UnsafeRawBufferPointer) -> KeyValueRecord? { find(key, hash(key))?.record }
+    /// Where the bytes of a key's value lie.
+    package func memory(of key: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? { value(of: key)?.value }
 
     fileprivate mutating func put(
         _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, deadline: UInt64 = 0, isHash: Bool = false

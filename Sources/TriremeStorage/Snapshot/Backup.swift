@@ -161,7 +161,7 @@ public enum Backup {
     }
 
     private static func advice(_ source: SnapshotFile) -> String {
-        "write \"clusterID\": \"\(BackupDescription(source).drawClusterID())\" into its file, the same at every member"
+        "write \"clusterID\": \"\(BackupDescription(source).drawClusterID())\" into its file, and into every other member's (each run draws another one; any one will do)"
     }
 
     private static func withPage(

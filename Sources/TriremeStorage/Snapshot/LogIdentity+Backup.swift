@@ -30,6 +30,7 @@ extension LogIdentity {
         return StorageError(
             .unformatted,
             "data directory \(path): it holds no state, and cluster \(cluster) begins with a backup: run trireme restore for this member, and "
-                + "start it without --format; if the other members run already, start it once with --join")
+                + "start it without --format; only if a majority of the members is restored and serves, start it once with --join"
+        )
     }
 }
