@@ -10,7 +10,7 @@ import TriremeStorage
 import TriremeTransport
 
 enum FuzzedDecoder: String, CaseIterable {
-    case datagram, resp, record, snapshot
+    case datagram, resp, record, snapshot, commands
     case clusterFile = "cluster-file"
 
     /// Where to begin: what is taken apart far enough for its parts to be changed.
@@ -19,6 +19,7 @@ enum FuzzedDecoder: String, CaseIterable {
         case .datagram: exampleDatagrams()
         case .resp: [Array((array("SET", "key", "1") + array("INCR", "key") + "GET key\r\n").utf8)]
         case .record, .snapshot: []
+        case .commands: [Array(0...200)]
         case .clusterFile:
             [
                 Array(
@@ -32,6 +33,8 @@ enum FuzzedDecoder: String, CaseIterable {
         switch self {
         case .datagram: takeDatagrams(bytes)
         case .resp: takeRequests(bytes)
+        case .commands:
+            if let fault = ExtremeCommands.run(bytes, version: 2 + bytes.count % 2) { preconditionFailure(fault) }
         case .record: takeRecord(bytes)
         case .snapshot: takeSnapshot(bytes)
         case .clusterFile: _ = try? ClusterFile.parse(Data(bytes))

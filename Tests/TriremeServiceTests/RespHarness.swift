@@ -13,7 +13,7 @@ final class HandSink: CommandSink, CommandSinkProvider, @unchecked Sendable {
     var diskIsFull = false
     /// The agreed time in milliseconds, and the version of the state machine in force.
     var time: UInt64 = 1_000_000
-    var version = 2
+    var version = 3
     private(set) var pending: [(tag: UInt64, bytes: [UInt8])] = []
     private var store: KeyValueStore
     private var completions: CompletionMailbox!

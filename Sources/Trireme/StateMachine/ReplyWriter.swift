@@ -35,6 +35,8 @@ public struct ReplyWriter: ~Copyable {
 
     /// Whether anybody waits for the replies of this batch. Differs between replicas: the state must not depend on it.
     public internal(set) var isWanted = false
+    /// Bytes of the reply that is not finished yet.
+    package var openBytes: Int { end - start - 4 }
 
     /// A writer whose buffer has `capacity` bytes at first.
     package init(capacity: Int = 65_536) {

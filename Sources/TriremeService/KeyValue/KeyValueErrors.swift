@@ -3,7 +3,7 @@
 enum KeyValueError {
     static let malformed: StaticString = "-ERR malformed command\r\n"
     static let tooNew: StaticString =
-        "-ERR not executed: an earlier program runs at some members, and does not know this command; 'trireme status' shows which, and after their upgrade it is taken\r\n"
+        "-ERR not executed: this command needs every member to have run a program that knows it; 'trireme status' shows which member is silent or runs an earlier program\r\n"
     static let wrongType: StaticString = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
     static let notAnInteger: StaticString = "-ERR value is not an integer or out of range\r\n"
     static let overflow: StaticString = "-ERR increment or decrement would overflow\r\n"

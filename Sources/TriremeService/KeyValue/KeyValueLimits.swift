@@ -17,7 +17,7 @@ package struct KeyValueLimits: Sendable, Equatable {
     package init() {}
 
     /// Of the state machine (``KeyValueStore/newestVersion``).
-    static let newestVersion = 2
+    static let newestVersion = 3
 
     func valueBytes(version: Int) -> Int { version < 2 ? valueBytes : max(valueBytes, grownValueBytes) }
 }

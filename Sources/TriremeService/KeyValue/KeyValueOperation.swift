@@ -68,6 +68,9 @@ package enum KeyValueOperation: UInt8, Sendable {
     case addDecimalToField = 40
     case fieldLength = 41
 
+    /// Key, value, time (0: none), and the value that the key must have. From version 3 on.
+    case setIfEqual = 42
+
     /// Reads change nothing, so replicas that nobody waits on skip them.
     @inline(__always) package var isRead: Bool {
         switch self {
@@ -79,8 +82,10 @@ package enum KeyValueOperation: UInt8, Sendable {
         }
     }
 
-    /// Whether a program that knows only version 1 of the state machine would leave the state otherwise.
-    var needsVersion2: Bool { rawValue > Self.removeAll.rawValue && !isRead && self != .tick }
+    /// The version of the state machine from which it is executed. A program that knows less would leave the state otherwise.
+    var firstVersion: Int {
+        self == .setIfEqual ? 3 : rawValue > Self.removeAll.rawValue && !isRead && self != .tick ? 2 : 1
+    }
 
     /// Whether the first argument is the only key, so that one partition has all that the command touches.
     @inline(__always) var hasOneKey: Bool {
@@ -102,6 +107,7 @@ package enum KeyValueOperation: UInt8, Sendable {
         case .unchanged, .expire: count == 2 && length(1) == 8
         case .getUntil: count == 1 || count == 2 && length(1) == 8
         case .setUntil, .extend, .addToField: count == 3 && length(2) == 8
+        case .setIfEqual: count == 4 && length(2) == 8
         case .overwrite: count == 3 && length(1) == 8
         case .range: count == 2 && length(1) == 16
         case .addDecimalToField: count == 3

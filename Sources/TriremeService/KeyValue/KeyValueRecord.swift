@@ -71,6 +71,11 @@ struct KeyValueRecord {
             headerBytes &+ keyBytes &+ valueBytes &+ (form.contains(.expires) ? deadlineBytes : 0))
     }
 
+    /// Whether there is a record for a key and a value, also with a deadline.
+    static func fits(_ keyBytes: Int, _ valueBytes: Int) -> Bool {
+        sizeClass(keyBytes, valueBytes, .expires) < KeyValueArena.classes
+    }
+
     // MARK: Where it expires
 
     private static let deadlineBytes = 16

@@ -30,7 +30,12 @@ extension KeyValueStore {
         guard let fields = fieldsToRead(command.first, hash, &replies) else { return }
         var names = command.arguments
         _ = names.take()
-        if !command.flags.contains(.single) { replies.append(array: command.count - 1) }
+        if !command.flags.contains(.single) {
+            var (all, total) = (names, 0)
+            while let name = all.take() { total += 16 + (fields?.find(name)?.value.count ?? 0) }
+            guard admit(replyBytes: total, &replies) else { return }
+            replies.append(array: command.count - 1)
+        }
         while let name = names.take() {
             if let field = fields?.find(name) {
                 replies.appendBulk(field.value)
@@ -85,11 +90,19 @@ extension KeyValueStore {
         var pairs = command.arguments
         _ = pairs.take()
         var needed = place?.record.valueBytes ?? KeyValueFields.headerBytes
+        var most = needed
         while let name = pairs.take(), let value = pairs.take() {
+            most += KeyValueFields.fieldHeaderBytes + name.count + value.count
             let old = place.flatMap { KeyValueFields($0.record.value).find(name) }
             if old != nil, command.flags.contains(.ifAbsent) { return replies.append(integer: 0) }
             needed +=
                 old.map { value.count - $0.value.count } ?? KeyValueFields.fieldHeaderBytes + name.count + value.count
+        }
+        if most > valueBytesMaximum || limits.memoryBytes != .max {
+            let exact = sizes(after: command, place)
+            // Version 2 keeps its sum, which is wrong where a field stands twice: its replicas have to agree.
+            if version >= 3 { needed = exact.last }
+            if !KeyValueRecord.fits(key.count, exact.peak) { needed = exact.peak }
         }
         guard admit(key, needed, place, &replies) else { return }
         var added: Int64 = 0
@@ -97,6 +110,23 @@ extension KeyValueStore {
         _ = pairs.take()
         while let name = pairs.take(), let value = pairs.take() { if setField(key, hash, name, value) { added += 1 } }
         if command.flags.contains(.short) { replies.append("+OK\r\n") } else { replies.append(integer: added) }
+    }
+
+    /// The bytes of a hash after an HSET, and the most that it has on the way.
+    private func sizes(after command: KeyValueCommand, _ place: KeyValueTable.Place?) -> (last: Int, peak: Int) {
+        var pairs = command.arguments
+        _ = pairs.take()
+        var last = place?.record.valueBytes ?? KeyValueFields.headerBytes
+        var peak = 0
+        var lengths: [[UInt8]: Int] = [:]
+        while let name = pairs.take(), let value = pairs.take() {
+            let old =
+                lengths.updateValue(value.count, forKey: Array(name))
+                ?? place.flatMap { KeyValueFields($0.record.value).find(name) }?.value.count
+            last += value.count - (old ?? -(KeyValueFields.fieldHeaderBytes + name.count))
+            peak = max(peak, last)
+        }
+        return (last, peak)
     }
 
     mutating func addToField(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {

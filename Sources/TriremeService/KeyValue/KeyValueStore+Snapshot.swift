@@ -121,8 +121,12 @@ extension KeyValueStore {
             guard let (valueBytes, form) = KeyValueRecord.value(word), form.isEmpty || restoring.format > 1 else {
                 throw SnapshotError.malformed("a value of a form that this program does not know")
             }
-            guard keyBytes <= limits.keyBytes, valueBytes <= limits.valueBytes(version: KeyValueLimits.newestVersion)
-            else {
+            // Version 2 lets a hash pass the limit, by an HSET that names a field twice.
+            let fits =
+                form.contains(.hash)
+                ? KeyValueRecord.sizeClass(keyBytes, valueBytes, form) < KeyValueArena.classes
+                : valueBytes <= limits.valueBytes(version: KeyValueLimits.newestVersion)
+            guard keyBytes <= limits.keyBytes, fits else {
                 throw SnapshotError.malformed("a key of \(keyBytes) or value of \(valueBytes) bytes is over the limit")
             }
             let bytes = KeyValueRecord.bytesInSnapshots(keyBytes, valueBytes, form)

@@ -25,14 +25,26 @@ extension KeyValueStore {
         let deadline = deadline(KeyValueCommand.number(command.third), command.flags)
         set(command, hash, findToChange(command.first, hash), deadline: deadline, &replies)
     }
+    mutating func setIfEqual(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
+        guard let place = string(command.first, hash, &replies) else { return }
+        var arguments = command.arguments
+        for _ in 0..<3 { _ = arguments.take() }
+        let (expected, time) = (arguments.take()!, KeyValueCommand.number(command.third))
+        let kept = command.flags.contains(.keepDeadline) ? place?.record.deadlineIfAny ?? 0 : 0
+        set(
+            command, hash, place, deadline: time == 0 ? kept : deadline(time, command.flags),
+            isUnequal: !(place.map { bytesAreEqual($0.record.value, expected) } ?? false), &replies)
+    }
     @inline(__always)
     private mutating func set(
         _ command: KeyValueCommand, _ hash: UInt64, _ place: KeyValueTable.Place?, deadline: UInt64,
+        isUnequal: Bool = false,
         _ replies: inout ReplyWriter
     ) {
         let (key, value, flags) = (command.first, command.second, command.flags)
         guard admit(key, value.count, place, &replies) else { return }
-        let isRefused = flags.contains(.ifAbsent) && place != nil || flags.contains(.ifPresent) && place == nil
+        let isRefused =
+            isUnequal || flags.contains(.ifAbsent) && place != nil || flags.contains(.ifPresent) && place == nil
         if flags.contains(.returnOld) {
             if let place {
                 guard !place.record.form.contains(.hash) else { return replies.append(KeyValueError.wrongType) }

@@ -47,7 +47,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     package var digest: UInt64 { sum &+ UInt64(table.count) &* 0x9E37_79B9_7F4A_7C15 }
     /// Bytes that the values' memory was given by the system.
     package var reservedBytes: Int { arena.reservedBytes }
-    /// Version 2 has deadlines, transactions, hashes, and longer values.
+    /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
     package var newestVersion: Int { KeyValueLimits.newestVersion }
 
     /// Commands that are decoded before the first of them is executed, so that their cache misses overlap.
@@ -121,9 +121,10 @@ package struct KeyValueStore: StateMachine, ~Copyable {
 
     @inline(never)
     private mutating func runRare(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
-        guard version >= 2 || !command.operation.needsVersion2 else { return replies.append(KeyValueError.tooNew) }
+        guard version >= command.operation.firstVersion else { return replies.append(KeyValueError.tooNew) }
         switch command.operation {
         case .setUntil: setUntil(command, hash, &replies)
+        case .setIfEqual: setIfEqual(command, hash, &replies)
         case .expire: expire(command, hash, &replies)
         case .expiry: expiry(command, hash, &replies)
         case .persist: persist(command, hash, &replies)

@@ -30,6 +30,7 @@ extension KeyValueStores {
                 break
             }
         }
+        guard self[0].pointee.admit(replyBytes: bytes + 16 * found.count, &replies) else { return }
         let end = place == count ? 0 : next * UInt64(count) + UInt64(place)
         replies.append("*2\r\n")
         withDecimal(Int64(bitPattern: end)) { replies.appendBulk($0) }
@@ -37,7 +38,7 @@ extension KeyValueStores {
     }
     private func isOf(_ type: UnsafeRawBufferPointer, _ record: KeyValueRecord) -> Bool {
         let name: StaticString = record.form.contains(.hash) ? "hash" : "string"
-        return bytesAreEqual(type, UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
+        return name.withUTF8Buffer { type.elementsEqual($0) { $0 | 0x20 == $1 } }
     }
     private func appendKeys(_ records: [KeyValueRecord], _ replies: inout ReplyWriter) {
         replies.append(array: records.count)
@@ -56,7 +57,7 @@ extension KeyValueStores {
                 found.append(record)
             }
         }
-        guard bytes <= self[0].pointee.limits.replyBytes else { return refuseReply(&replies) }
+        guard self[0].pointee.admit(replyBytes: bytes, &replies) else { return }
         appendKeys(found, &replies)
     }
 

@@ -14,6 +14,10 @@ extension KeyValueStores {
             guard let part = KeyValueCommand(part), part.operation != .transaction, part.operation != .tick else {
                 return replies.append(KeyValueError.malformed)
             }
+            // A program of version 2 takes the whole for malformed.
+            guard part.operation != .setIfEqual || self[0].pointee.version >= part.operation.firstVersion else {
+                return replies.append(KeyValueError.tooNew)
+            }
             if part.operation == .unchanged {
                 let found = self[part.first].pointee.fingerprint(part.first)
                 if found != UInt64(bitPattern: part.amount) { isUnchanged = false }
@@ -38,7 +42,7 @@ extension KeyValueStores {
             if (isRead ? read : old) <= self[0].pointee.limits.replyBytes {
                 run(part, &replies)
             } else {
-                refuseReply(&replies)
+                self[0].pointee.refuseReply(&replies)
             }
         }
     }
@@ -47,7 +51,7 @@ extension KeyValueStores {
     private func valueBytes(_ command: KeyValueCommand) -> Int {
         switch command.operation {
         case .get, .take, .getUntil, .range, .getFields, .allFields: break
-        case .set, .setUntil: guard command.flags.contains(.returnOld) else { return 0 }
+        case .set, .setUntil, .setIfEqual: guard command.flags.contains(.returnOld) else { return 0 }
         case .getMany:
             var keys = command.arguments
             var total = 0

@@ -24,7 +24,7 @@ struct KeyValueStores {
             let store = self[command.first]
             return store.pointee.run(command, store.pointee.hash(command.first), &replies)
         }
-        guard stores[0].pointee.version >= 2 || !command.operation.needsVersion2 else {
+        guard stores[0].pointee.version >= command.operation.firstVersion else {
             return replies.append(KeyValueError.tooNew)
         }
         switch command.operation {
@@ -78,7 +78,7 @@ struct KeyValueStores {
         var total = 0
         var keys = command.arguments
         while let key = keys.take() { total += 16 + (self[key].pointee.value(of: key)?.valueBytes ?? 0) }
-        guard total <= stores[0].pointee.limits.replyBytes else { return refuseReply(&replies) }
+        guard stores[0].pointee.admit(replyBytes: total, &replies) else { return }
         replies.append(array: command.count)
         keys = command.arguments
         while let key = keys.take() {
@@ -88,11 +88,6 @@ struct KeyValueStores {
                 replies.appendNull(command.flags)
             }
         }
-    }
-    func refuseReply(_ replies: inout ReplyWriter) {
-        replies.append("-ERR the reply would exceed the limit of ")
-        replies.append(decimal: Int64(stores[0].pointee.limits.replyBytes))
-        replies.append(" bytes\r\n")
     }
 
     /// All or nothing: each store is asked for room before any changes. Returns whether it was done; if not, the reason is the reply.
@@ -148,6 +143,18 @@ extension KeyValueStore {
     ) {
         let hash = hash(key)
         store(key, hash, value, findToChange(key, hash), deadline: deadline, isHash: isHash)
+    }
+
+    /// For reads alone: only the replica that replies knows what a transaction has replied so far. If there is no room, that is the reply.
+    func admit(replyBytes: Int, _ replies: inout ReplyWriter) -> Bool {
+        guard replies.openBytes + replyBytes > limits.replyBytes else { return true }
+        refuseReply(&replies)
+        return false
+    }
+    func refuseReply(_ replies: inout ReplyWriter) {
+        replies.append("-ERR the reply would exceed the limit of ")
+        replies.append(decimal: Int64(limits.replyBytes))
+        replies.append(" bytes\r\n")
     }
 
     /// Keys whose life is not over.

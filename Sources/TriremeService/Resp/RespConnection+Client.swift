@@ -18,8 +18,8 @@ extension RespConnection {
         case (RespOption.noevict, 3), (RespOption.notouch, 3): reply("+OK\r\n" as StaticString)
         case (RespOption.id, _), (RespOption.info, _), (RespOption.getname, _), (RespOption.setname, _),
             (RespOption.setinfo, _), (RespOption.kill, _), (RespOption.noevict, _), (RespOption.notouch, _):
-            reply(RespError.wrongArity("client|\(text(1).lowercased())"))
-        default: reply(RespError.unknownSubcommand("CLIENT", argument(1)))
+            refuseSubcommand(Array(RespError.wrongArity("client|\(text(1).lowercased())").utf8))
+        default: refuseSubcommand(RespError.unknownSubcommand("CLIENT", argument(1)))
         }
     }
 
@@ -68,6 +68,9 @@ extension RespConnection {
 
     /// `CLIENT KILL address`, and the form with filters.
     private func kill() {
+        guard !isGathering else {
+            return refuseSubcommand(Array("-ERR Command not allowed inside a transaction\r\n".utf8))
+        }
         var isMeant: [(RespConnection) -> Bool] = []
         var sparesMe = true
         if argumentCount == 3 {

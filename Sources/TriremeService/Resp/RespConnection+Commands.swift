@@ -41,6 +41,7 @@ extension RespConnection {
         case .scan: return scan()
         case .scanFields: return scanFields()
         case .flush: return flush()
+        case .deleteIf: return deleteIf()
         case .eval: return evaluate(isByHash: found.options.contains(.short))
         case .wait: return wait()
         case .exec: return endTransaction()
@@ -86,6 +87,7 @@ extension RespConnection {
     private func set() -> Bool {
         var options: KeyValueFlags = []
         var time: RespTime?
+        var expected: UnsafeRawBufferPointer?
         var index = 3
         while index < loop.parser.arguments.count {
             let option = word(index)
@@ -94,6 +96,9 @@ extension RespConnection {
             case RespOption.nx: options.insert(.ifAbsent)
             case RespOption.xx: options.insert(.ifPresent)
             case RespOption.get: options.insert(.returnOld)
+            case RespOption.ifeq where expected == nil && index < argumentCount:
+                expected = argument(index)
+                index += 1
             case RespOption.keepttl where time == nil: options.insert(.keepDeadline)
             case RespOption.ex, RespOption.px, RespOption.exat, RespOption.pxat:
                 guard time == nil, !options.contains(.keepDeadline), index < argumentCount else {
@@ -105,6 +110,7 @@ extension RespConnection {
             }
         }
         guard !options.isSuperset(of: [.ifAbsent, .ifPresent]) else { return refuse(RespError.syntax) }
+        if let expected { return set(ifEqual: expected, options, time) }
         guard let time else {
             begin(.set, options, count: 2)
             loop.encoder.add(loop.parser.arguments[1])
@@ -115,6 +121,23 @@ extension RespConnection {
             loop.encoder.add(argument(1))
             loop.encoder.add(argument(2))
         }
+    }
+    private func set(ifEqual expected: UnsafeRawBufferPointer, _ options: KeyValueFlags, _ time: RespTime?) -> Bool {
+        guard options.isDisjoint(with: [.ifAbsent, .ifPresent]) else { return refuse(RespError.syntax) }
+        func addPair() { for index in 1...2 { loop.encoder.add(argument(index)) } }
+        if let time { return submit(until: time, "set", begin: .setIfEqual, options, last: expected, addPair) }
+        begin(.setIfEqual, options, count: 4)
+        addPair()
+        loop.encoder.add(amount: 0)
+        loop.encoder.add(expected)
+        return submit()
+    }
+    private func deleteIf() -> Bool {
+        guard argumentCount > 2 else { return forward(.delete, []) }
+        guard argumentCount == 4, word(2) == RespOption.ifeq else { return refuse(RespError.syntax) }
+        begin(.release, count: 2)
+        for index in [1, 3] { loop.encoder.add(argument(index)) }
+        return submit()
     }
     /// SETEX and PSETEX.
     private func setUntil(_ found: RespCommandTable.Found) -> Bool {
@@ -138,17 +161,20 @@ extension RespConnection {
         default: return refuse(RespError.syntax)
         }
     }
-    /// A command whose last argument is a time.
+    /// A command with a time, which only `last` follows.
     private func submit(
         until time: RespTime, _ name: String, begin operation: KeyValueOperation, _ options: KeyValueFlags,
-        _ addArguments: () -> Void
+        last: UnsafeRawBufferPointer? = nil, _ addArguments: () -> Void
     ) -> Bool {
         guard let milliseconds = time.milliseconds else { return refuse(RespError.notAnInteger) }
         guard milliseconds > 0, milliseconds < RespTime.latest else { return refuse(RespError.invalidTime(name)) }
         guard time.isAbsolute || loop.isOnTime else { return false }
-        begin(operation, time.isAbsolute ? options.union(.absolute) : options, count: operation == .getUntil ? 2 : 3)
+        begin(
+            operation, time.isAbsolute ? options.union(.absolute) : options,
+            count: operation == .getUntil ? 2 : last == nil ? 3 : 4)
         addArguments()
         loop.encoder.add(amount: milliseconds)
+        if let last { loop.encoder.add(last) }
         return submit()
     }
 

@@ -13,7 +13,7 @@ extension RespConnection {
             }
         case RespOption.info: describe(argumentCount == 2 ? RespSpec.all : (2..<argumentCount).map { spec($0) })
         case RespOption.getkeys where argumentCount > 2: keys()
-        default: reply(RespError.unknownSubcommand("COMMAND", argument(1)))
+        default: refuseSubcommand(RespError.unknownSubcommand("COMMAND", argument(1)))
         }
     }
 

@@ -67,11 +67,10 @@ extension RespConnection {
 
     private func config() {
         guard word(1) == RespOption.get else {
-            return reply(
-                text(1).lowercased() == "set"
-                    ? Array(RespError.fixedSettings.utf8) : RespError.unknownSubcommand("CONFIG", argument(1)))
+            guard text(1).lowercased() != "set" else { return reply(RespError.fixedSettings) }
+            return refuseSubcommand(RespError.unknownSubcommand("CONFIG", argument(1)))
         }
-        guard argumentCount >= 3 else { return reply(RespError.wrongArity("config|get")) }
+        guard argumentCount >= 3 else { return refuseSubcommand(Array(RespError.wrongArity("config|get").utf8)) }
         let found = loop.configuration.settings.filter { name, _ in
             (2..<argumentCount).contains { fnmatch(text($0).lowercased(), name, 0) == 0 }
         }

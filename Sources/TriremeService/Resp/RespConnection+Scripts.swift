@@ -48,7 +48,7 @@ extension RespConnection {
         case RespOption.flush:
             loop.scripts.removeAll()
             reply("+OK\r\n" as StaticString)
-        default: reply(RespError.unknownSubcommand("SCRIPT", argument(1)))
+        default: refuseSubcommand(RespError.unknownSubcommand("SCRIPT", argument(1)))
         }
     }
 }

@@ -9,6 +9,14 @@ extension RespConnection {
         return true
     }
 
+    /// A command was not executed, or may not have been. A transaction may depend on it from WATCH on.
+    func noteRefusal() { if isInTransaction || transaction.isWatched { transaction.isRefused = true } }
+    /// As in Redis, a wrong subcommand is refused when it is queued.
+    func refuseSubcommand(_ error: [UInt8]) {
+        isGathering = false
+        _ = refuseWhole(error)
+    }
+
     /// A command within a transaction. What the front end answers itself is kept as its reply.
     func enqueue(_ found: RespCommandTable.Found) -> Bool {
         switch found.verb {
@@ -18,6 +26,7 @@ extension RespConnection {
         isGathering = true
         // WAIT has nothing to wait for: what it would wait for has not happened.
         let isDone = found.verb == .wait ? refuse(":\(loop.provider.copies.lowerBound - 1)\r\n") : perform(found)
+        guard isGathering else { return true }
         isGathering = false
         guard isDone else { return false }
         guard transaction.encodedBytes <= loop.commandBytesMaximum else {
@@ -41,6 +50,7 @@ extension RespConnection {
     func beginTransaction() {
         guard !isInTransaction else { return reply(RespError.nestedTransaction) }
         isInTransaction = true
+        transaction.before = (name, library, isResp3)
         reply("+OK\r\n" as StaticString)
     }
     func discardTransaction() {
@@ -49,6 +59,7 @@ extension RespConnection {
         reply("+OK\r\n" as StaticString)
     }
     func forgetTransaction() {
+        if let before = transaction.before { (name, library, isResp3) = before }
         isInTransaction = false
         transaction.forget()
     }
@@ -65,7 +76,9 @@ extension RespConnection {
         } else {
             begin(.transaction, count: transaction.count)
             transaction.visit { loop.encoder.add($0) }
+            let number = submitted
             guard submit() else { return false }
+            if submitted != number { transaction.before = nil }
         }
         forgetTransaction()
         return true
@@ -84,6 +97,8 @@ extension RespConnection {
         if submitted != number {
             transaction.watch(keys, number: number)
             isWatching = true
+        } else {
+            transaction.isRefused = true
         }
         return true
     }
@@ -91,15 +106,18 @@ extension RespConnection {
     func endWatch(_ number: UInt32, _ fingerprints: UnsafeRawBufferPointer?) -> Bool {
         guard let keys = transaction.endWatch(number) else { return false }
         isWatching = transaction.isWaiting
-        guard let fingerprints else { return false }
-        for (index, key) in keys.enumerated() where fingerprints.count >= (index + 1) * 8 {
+        guard let fingerprints else {
+            if !keys.isEmpty { transaction.isRefused = true }
+            return false
+        }
+        for (index, key) in keys.enumerated() where fingerprints.count >= (index + 1) * 8 && !transaction.isRefused {
             loop.encoder.begin(.unchanged, count: 2)
             key.withUnsafeBytes { loop.encoder.add($0) }
             loop.encoder.add(UnsafeRawBufferPointer(rebasing: fingerprints[index * 8..<index * 8 + 8]))
             transaction.addWatched(loop.encoder.command)
         }
         guard transaction.encodedBytes <= loop.commandBytesMaximum else {
-            transaction.forget()
+            transaction.isRefused = true
             output.writeString(RespError.largeTransaction(limitBytes: loop.commandBytesMaximum))
             return true
         }

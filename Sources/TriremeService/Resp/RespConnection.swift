@@ -51,6 +51,8 @@ package final class RespConnection: ChannelInboundHandler {
     @exclusivity(unchecked) var isRetiring = false
     /// Nothing more will be read; the connection ends when what was has been answered, or after a while.
     @exclusivity(unchecked) private var isInputClosed = false
+    /// The last reply has left. What still comes is read and dropped, since a close would answer it with a reset.
+    private var isLingering = false
     private var patience: Scheduled<Void>?
 
     /// Commands submitted and completed; they wrap around.
@@ -93,6 +95,7 @@ package final class RespConnection: ChannelInboundHandler {
     package func channelActive(context: ChannelHandlerContext) { read() }
 
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard !isClosed else { return }
         var bytes = unwrapInboundIn(data)
         if input.readableBytes == 0 {
             input = bytes
@@ -103,6 +106,7 @@ package final class RespConnection: ChannelInboundHandler {
     }
 
     package func channelReadComplete(context: ChannelHandlerContext) {
+        guard !isLingering else { return context.read() }
         isWaitingForRead = false
         lastRead = loop.eventLoop.now
         resume()
@@ -117,6 +121,7 @@ package final class RespConnection: ChannelInboundHandler {
 
     package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         guard let event = event as? ChannelEvent, event == .inputClosed else { return }
+        guard !isLingering else { return context.close(promise: nil) }
         isInputClosed = true
         resume()
         guard !isClosed else { return }
@@ -156,6 +161,7 @@ package final class RespConnection: ChannelInboundHandler {
                 case .nothing(let count): consumed += count
                 case .oversize(let count):
                     consumed += count
+                    if skip.isWatch { transaction.isRefused = true } else { noteRefusal() }
                     reply(RespError.oversize(limitBytes: loop.commandBytesMaximum))
                 case .incomplete: return
                 case .failed(let text):
@@ -223,7 +229,16 @@ package final class RespConnection: ChannelInboundHandler {
         if output.readableBytes > 0 {
             _ = channel.setOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_CORK)), value: 1)
         }
-        context.writeAndFlush(wrapOutboundOut(output)).whenComplete { _ in channel.close(promise: nil) }
+        let mayGetMore = isEnding && !isInputClosed && channel.parent != nil
+        context.writeAndFlush(wrapOutboundOut(output)).assumeIsolated().whenComplete { _ in
+            // This sends what the cork holds. A close with unread input would drop it.
+            channel.close(mode: .output).assumeIsolated().whenComplete { _ in
+                guard mayGetMore, channel.isActive else { return channel.close(promise: nil) }
+                self.isLingering = true
+                self.patience = channel.eventLoop.scheduleTask(in: .milliseconds(500)) { channel.close(promise: nil) }
+                channel.read()
+            }
+        }
         output = loop.emptyBuffer
     }
 
@@ -259,13 +274,16 @@ package final class RespConnection: ChannelInboundHandler {
             return true
         }
         switch loop.submit(tag: UInt64(index) << 32 | UInt64(submitted)) {
-        case .accepted: submitted &+= 1
+        case .accepted:
+            submitted &+= 1
+            return true
         case .full: return false
         case .diskFull: reply(RespError.diskFull)
         case .damaged: reply(RespError.damaged)
         case .standstill(let reason): reply(RespError.standstill(reason))
         case .stopped: reply(RespError.refused)
         }
+        noteRefusal()
         return true
     }
 
@@ -277,6 +295,7 @@ package final class RespConnection: ChannelInboundHandler {
         if isWatching, endWatch(number, outcome == .executed ? bytes : nil) {
             return held.write(after: completed, to: &output)
         }
+        if outcome != .executed, transaction.isWatched { noteRefusal() }
         switch outcome {
         case .executed: output.writeBytes(bytes)
         case .refused: output.writeStaticString(RespError.refused)

@@ -4,6 +4,7 @@
 enum RespOption {
     static let nx = word("nx")
     static let xx = word("xx")
+    static let ifeq = word("ifeq")
     static let gt = word("gt")
     static let lt = word("lt")
     static let get = word("get")

@@ -43,6 +43,8 @@ enum RespParse {
 struct RespSkip {
     var arguments = 0
     var bytes = 0
+    /// The command is a WATCH.
+    var isWatch = false
 }
 
 /// Reads commands. One per event loop; what it remembers of a connection between two reads is its ``RespSkip``.
@@ -73,8 +75,10 @@ struct RespParser: ~Copyable {
     mutating func parse(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip) -> RespParse {
         arguments.removeAll()
         if skip.arguments > 0 { return pass(bytes, &skip, from: 0) }
-        return bytes[0] == UInt8(ascii: "*") ? array(bytes, &skip) : line(bytes)
+        return bytes[0] == UInt8(ascii: "*") ? array(bytes, &skip) : line(bytes, &skip)
     }
+
+    private var isWatch: Bool { arguments.count > 0 && arguments[0].elementsEqual("watch".utf8) { $0 | 0x20 == $1 } }
 
     // MARK: Arrays
 
@@ -138,7 +142,7 @@ struct RespParser: ~Copyable {
             }
             if index > 0 { left &-= 4 &+ length }
             if left < 0 || index == 0 && length > commandBytesMaximum {
-                skip = RespSkip(arguments: count - index, bytes: 0)
+                skip = RespSkip(arguments: count - index, bytes: 0, isWatch: isWatch)
                 return pass(bytes, &skip, from: offset)
             }
             guard bytes.count &- start >= length &+ 2 else { return .incomplete }
@@ -197,7 +201,7 @@ struct RespParser: ~Copyable {
     // MARK: Inline commands
 
     @inline(never)
-    private mutating func line(_ bytes: UnsafeRawBufferPointer) -> RespParse {
+    private mutating func line(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip) -> RespParse {
         guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else {
             return bytes.count > Self.lineBytesMaximum ? .failed("too big inline request") : .incomplete
         }
@@ -215,6 +219,7 @@ struct RespParser: ~Copyable {
             case .end:
                 guard arguments.count > 0 else { return .nothing(consumed: end + 1) }
                 let fits = max(bytes, arguments[0].count) <= commandBytesMaximum
+                skip.isWatch = !fits && isWatch
                 return fits ? .command(consumed: end + 1) : .oversize(consumed: end + 1)
             }
         }

@@ -7,7 +7,8 @@ extension RespSpec {
         RespSpec("get", .log(.get), 2, "readonly fast", since: "1.0.0", "key", "The value of a key"),
         RespSpec(
             "set", .special(.set), -3, "write denyoom", since: "1.0.0",
-            "key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT time|PXAT time|KEEPTTL]", "Gives a key a value"),
+            "key value [NX|XX|IFEQ value] [GET] [EX seconds|PX milliseconds|EXAT time|PXAT time|KEEPTTL]",
+            "Gives a key a value"),
         RespSpec(
             "setnx", .log(.set, [.ifAbsent, .short]), 3, writes, since: "1.0.0", "key value",
             "Gives a key a value if it has none"),
@@ -49,6 +50,9 @@ extension RespSpec {
     ]
 
     static let keys: [RespSpec] = [
+        RespSpec(
+            "delex", .special(.deleteIf), -2, "write fast", since: "8.4.0", "key [IFEQ value]",
+            "Removes a key, if it has that value"),
         RespSpec("del", .log(.delete), -2, "write", .all, since: "1.0.0", "key…", "Removes keys"),
         RespSpec("unlink", .log(.delete), -2, "write fast", .all, since: "4.0.0", "key…", "Removes keys"),
         RespSpec(

@@ -5,7 +5,7 @@ enum RespVerb: UInt8 {
     /// Its arguments go into the log as they stand.
     case forward
     case set, setUntil, getUntil, setMany, add, addTo, subtract, range, overwrite, setFields, addToField
-    case expire, scan, scanFields, flush, eval
+    case expire, scan, scanFields, flush, deleteIf, eval
     case multi, exec, discard, watch, unwatch
     case ping, echo, select, command, config, info, client, hello, quit, reset, auth, script, time, role
     case wait
