@@ -34,6 +34,8 @@ spec:
       containers:
         - name: trireme
           image: trireme
+          # The image is built locally, and no registry has it.
+          imagePullPolicy: Never
           # --format for the very first start only: take it out once the replica is ready, and apply again.
           command: [trireme, serve, --config, /etc/trireme/cluster.json, --replica, "MEMBER", --data, /data, --format]
           readinessProbe:

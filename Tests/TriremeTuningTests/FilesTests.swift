@@ -59,7 +59,9 @@ import TriremeTuning
                 found.optional[String(match.2)] = String(match.3)
             }
         }
-        let general = try wanted("laptop", "throughput", "numa") { $0.place == .sysctl }
+        var general = try wanted("laptop", "throughput", "numa") { $0.place == .sysctl }
+        // The file would lower a larger one.
+        general["net.core.wmem_max"] = nil
         #expect(found.active == general)
         #expect(found.optional == (try wanted("latency") { $0.place == .sysctl }).filter { general[$0.key] == nil })
     }

@@ -86,7 +86,7 @@ units() {
     systemd-analyze security --offline=yes --no-pager --threshold=20 --root="$root" trireme@0.service >"$WORK/security" 2>&1 \
         || die "systemd-analyze security: $(tail -1 "$WORK/security")"
     say "systemd-analyze: units are right;$(tail -1 "$WORK/security" | tr -d '→')"
-    sed -i 's/^NUMAMask=0/NUMAMask=zero/' "$unit"
+    sed -i 's/^RestartSec=1/RestartSec=soon/' "$unit"
     fails "${verify[@]}"
 }
 
