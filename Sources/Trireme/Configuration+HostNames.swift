@@ -1,13 +1,14 @@
-// Members' host names become IPv4 addresses: asked for once, when a replica starts.
+// Members' host names become IPv4 addresses when a replica starts.
 import Glibc
 
 extension Configuration {
     /// The same configuration with an IPv4 address wherever a member has a host name. Asks the machine's resolver (`/etc/hosts`,
     /// DNS), so it may take seconds; without host names it costs nothing.
+    /// - Parameter replica: the one that starts. Names of other members that this machine cannot look up then stay names.
     /// - Parameter lookUp: a name's IPv4 addresses; throws a reason in words.
     /// - Throws: ``TriremeError/Code/invalidConfiguration`` for a name that does not lead to one address which every member can use.
     package func resolved(
-        _ lookUp: (String) throws(HostName.Failure) -> [UInt32] = HostName.addresses
+        for replica: Int? = nil, _ lookUp: (String) throws(HostName.Failure) -> [UInt32] = HostName.addresses
     ) throws(TriremeError) -> Configuration {
         guard members.contains(where: { HostName.isNeeded($0.address) || HostName.isNeeded($0.formerAddress) }) else {
             return self
@@ -19,8 +20,13 @@ extension Configuration {
         for (index, member) in members.enumerated() {
             for (setting, name) in [("address", member.address), ("formerAddress", member.formerAddress)] {
                 guard let name, HostName.isNeeded(name), known[name] == nil else { continue }
-                known[name] = IPv4.description(
-                    try HostName.onlyAddress(name, "members: member \(index) has \(setting) \"\(name)\"", lookUp))
+                do {
+                    known[name] = IPv4.description(
+                        try HostName.onlyAddress(name, "members: member \(index) has \(setting) \"\(name)\"", lookUp))
+                } catch {
+                    let isNeeded = replica == nil || (index == replica && setting == "address")
+                    guard !isNeeded, error.cause is HostName.Failure else { throw error }
+                }
             }
             resolved.members[index].address = known[member.address] ?? member.address
             resolved.members[index].formerAddress = member.formerAddress.map { known[$0] ?? $0 }
@@ -34,7 +40,7 @@ extension Configuration {
     /// Many systems give their own name an address such as 127.0.1.1, where no other machine finds them.
     private func checkLoopback(_ known: [String: String]) throws(TriremeError) {
         func isLoopback(_ address: String) -> Bool { address.hasPrefix("127.") }
-        guard members.contains(where: { !isLoopback($0.address) }) else { return }
+        guard members.contains(where: { !isLoopback($0.address) && !HostName.isNeeded($0.address) }) else { return }
         for (name, address) in known.sorted(by: { $0.key < $1.key }) where isLoopback(address) {
             throw TriremeError(
                 .invalidConfiguration,
@@ -103,7 +109,19 @@ package enum HostName {
         return first
     }
 
-    fileprivate static func isNeeded(_ address: String?) -> Bool { address.map { IPv4.parse($0) == nil } ?? false }
+    /// The kernel refuses to connect a socket to such an address. Nothing is sent.
+    static func isBroadcast(_ address: UInt32) -> Bool {
+        let probe = socket(AF_INET, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        defer { close(probe) }
+        var target = sockaddr_in()
+        (target.sin_family, target.sin_port, target.sin_addr.s_addr) = (sa_family_t(AF_INET), 9, address.bigEndian)
+        return withUnsafeBytes(of: &target) {
+            connect(probe, $0.baseAddress!.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count)) != 0
+                && errno == EACCES
+        }
+    }
+
+    static func isNeeded(_ address: String?) -> Bool { address.map { IPv4.parse($0) == nil } ?? false }
 
     /// A name's IPv4 addresses, each once, as the machine's resolver knows them.
     package static func addresses(_ name: String) throws(Failure) -> [UInt32] {

@@ -12,7 +12,8 @@ extension ReactorOptions {
         newestVersion: Int = 1, replicasHere: Int? = nil, logger: Logger
     ) throws(TriremeError) {
         let quorums = try configuration.validatedQuorums()
-        let configuration = try configuration.resolved()
+        let written = configuration.members
+        let configuration = try configuration.resolved(for: replica)
         let members = configuration.members.count
         guard configuration.members.indices.contains(replica) else {
             throw TriremeError(
@@ -71,11 +72,15 @@ extension ReactorOptions {
             group: 0, me: ReplicaID(replica))
         var addresses: [UDPNetworkOptions.Member] = []
         for member in configuration.members {
-            var formerAddress: UInt32?
-            if let former = member.formerAddress { formerAddress = try Self.address(former) }
+            if HostName.isNeeded(member.address) {
+                logger.warning(
+                    "members: this machine cannot look up \"\(member.address)\", the address of member \(member.id); it tries again while that member is silent"
+                )
+            }
             addresses.append(
                 UDPNetworkOptions.Member(
-                    id: ReplicaID(member.id), address: try Self.address(member.address), formerAddress: formerAddress))
+                    id: ReplicaID(member.id), address: IPv4.parse(member.address) ?? 0,
+                    formerAddress: member.formerAddress.flatMap(IPv4.parse)))
         }
         let network = UDPNetworkOptions(
             origin: origin, members: addresses, interface: configuration.interface,
@@ -93,6 +98,9 @@ extension ReactorOptions {
             countersPath: countersPath)
         if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
         partitions = configuration.partitions
+        let own = written[replica]
+        introduction = Introduction(
+            hostName: HostName.isNeeded(own.address) ? own.address : nil, adminAddress: own.adminAddress)
         self.network.batchBytes = configuration.batchBytes
         self.network.mtuBytes = configuration.mtu
         self.network.unicastOnly = configuration.way != .multicast

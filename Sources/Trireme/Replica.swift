@@ -181,7 +181,6 @@ public final class Replica: Sendable {
     /// What it counts, for the module TriremeMetrics.
     package var metrics: [MetricFamily] { host.metrics }
     package var hasEnded: Bool { host.hasEnded }
-    func askForSnapshot() -> UInt64 { host.askForSnapshot() }
 
     /// Why the replica ended by itself, if it did.
     public var failure: String? { host.failure }

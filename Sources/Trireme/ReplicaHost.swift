@@ -13,12 +13,15 @@ package final class ReplicaHost: Sendable {
     /// Client ports, when the load does not come from inside.
     package let clients: ClientGateway?
     private let largestCommandBytes: Int
-    private let quorums: Quorums
+    let quorums: Quorums
+    private let chores: [Chore]
     let countersPath: String?
 
     private init(
-        reactor: Reactor, clients: ClientGateway?, largestCommandBytes: Int, quorums: Quorums, countersPath: String?
+        reactor: Reactor, clients: ClientGateway?, largestCommandBytes: Int, quorums: Quorums, countersPath: String?,
+        chores: [Chore]
     ) {
+        self.chores = chores
         self.reactor = reactor
         self.countersPath = countersPath
         self.clients = clients
@@ -84,10 +87,15 @@ package final class ReplicaHost: Sendable {
                 })
             try reactor.start(whileTrue: goesOn)
             life.started()
+            let keeper = AddressKeeper(reactor, entries: configuration.members.map(\.address))
+            let chores = [
+                Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } },
+                Chore("trireme-watch") { reactor.board.watch() },
+            ]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients,
                 largestCommandBytes: options.engine.batchBytes - Limits.headerBytes - 8,
-                quorums: options.engine.core.quorums, countersPath: countersPath)
+                quorums: options.engine.core.quorums, countersPath: countersPath, chores: chores)
         } catch {
             throw TriremeError(error)
         }
@@ -181,7 +189,10 @@ package final class ReplicaHost: Sendable {
     }
     package var board: ReportBoard { reactor.board }
     package var hasEnded: Bool { reactor.hasEnded }
-    package func stop() { reactor.stop() }
+    package func stop() {
+        for chore in chores { chore.cancel() }
+        reactor.stop()
+    }
 }
 
 extension TriremeError {

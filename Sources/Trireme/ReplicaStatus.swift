@@ -36,6 +36,8 @@ public struct ReplicaStatus: Sendable, Equatable {
         public let id: Int
         /// Whether it was heard within the last half second.
         public let isHeard: Bool
+        /// Whether its votes count at this moment: it is heard and hears, has forgotten nothing, needs no snapshot, and its disk works.
+        public let isVoting: Bool
         /// How many decided slots it has not executed yet.
         public let slotsBehind: Int
         /// Whether it does not receive this replica's multicast, and is sent copies of its own.
@@ -59,7 +61,7 @@ public struct ReplicaStatus: Sendable, Equatable {
     }
 
     public let role: Role
-    /// Whether commands of this replica's clients are executed now.
+    /// Whether commands of this replica's clients are executed now, and its votes count. With manual readmission it is ready before they do.
     public var isReady: Bool { reason == nil }
     /// Why not, if it is not ready.
     public let reason: String?
@@ -102,7 +104,8 @@ public struct ReplicaStatus: Sendable, Equatable {
         timeLead = .nanoseconds(Int64(clamping: report.timeLeadNanoseconds))
         members = report.members.enumerated().map { id, member in
             Member(
-                id: id, isHeard: member.isHeard, slotsBehind: Int(clamping: member.slotsBehind),
+                id: id, isHeard: member.isHeard, isVoting: member.isVoting,
+                slotsBehind: Int(clamping: member.slotsBehind),
                 isByUnicast: member.isByUnicast, diskDelay: .nanoseconds(Int64(clamping: member.diskNanoseconds)),
                 roundTrip: .nanoseconds(Int64(clamping: member.roundTripNanoseconds)), isSlow: member.isSlow,
                 isDeaf: member.isDeaf, clockOffset: member.clockOffsetNanoseconds.map { .nanoseconds($0) },

@@ -71,7 +71,7 @@ struct Serve: ParsableCommand {
     }
 
     private func serve(_ signals: SignalWatch) throws {
-        var configuration = try ClusterFile.load(config).resolved()
+        var configuration = try ClusterFile.load(config)
         configuration.skipsLostCommands = skipLost
         configuration.onDivergence = .refuse
         guard configuration.members.indices.contains(replica) else {
@@ -79,7 +79,7 @@ struct Serve: ParsableCommand {
                 .invalidConfiguration,
                 "--replica is \(replica); the members in \(config) are 0 to \(configuration.members.count - 1)")
         }
-        let member = configuration.members[replica]
+        var member = configuration.members[replica]
         guard let port = member.respPort else {
             throw TriremeError(
                 .invalidConfiguration,
@@ -108,6 +108,7 @@ struct Serve: ParsableCommand {
         }
         defer { host.stop() }
         admin?.site.attach(host)
+        member.address = IPv4.description(host.board.report.members[replica].address)
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
         var settings = RespConfiguration()
         settings.figures = figures
@@ -120,7 +121,7 @@ struct Serve: ParsableCommand {
         }
         let provider = ReplicaSinks(
             clients, commandBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
-        let server = try blocking { [settings, logger] in
+        let server = try blocking { [settings, logger, member] in
             do {
                 return try await RespServer(
                     host: member.address, port: Int(port), provider: provider, configuration: settings, logger: logger)
@@ -137,8 +138,8 @@ struct Serve: ParsableCommand {
         defer { tell(manager.stopping()) }
         if !quiet { Terminal.say("replica \(replica) pid \(getpid()) resp \(member.address):\(server.port)") }
         let control = ReplicaControl(host, configuration, directory: data)
-        while signals.wait(milliseconds: 100) == .none {
-            control.serve()
+        while signals.wait(milliseconds: 0) == .none {
+            control.serve(milliseconds: 100)
             if let failure = host.failure { throw TriremeError(.stopped, failure) }
         }
         blocking {
@@ -153,7 +154,7 @@ struct Serve: ParsableCommand {
         _ configuration: Configuration, _ logger: inout Logger
     ) throws -> (site: AdminSite, server: ReplicaAdmin)? {
         guard let address = configuration.members[replica].adminAddress.flatMap(HostPort.init) else { return nil }
-        let site = try AdminSite(configuration, replica: replica, directory: data)
+        let site = AdminSite(configuration, replica: replica, directory: data)
         guard let server = try ReplicaAdmin.start(site, at: address, mustListen: !quiet) else { return nil }
         logger = site.events.listening(to: logger)
         return (site, server)

@@ -76,10 +76,15 @@ struct Status: ParsableCommand {
         var name: String?
         var reader: CountersReader
         var entries: [(name: String, value: UInt64)]
+        let isLive: Bool
+        let isHung: Bool
 
         init(name: String?, path: String) throws(CountersPageError) {
             self.name = name
             reader = try CountersReader(path: path + "/counters")
+            // Before the values are read, or those of an ended process could pass for its successor's.
+            isLive = reader.isLive
+            isHung = reader.isHung()
             entries = reader.entries
         }
     }

@@ -6,7 +6,7 @@ package enum ReportText {
     /// - Parameter name: how the sentence begins, such as "replica 0".
     package static func lines(_ name: String, _ report: ReplicaReport) -> [String] {
         var lines = [headline(name, report)]
-        guard report.readiness != .ended, report.readiness != .starting else { return lines }
+        guard report.readiness != .ended, report.readiness != .starting, report.readiness != .hung else { return lines }
         let rows =
             [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level"]]
             + report.members.enumerated().map { row($0, $1, isMe: $0 == report.me) }
@@ -24,6 +24,7 @@ package enum ReportText {
             let reached = StartProgress(
                 readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes)
             return "\(name) is not ready: it is starting; \(reached.sentence)"
+        case .hung: return "\(name) is not ready: \(report.reason)"
         case .ready: return "\(name) is ready: \(role(report))"
         case .needsSnapshot, .behind:
             return "\(name) is not ready: \(report.readiness.sentence) (\(Chronicle.progress(report))); \(role(report))"
@@ -40,6 +41,8 @@ package enum ReportText {
             + report.members.enumerated().flatMap { id, member in
                 (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
                     + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
+                    + (member.isHeard && !member.isDeaf && !member.isVoting && id != report.me
+                        ? ["the votes of replica \(id) do not count at present"] : [])
             }
     }
 
@@ -107,7 +110,7 @@ package enum ReportText {
                 "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
                 "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
                 "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
-                "isDeaf": .bool(member.isDeaf),
+                "isDeaf": .bool(member.isDeaf), "isVoting": .bool(member.isVoting),
                 "clockOffsetNanoseconds": member.clockOffsetNanoseconds.map { .integer(Int($0)) } ?? .null,
                 "lastEqualSlot": .unsigned(member.state.lastEqualSlot),
                 "firstUnequalSlot": .unsigned(member.state.firstUnequalSlot),
@@ -138,5 +141,5 @@ extension ReplicaReport.Member {
 
 extension Status.Page {
     /// `nil` where the program that wrote the page did not know of reports yet.
-    var report: ReplicaReport? { ReplicaReport(entries, isLive: reader.isLive) }
+    var report: ReplicaReport? { ReplicaReport(entries, isLive: isLive, isHung: isHung) }
 }

@@ -1,6 +1,7 @@
 // The command line: parses, and hands over. One file for each subcommand.
 import ArgumentParser
 import TriremeBench
+import TriremeService
 
 @main
 package struct TriremeCommand: ParsableCommand {
@@ -27,6 +28,7 @@ enum TriremeVersion {
 
 /// Prints what went wrong, in the one form that all subcommands share, and ends with the code.
 func fail(_ subcommand: String, _ error: any Error, code: Int32 = 1) -> ExitCode {
-    Terminal.complain("trireme \(subcommand): \(error)")
+    let lines = "\(error)".split(separator: "\n", omittingEmptySubsequences: false).map { String($0).printable }
+    Terminal.complain("trireme \(subcommand): " + lines.joined(separator: "\n"))
     return ExitCode(code)
 }

@@ -11,6 +11,8 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     /// Whether so long a datagram arrives, and the answer.
     case pathQuestion = 6
     case pathAnswer = 7
+    /// The sender's host name and admin address, as text (PROTOCOL §10, addresses).
+    case introduction = 8
     case status = 16
     case propose = 17
     case prepare = 18
@@ -65,6 +67,8 @@ public enum Event {
     case end
     /// The operator asks for a change of the members.
     case change(SeatChange)
+    /// The operator takes that back. What was proposed already may still be decided.
+    case withdrawChange
     /// ``Readmission/Step/recorded``, and the superblock says durably that this replica is whole.
     case readmitted
 }

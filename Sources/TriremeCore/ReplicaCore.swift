@@ -143,6 +143,8 @@ public struct ReplicaCore: ~Copyable {
         case .change(let wish):
             election.calmUntil = 0
             (epochs.wish, epochs.wishedAt, epochs.hasStood) = (wish, now, false)
+        case .withdrawChange:
+            (epochs.wish, epochs.proposes) = (nil, false)
         }
     }
 
@@ -211,7 +213,7 @@ public struct ReplicaCore: ~Copyable {
             election.calmUntil = 0
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
-            .snapshotOffer, .snapshotPull, .digests:
+            .snapshotOffer, .snapshotPull, .digests, .introduction:
             break
         }
     }

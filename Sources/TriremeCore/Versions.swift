@@ -19,6 +19,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let clockLevel: UInt8 = 7
     /// From this level on members exchange the digests of their states, and a snapshot carries its digest (PROTOCOL §5).
     public static let digestLevel: UInt8 = 7
+    /// From this level on members tell their host names and admin addresses (PROTOCOL §10, addresses).
+    public static let introductionLevel: UInt8 = 7
     /// A status has three bits for the level that its sender knows.
     public static let levelMaximum: UInt8 = 8
 

@@ -21,7 +21,7 @@ public struct LogIdentity: Hashable, Sendable {
     }
 
     /// The cluster's identifier as in its configuration: 32 hexadecimal digits.
-    var cluster: String { Self.digits(clusterHigh, 16) + Self.digits(clusterLow, 16) }
+    public var cluster: String { Self.digits(clusterHigh, 16) + Self.digits(clusterLow, 16) }
     static func digits(_ word: UInt64, _ count: Int) -> String {
         let text = String(word, radix: 16)
         return String(repeating: "0", count: count - text.count) + text

@@ -13,6 +13,9 @@ CHILDREN+=($!)
 sleep 1
 "$TRIREME" backup "$WORK/backup" --data "$DIR/2" >"$WORK/backup.log" 2>&1 || die "backup: $(cat "$WORK/backup.log")"
 redis-cli -p $BASE_PORT set after backup >/dev/null
+"$TRIREME" backup - --data "$DIR/1" 2>/dev/null | "$TRIREME" backup verify - >"$WORK/verify.log" || die "a backup through a pipe is not whole"
+grep -Eq '^digest +[0-9a-f]{16}$' "$WORK/verify.log" || die "verify names no digest: $(cat "$WORK/verify.log")"
+! cat "$WORK/backup" "$WORK/backup" | "$TRIREME" backup verify - >/dev/null 2>&1 || die "two backups in one stream pass for one"
 sequencer=$("$TRIREME" status "$DIR/0" --json | sed -n 's/^ *"sequencer": \([0-9]*\),/\1/p')
 heir=$(((sequencer + 1) % 3))
 "$TRIREME" member hand-over --data "$DIR/$sequencer" --to $heir >"$WORK/member.log" 2>&1 || die "hand-over: $(cat "$WORK/member.log")"

@@ -29,6 +29,16 @@ grep -q -- '--replica 3 .*--join' "$WORK/member.log" || die "the answer names no
 start 3 moved new-3 --join
 eventually 30 counts new-3 || die "the new machine does not count: $("$TRIREME" status --ready "$DIR/new-3")"
 grep -q 'Member 3 is reached at 127.0.0.9' <("$TRIREME" member list --data "$DIR/0") || die "member list does not say where member 3 is"
+"$TRIREME" member replace 3 --address 127.0.0.9 --data "$DIR/1" >"$WORK/member.log" || die "a repeated member replace fails"
+grep -q 'nothing has to change' "$WORK/member.log" || die "a repeated member replace changes something: $(cat "$WORK/member.log")"
+
+# A process that hangs is not ready, and the quorum needs the others then.
+kill -STOP "${PIDS[2]}"
+hangs() { ! "$TRIREME" status --ready "$DIR/2" >/dev/null; }
+eventually 20 hangs || die "a stopped process is ready"
+! "$TRIREME" member ok-to-stop 1 --data "$DIR/0" 2>/dev/null || die "member 1 may be stopped, though the quorum needs it"
+kill -CONT "${PIDS[2]}"
+eventually 20 "$TRIREME" member ok-to-stop 0 --data "$DIR/0" >/dev/null 2>&1 || die "member 0 may not be stopped, though three others vote"
 
 # The old machine comes back.
 ! timeout 30 "$TRIREME" serve --config "$DIR/cluster.json" --replica 3 --data "$DIR/3" >"$WORK/refused.log" 2>&1 || die "the old machine takes part"

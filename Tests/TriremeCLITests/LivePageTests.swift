@@ -1,5 +1,6 @@
 // What the live page says in words.
 import Testing
+import Trireme
 import TriremeCLI
 import TriremeCore
 import TriremeRuntime

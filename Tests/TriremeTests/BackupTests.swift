@@ -87,7 +87,8 @@ import Trireme
             let refusal = await refusal {
                 try await Replica.restore(new.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
             }
-            #expect(!refusal.isEmpty, "byte \(byte), \(count) bytes")
+            #expect(refusal.hasPrefix("\(file) is a damaged backup"), "byte \(byte), \(count) bytes")
+            #expect(await self.refusal { _ = try await Replica.verifyBackup(at: file) } == refusal)
             #expect(await self.refusal { try await new.start(0) } != "")
         }
         // What an interrupted restore has left is no hindrance.
@@ -133,10 +134,26 @@ import Trireme
         for account in 1...20 { #expect(try await balance(UInt64(account), at: new.replicas[account % 3]!) == 5) }
     }
 
-    @Test func aReplicaInMemoryHasNothingToCopy() async throws {
-        let cluster = TestCluster(members: 1, durability: .memory)
-        try await cluster.start(0, format: true)
-        #expect(
-            await refusal { try await cluster.replicas[0]!.backup(to: cluster.directory + "/b") }.contains("memory"))
+    /// One replica is left of three. It has the state, and nobody can say whether that is all.
+    @Test(arguments: [Configuration.Durability.disk, .memory])
+    func aReplicaWithoutAQuorumGivesAStaleBackupOnly(durability: Configuration.Durability) async throws {
+        let old = TestCluster(durability: durability)
+        for id in 0..<3 { try await old.start(id, format: true) }
+        _ = try await old.replicas[0]!.submit(command(7, 5))
+        let (replica, file) = (old.replicas[2]!, old.directory + "/stale")
+        try await replica.backup(to: old.directory + "/current")
+        for id in 0..<2 { old.stop(id) }
+        #expect(await refusal { try await replica.backup(to: file) }.contains("too few members"))
+        #expect(!FileManager.default.fileExists(atPath: file))
+        try await replica.backup(to: file, allowStale: true)
+        let summary = try await Replica.verifyBackup(at: file)
+        #expect(summary.clusterID == old.configuration.clusterID && summary.slot == replica.status.executedSlot)
+
+        var onDisk = old.configuration
+        onDisk.durability = .disk
+        let new = TestCluster(members: 1, clusterID: try await belonging(to: file, onDisk))
+        try await Replica.restore(new.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
+        try await new.start(0)
+        #expect(try await balance(7, at: new.replicas[0]!) == 5)
     }
 }

@@ -39,6 +39,25 @@ import Trireme
         #expect(resolved.members.map(\.formerAddress) == ["10.0.0.8", nil, "10.0.0.1"])
     }
 
+    @Test func onlyItsOwnNameKeepsAReplicaFromStarting() throws {
+        let configuration = cluster("a.example", "gone.invalid", "10.0.0.9")
+        let resolved = try configuration.resolved(for: 0, Self.lookUp)
+        #expect(resolved.members.map(\.address) == ["10.0.0.1", "gone.invalid", "10.0.0.9"])
+        #expect(throws: TriremeError.self) { try configuration.resolved(for: 1, Self.lookUp) }
+    }
+
+    @Test func aSilentMemberIsTriedByItsNameAndByACorrectedEntry() {
+        var book = AddressBook(entries: ["db0", "db1"])
+        #expect(book.text.isEmpty && book.places(of: 1) == ["db1"])
+        book.note(seatAddress: 0x0A00_0009, of: 1, outdatesEntry: true)
+        #expect(book.places(of: 1) == ["10.0.0.9"])
+        book.note(hostName: "db9", of: 1)
+        book.note(hostName: "no name\n", of: 1)
+        #expect(AddressBook(entries: ["db0", "db1"], text: book.text).places(of: 1) == ["db9", "10.0.0.9"])
+        let corrected = AddressBook(entries: ["db0", "10.0.0.7"], text: "nonsense\n7 1.1.1.1 a b\n" + book.text)
+        #expect(corrected.places(of: 1) == ["10.0.0.7", "db9", "10.0.0.9"])
+    }
+
     @Test func eachNameIsLookedUpOnce() throws {
         var configuration = cluster("a.example", "b.example", "10.0.0.9")
         configuration.members[2].formerAddress = "a.example"

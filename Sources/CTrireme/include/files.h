@@ -79,6 +79,22 @@ void *TRM_NULLABLE trm_memory_file(size_t bytes, int *descriptor);
 /// Returns 0, or -EFAULT where the page's file has no room now. Never SIGBUS.
 int trm_shared_page_fill(int memory, void *page, size_t offset, size_t bytes);
 
+/// Shows other processes that this one has the file in use, until the descriptor is closed. That works
+/// across namespaces of process ids. Returns the descriptor or -errno.
+int trm_file_mark(const char *path);
+
+/// Whether any process has marked the file.
+bool trm_file_is_marked(const char *path);
+
+/// Makes a file without a name on the file system of `directory`. Returns its descriptor or -errno.
+int trm_file_open_unnamed(const char *directory);
+
+/// Gives that file a name which does not exist yet. Returns 0 or -errno.
+int trm_file_name(int descriptor, const char *path);
+
+/// Renames a file to a name which does not exist yet. Returns 0 or -errno.
+int trm_file_rename_new(const char *from, const char *to);
+
 TRM_ASSUME_NONNULL_END
 
 #endif

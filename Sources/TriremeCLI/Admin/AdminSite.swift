@@ -5,7 +5,6 @@ import Glibc
 import Synchronization
 import Trireme
 import TriremeBench
-import TriremeCore
 import TriremeRuntime
 import TriremeService
 
@@ -22,15 +21,13 @@ final class AdminSite: Sendable {
     private static let askNanoseconds: UInt64 = 800_000_000
 
     private let configuration: Configuration
-    private let quorums: Quorums
     private let replica: Int
     private let directory: String
     let events = EventLog()
     private let state = Mutex(State())
 
-    init(_ configuration: Configuration, replica: Int, directory: String) throws {
+    init(_ configuration: Configuration, replica: Int, directory: String) {
         self.configuration = configuration
-        quorums = try configuration.validatedQuorums()
         self.replica = replica
         self.directory = directory
     }
@@ -151,11 +148,9 @@ final class AdminSite: Sendable {
         let mine = status
         let others = await askOthers()
         let report = report
-        var heard = MemberSet()
         let members = configuration.members.map { member -> JSON in
             let status = member.id == replica ? mine : others[member.id] ?? .null
             let isHeard = report?.members.indices.contains(member.id) == true && report!.members[member.id].isHeard
-            if isHeard || member.id == replica, status["role"] != "observer" { heard.insert(ReplicaID(member.id)) }
             return .members([
                 "id": .integer(member.id), "page": address(member).map { .string("http://\($0)") } ?? .null,
                 "reason": .string(Self.reason(member, isHeard: isHeard)), "status": status,
@@ -164,9 +159,8 @@ final class AdminSite: Sendable {
         return .members([
             "clusterID": .string("\(configuration.clusterID)"), "replica": .integer(replica),
             "survival": .string(
-                report == nil
-                    ? "This replica is starting, and does not know yet how the others fare."
-                    : Survival.sentence(quorums, heard: heard, announced: configuration.announcedMembers)),
+                state.withLock { $0.host }?.survival
+                    ?? "This replica is starting, and does not know yet how the others fare."),
             "members": .array(members),
         ])
     }
@@ -176,10 +170,14 @@ final class AdminSite: Sendable {
         return member.adminAddress == nil
             ? "heard; it has no adminAddress in the cluster's file" : "heard, but its admin address does not answer"
     }
-    /// Where the others find a member's page. One that listens everywhere is asked at the address that it has as a member.
+    /// Where the others find a member's page: its own word counts more than this replica's file. One that listens everywhere is asked at the address that it has as a member.
     private func address(_ member: Configuration.Member) -> HostPort? {
-        guard let address = member.adminAddress.flatMap(HostPort.init) else { return nil }
-        return address.address == 0 ? HostPort("\(member.address):\(address.port)") : address
+        let host = state.withLock { $0.host }
+        guard let address = host?.adminAddress(of: member.id) ?? member.adminAddress.flatMap(HostPort.init) else {
+            return nil
+        }
+        let present = host.map { IPv4.description($0.board.report.members[member.id].address) } ?? member.address
+        return address.address == 0 ? HostPort("\(present):\(address.port)") : address
     }
 
     private func askOthers() async -> [Int: JSON] {

@@ -37,7 +37,11 @@ package final class ControlSocket {
     }
 
     /// Answers one request, if one comes within so many milliseconds.
-    package func serve(milliseconds: Int32, _ answer: (String) throws -> String) {
+    ///
+    /// - Parameter follow: gets the request and the connection after an answer, to send more. It duplicates the descriptor to keep it.
+    package func serve(
+        milliseconds: Int32, _ answer: (String) throws -> String, follow: (String, Int32) -> Void = { _, _ in }
+    ) {
         var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, milliseconds) > 0 else { return }
         let connection = accept(descriptor, nil, nil)
@@ -54,6 +58,7 @@ package final class ControlSocket {
         guard poll(&peer, 1, 0) == 0 else { return }
         do {
             Terminal.write("\(Self.done)\(try answer(request))\n", to: connection)
+            follow(request, connection)
         } catch {
             Terminal.write("\(Self.refused)\(error)\n", to: connection)
         }
@@ -66,6 +71,13 @@ package final class ControlSocket {
     package static func ask(
         _ request: String, in directory: String, absent: String? = nil, timeoutSeconds: Int = 20
     ) throws -> String {
+        try ask(request, in: directory, absent: absent, timeoutSeconds: timeoutSeconds) { answer, _ in answer }
+    }
+    /// - Parameter rest: gets the answer, and the connection with what follows it.
+    package static func ask<Value>(
+        _ request: String, in directory: String, absent: String?, timeoutSeconds: Int = 20,
+        rest: (String, Int32) throws -> Value
+    ) throws -> Value {
         guard let connection = try? connected(directory + "/control") else {
             guard errno != EACCES else {
                 throw BenchError(
@@ -84,7 +96,7 @@ package final class ControlSocket {
             throw BenchError("the process in \(directory) ended before it answered")
         }
         guard answer.hasPrefix(done) else { throw BenchError(String(answer.dropFirst(refused.count))) }
-        return String(answer.dropFirst(done.count))
+        return try rest(String(answer.dropFirst(done.count)), connection)
     }
 
     private static func connected(_ path: String) throws -> Int32 {
@@ -101,7 +113,7 @@ package final class ControlSocket {
     private static func line(_ connection: Int32) -> String? {
         var bytes: [UInt8] = []
         var byte: UInt8 = 0
-        while bytes.count < 4_096 {
+        while bytes.count < 16_384 {
             let count = read(connection, &byte, 1)
             if count < 0 && errno == EINTR { continue }
             guard count == 1 else { return nil }

@@ -1,6 +1,7 @@
 // `trireme member`: who belongs to a cluster, how far each is, and who orders.
 import ArgumentParser
 import Glibc
+import Trireme
 import TriremeBench
 import TriremeRuntime
 
@@ -11,7 +12,7 @@ struct Member: ParsableCommand {
         discussion: "Asks a running replica through a socket in its data directory, as the user who runs it.",
         subcommands: [
             MemberList.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
-            MemberResync.self,
+            MemberResync.self, MemberOkToStop.self,
         ])
 }
 
@@ -20,9 +21,13 @@ struct RunningReplica: ParsableArguments {
     var data: String
 
     func ask(_ request: String) throws -> String {
+        try ask(request) { answer, _ in answer }
+    }
+    func ask<Value>(_ request: String, rest: (String, Int32) throws -> Value) throws -> Value {
         try ControlSocket.ask(
-            request, in: data, absent: "no replica runs in \(data): name the --data of one that trireme serve runs here"
-        )
+            request, in: data,
+            absent: "no replica runs in \(data): name the --data of one that trireme serve runs here",
+            rest: rest)
     }
     func page() throws -> Status.Page { try Status.Page(name: nil, path: data) }
 }
@@ -35,11 +40,11 @@ struct MemberList: ParsableCommand {
 
     func run() throws {
         do {
+            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
             let survival = try replica.ask("survival")
             for line in Status.reportLines([try replica.page()]) { Terminal.say(line) }
+            for line in try replica.ask("changes").split(separator: "\t") { Terminal.say(String(line)) }
             Terminal.say(survival)
-            let changes = try replica.ask("changes")
-            if !changes.isEmpty { Terminal.say(changes) }
         } catch {
             throw fail("member list", error)
         }

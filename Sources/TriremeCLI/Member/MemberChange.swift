@@ -20,19 +20,16 @@ struct MemberReplace: ParsableCommand {
         help: ArgumentHelp(
             "IPv4 address or host name of the new machine (default: that of the former one).", valueName: "address"))
     var address: String?
-    @OptionGroup var replica: RunningReplica
+    @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        do {
-            try replica.change("replace", member, address)
+        try change.run("replace", member, address) {
             Terminal.say(
                 "Member \(member) was replaced: all others refuse its former data directory from now on.\n\nStart the new machine, with "
                     + (address.map { "members[\(member)].address \"\($0)\" in its copy of the cluster's file, and " }
                         ?? "")
                     + "an empty directory:\n\n    trireme serve --config cluster.json --replica \(member) --data DIR --join"
             )
-        } catch {
-            throw fail("member replace", error)
         }
     }
 }
@@ -49,31 +46,91 @@ struct MemberMove: ParsableCommand {
     var member: Int
     @Option(help: ArgumentHelp("Its new IPv4 address or host name.", valueName: "address"))
     var address: String
-    @OptionGroup var replica: RunningReplica
+    @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        do {
-            try replica.change("move", member, address)
+        try change.run("move", member, address) {
             Terminal.say("All members reach member \(member) at \(address) from now on.")
-        } catch {
-            throw fail("member move", error)
         }
     }
 }
 
-extension RunningReplica {
-    private static let patienceSeconds = 10
+/// What both commands do: check, perhaps ask, change, and say for certain how it has ended.
+struct ChangeOptions: ParsableArguments {
+    private static let unknownCode: Int32 = 2
 
-    /// Asks for a change until it is in force.
-    func change(_ verb: String, _ member: Int, _ address: String?) throws {
-        let before = try ask("seat \(member)")
-        for _ in 0..<Self.patienceSeconds {
-            _ = try ask("\(verb) \(member)" + (address.map { " \($0)" } ?? ""))
-            for _ in 0..<50 {
-                usleep(20_000)
-                if try ask("seat \(member)") != before { return }
+    @OptionGroup var replica: RunningReplica
+    @Flag(help: "Say what would happen and what the cluster survives then, and change nothing.")
+    var dryRun = false
+    @Flag(
+        help: "Do not ask, and do not refuse a healthy member, a shared address or a quorum that seems to be missing.")
+    var force = false
+
+    func run(_ verb: String, _ member: Int, _ address: String?, tellDone: () -> Void) throws {
+        do {
+            if let address, address.isEmpty || address == "-" || address.contains(where: \.isWhitespace) {
+                throw BenchError(
+                    "--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed")
+            }
+            let request = "\(verb) \(member) \(address ?? "-") \(force ? "force" : "-")"
+            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            let plan = try replica.ask("plan \(request)").split(separator: " ", maxSplits: 1).map(String.init)
+            guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
+            let verdict = MemberChangePlan.Verdict(rawValue: plan[0])
+            guard verdict != .holds, !dryRun else { return Terminal.say(plan[1]) }
+            if verdict == .asks, isatty(STDIN_FILENO) == 1 {
+                Terminal.write("\(plan[1])\nGo on? [y/N] ", to: STDERR_FILENO)
+                guard ["y", "yes"].contains(readLine()?.lowercased()) else { throw BenchError("nothing was changed") }
+            }
+            let signals = SignalWatch()
+            let ticket = try replica.ask("change \(request)")
+            if ticket != "holds" { try wait(for: ticket, signals) }
+            tellDone()
+        } catch {
+            throw fail("member \(verb)", error, code: error is Unknown ? Self.unknownCode : 1)
+        }
+    }
+
+    private struct Unknown: Error, CustomStringConvertible { let description: String }
+
+    /// Ctrl-C withdraws the change.
+    private func wait(for ticket: String, _ signals: SignalWatch) throws {
+        while true {
+            let question = signals.wait(milliseconds: 20) == .none ? "changed" : "withdraw"
+            let answer: String
+            do { answer = try replica.ask("\(question) \(ticket)") } catch {
+                throw Unknown(
+                    description:
+                        "\(error); the change may still take effect: repeat it with --dry-run, which says whether it holds"
+                )
+            }
+            let words = answer.split(separator: " ", maxSplits: 1).map(String.init)
+            switch words[0] {
+            case "yes": return
+            case "failed": throw BenchError(words[1])
+            case "unknown": throw Unknown(description: words[1])
+            default: continue
             }
         }
-        throw BenchError(ReplicaHost.changeFailed(member))
+    }
+}
+
+struct MemberOkToStop: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "ok-to-stop",
+        abstract: "Say by the exit code whether the others elect and decide without a member: 0 if they do.")
+
+    @Argument(help: ArgumentHelp("The member that is to be stopped.", valueName: "id"))
+    var member: Int
+    @OptionGroup var replica: RunningReplica
+
+    func run() throws {
+        do {
+            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            _ = try replica.ask("ok-to-stop \(member)")
+            Terminal.say("The others go on without member \(member).")
+        } catch {
+            throw fail("member ok-to-stop", error)
+        }
     }
 }

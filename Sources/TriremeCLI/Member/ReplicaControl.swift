@@ -1,15 +1,20 @@
 // The socket in a running replica's directory: `trireme member` and `trireme backup` ask through it. It opens no network port.
+import Dispatch
 import Glibc
 import Trireme
 import TriremeBench
 import TriremeCore
 import TriremeRuntime
+import TriremeStorage
 
-struct ReplicaControl {
+final class ReplicaControl {
     /// `nil` where there can be none: the replica runs without it.
     private let socket: ControlSocket?
     private let host: ReplicaHost
     private let configuration: Configuration
+    private var changes = Tickets<SeatErrand>()
+    private var barriers = Tickets<BarrierErrand>()
+    private var images = Tickets<ImageErrand>()
 
     init(_ host: ReplicaHost, _ configuration: Configuration, directory: String) {
         self.host = host
@@ -22,30 +27,52 @@ struct ReplicaControl {
         }
     }
 
-    /// Answers what has come.
-    func serve() {
-        socket?.serve(milliseconds: 0) { try answer($0.split(separator: " ").map(String.init)) }
+    /// Answers a request that comes within so long.
+    func serve(milliseconds: Int32) {
+        images.dropOld()
+        guard let socket else {
+            usleep(UInt32(milliseconds) * 1_000)
+            return
+        }
+        func words(_ request: String) -> [String] { request.split(separator: " ").map(String.init) }
+        socket.serve(milliseconds: milliseconds) {
+            try answer(words($0))
+        } follow: {
+            let request = words($0)
+            if request.count == 2, request[0] == "image-bytes" { sendImage(request[1], to: $1) }
+        }
+    }
+
+    /// On another thread, since the reader sets the pace.
+    private func sendImage(_ ticket: String, to connection: Int32) {
+        guard let image = images.remove(ticket)?.image else { return }
+        let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
+        DispatchQueue.global().async {
+            // The reader notices a backup that ends early.
+            _ = try? Backup.write(image, to: .stream(kept, name: "the control socket")) { _, _ in true }
+            close(kept)
+        }
     }
 
     private func answer(_ words: [String]) throws -> String {
         let report = host.board.report
+        func yes(_ holds: Bool) -> String { holds ? "yes" : "no" }
         switch words.first {
-        case "survival":
-            let quorums = try configuration.validatedQuorums()
-            var heard = MemberSet(report.members.indices.filter { report.members[$0].isHeard })
-            if report.role == .observer { heard.remove(ReplicaID(report.me)) }
-            return Survival.sentence(quorums, heard: heard, announced: configuration.announcedMembers)
-        case "snapshot":
-            guard configuration.durability == .disk else {
-                throw BenchError("this replica keeps its state in memory, and writes no snapshots")
-            }
+        case "survival": return host.survival
+        case "ok-to-stop" where words.count == 2:
+            if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw BenchError(refusal) }
+            return "yes"
+        case "barrier":
             try host.checkBackupSource()
-            return "\(host.askForSnapshot())"
-        case "snapshot-taken":
-            guard !report.isSnapshotRefused else {
-                throw BenchError("the replica's disk has no room for a snapshot; free some, and try again")
-            }
-            return words.count > 1 && report.snapshotRequest >= UInt64(words[1]) ?? .max ? "yes" : "no"
+            return barriers.add(host.beginBarrier())
+        case "barrier-passed" where words.count == 2: return yes(try host.hasPassed(barriers.find(words[1])))
+        case "snapshot":
+            try host.checkBackupSource()
+            return configuration.durability == .disk
+                ? "\(host.askForSnapshot())" : "image " + images.add(try host.beginImage())
+        case "snapshot-taken" where words.count == 2: return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max))
+        case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
+        case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "readmit":
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
@@ -57,23 +84,40 @@ struct ReplicaControl {
             var before = Resync.Counts()
             (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
             return try host.hasResynced(since: before) ? "yes" : "no"
-        case "seat":
-            let member = words.count > 1 ? Int(words[1]) ?? -1 : -1
-            return report.members.indices.contains(member) ? "\(report.members[member].seat)" : "none"
-        case "replace", "move":
-            _ = try host.change(
-                words.count > 1 ? Int(words[1]) ?? -1 : -1, address: words.count > 2 ? words[2] : nil,
-                keepsData: words[0] == "move")
-            return "asked"
-        case "changes":
-            return report.members.indices.compactMap { member in
-                report.members[member].seat.addressText.map {
-                    "Member \(member) is reached at \($0), whatever the cluster's file says."
+        case "plan" where words.count == 5, "change" where words.count == 5:
+            let change = try host.seatChange(
+                Int(words[2]) ?? -1, address: words[3] == "-" ? nil : words[3], keepsData: words[1] == "move")
+            let force = words[4] == "force"
+            do {
+                guard words[0] == "plan" else {
+                    return try host.begin(change, force: force).map { changes.add($0) } ?? "holds"
                 }
-            }.joined(separator: "\n")
+                let plan = try host.plan(change, force: force)
+                return "\(plan.verdict.rawValue) \(plan.sentence)"
+            } catch {
+                guard words[0] == "plan", error.code == .outcomeUnknown else { throw error }
+                return "unknown \(error)"
+            }
+        case "changed" where words.count == 2, "withdraw" where words.count == 2:
+            let errand = try changes.find(words[1])
+            if words[0] == "withdraw" { errand.withdraw() }
+            do { return yes(try host.isDone(errand)) } catch {
+                return "\(error.code == .outcomeUnknown ? "unknown" : "failed") \(error)"
+            }
+        case "changes": return report.members.indices.map { place(of: $0, report) }.joined(separator: "\t")
         case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, report))"
         default: throw BenchError("\"\(words.joined(separator: " "))\" is not understood by this program")
         }
+    }
+
+    private func place(of id: Int, _ report: ReplicaReport) -> String {
+        let (member, entry) = (report.members[id], configuration.members[id].address)
+        guard member.address != 0 else { return "Member \(id) has no address: this machine cannot look up \(entry)." }
+        let address = IPv4.description(member.address)
+        let isChanged = member.seat.address != 0 || (IPv4.parse(entry) ?? member.address) != member.address
+        return "Member \(id) " + (isChanged ? "is reached at \(address)" : "is at \(address)")
+            + (entry == address ? "" : " (the cluster's file says \(entry))")
+            + (member.awaitsSuccessor ? "; it was replaced, and its new machine has not started." : ".")
     }
 
     /// Returns who was asked to take the order over.

@@ -34,6 +34,8 @@ public struct Epochs {
     /// Whether this sequencer proposes these members next.
     var proposes = false
     var proposal: Membership
+    /// How often this incarnation has proposed members while an operator's wish was open.
+    public internal(set) var wishProposals: UInt64 = 0
 
     init(epoch: UInt32) {
         current = Membership(epoch: epoch)
@@ -66,6 +68,7 @@ extension Epochs {
         // The next tick works them out anew.
         w.leaveOut(&proposes, as: false)
         w.leaveOut(&proposal, as: current)
+        w.leaveOut(&wishProposals, as: 0)
     }
 }
 

@@ -83,6 +83,17 @@ extension ReplicaCore {
         return now - since >= readmissionPatience
     }
 
+    /// Whether a member was replaced, and no machine is known to have started in its place.
+    public func awaitsSuccessor(of member: ReplicaID) -> Bool {
+        let since = epochs.current.seats[member.index].since
+        return since != .zero && since.counter == 0 && highestStart(of: member) <= since
+    }
+    private func highestStart(of member: ReplicaID) -> Generation {
+        max(
+            peers[member.index].startedAs, lanes.received(member).generation,
+            learner.committed[member.index].generation)
+    }
+
     /// The lowest start that may take a member's place: the present one if it has forgotten everything before, else that of a machine which
     /// joins later.
     private func successor(_ wish: SeatChange) -> Generation {
@@ -96,8 +107,7 @@ extension ReplicaCore {
             return present
         }
         // The voters' statuses have named the member's latest incarnation, even if it died before this replica joined ◆.
-        let known = max(
-            peer.pointee.startedAs, lanes.received(member).generation, learner.committed[member.index].generation)
+        let known = highestStart(of: member)
         let last = max(known.epoch, configuration.epoch)
         return Generation(epoch: last + (last < .max ? 1 : 0), counter: 0)
     }

@@ -229,6 +229,7 @@ extension ReplicaCore {
             epoch: epoch, round: round, owner: me, kind: kind ?? kindToOpen,
             announced: announcement(kind ?? kindToOpen))
         saw(ballot)
+        if kind == nil, configuration.ordering == .fast, ballot.kind == .classic { fast.interruption = ballot }
         election.role = .candidate
         election.calmUntil = 0
         election.candidacies += 1

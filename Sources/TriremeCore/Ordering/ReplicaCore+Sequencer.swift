@@ -106,7 +106,7 @@ extension ReplicaCore {
         proposeAgain(into: &effects)
         // From `any`'s `from` on the owner of a fast round proposes in half 1 only where half 0 has failed ◆.
         guard hasRoom, election.currentBallot.kind == .classic else { return }
-        if proposeConfiguration(into: &effects) { return }
+        if proposeConfiguration(into: &effects) || awaitsFirstVersions { return }
         adaptOptimism()
         var cut = sequencing.lastCut
         var grew = false

@@ -28,6 +28,7 @@ extension ReplicaCore {
         var known = configuration.offers
         for member in 0..<members where member != me.index {
             let peer = peers + member
+            if peer.pointee.heardAt == 0, isFounding { continue }
             guard peer.pointee.heardAt > 0, now - peer.pointee.heardAt <= timing.suspicionNanoseconds,
                 !peer.pointee.status.isLast
             else { return nil }
@@ -39,6 +40,21 @@ extension ReplicaCore {
         return known == inForce || known == sequencing.versions ? nil : known
     }
 
+    /// This cluster has never ordered a command, though it may have begun with a backup. A member that is late then has no say in the versions.
+    var isFounding: Bool { learner.committed.isEmpty && sequencing.lastCut.isEmpty }
+    /// Whether the first cut waits, so that no command sees an older state machine than all founders have. A member tells its version once it
+    /// knows that the level has risen.
+    var awaitsFirstVersions: Bool {
+        guard configuration.offers.machine > learner.committed.versions.machine, isFounding,
+            now - sequencing.raisedAt < timeouts.election
+        else { return false }
+        return sequencing.nextSlot > learner.commitIndex + 1
+            || (0..<members).contains {
+                $0 != me.index && isPresent(ReplicaID($0))
+                    && status(of: ReplicaID($0)).pointee.commitIndex < learner.commitIndex
+            }
+    }
+
     /// Whether this sequencer has something to propose beside cuts.
     private var hasConfiguration: Bool { versionsToRaise != nil || epochs.proposes }
     /// Proposes it. Returns whether there was any.
@@ -48,8 +64,10 @@ extension ReplicaCore {
             proposeNext(Entry(versions), into: &effects)
             return true
         }
-        if epochs.proposes { proposeNext(Entry(epochs.proposal), into: &effects) }
-        return epochs.proposes
+        guard epochs.proposes else { return false }
+        if epochs.wish != nil { epochs.wishProposals += 1 }
+        proposeNext(Entry(epochs.proposal), into: &effects)
+        return true
     }
 
     /// Only a classic round decides a configuration: a fast one ends for it, and a new one begins after it. One for the members is decided in a
@@ -62,7 +80,7 @@ extension ReplicaCore {
             fast.interruption = election.currentBallot
         } else if epochs.proposes, !election.currentBallot.announced.isEmpty {
             if couldBeElected { takeBallot(.classic, into: &effects) }
-        } else if fast.interruption == election.currentBallot, !hasConfiguration,
+        } else if fast.interruption == election.currentBallot, !hasConfiguration, !awaitsFirstVersions,
             versions.covers(sequencing.versions), couldBeElected
         {
             openRound(.fast, into: &effects)

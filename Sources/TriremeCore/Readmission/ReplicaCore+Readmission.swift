@@ -24,7 +24,7 @@ extension ReplicaCore {
     }
 
     /// Where this replica alone is a quorum, nobody else need know of what it has decided or promised.
-    private var bindsAlone: Bool {
+    public var bindsAlone: Bool {
         var alone = MemberSet()
         alone.insert(me)
         let quorums = configuration.quorums

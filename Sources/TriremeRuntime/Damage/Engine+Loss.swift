@@ -54,7 +54,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 note(
                     "so many members have lost what they promised or voted for that the others decide nothing: no command is executed, and "
                         + "clients are refused. What was executed before is safe. Bring back every member that is down; if that does not help, "
-                        + "copy the data directories, and begin a new cluster")
+                        + "save the state with trireme backup --allow-stale while this replica runs, and restore it as a new cluster"
+                )
             }
             loss.isQuorumLossTold = true
             return true

@@ -6,11 +6,12 @@ import TriremeTransport
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Each turn. What the order says of a member's address counts more than the cluster's file, which may be older.
     mutating func followMembers() {
-        guard core.epochs.newestEpoch != addressedEpoch else { return }
-        addressedEpoch = core.epochs.newestEpoch
-        let seats = core.epochs.newest.seats
-        for member in 0..<settings.core.members where seats[member].address != 0 {
-            network.move(ReplicaID(member), to: seats[member].address)
+        guard core.epochs.newestEpoch != addressed.epoch else { return }
+        let next = core.epochs.newest
+        // A member may have been found elsewhere since its seat got an address.
+        for member in 0..<settings.core.members where next.seats[member].address != addressed.seats[member].address {
+            network.move(ReplicaID(member), to: next.seats[member].address)
         }
+        addressed = next
     }
 }

@@ -58,6 +58,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         for member in 0..<settings.core.members {
             report.members[member] = self.member(member, decided: decided, unicastMembers)
             report.members[member].seat = core.epochs.current.seats[member]
+            report.members[member].awaitsSuccessor = core.awaitsSuccessor(of: ReplicaID(member))
             report.members[member].state = states.comparison[member]
             report.members[member].isOutvoted = states.comparison.isOutvoted(member)
             report.members[member].clockOffsetNanoseconds = core.clock.offset(of: ReplicaID(member)).map(nanoseconds)
@@ -81,6 +82,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.electionCause = core.election.cause
         if core.sequencer != nil { core.election.cause = .handOver }
         report.readiness = readiness(knowsSequencer: report.sequencer != nil)
+        // An idle replica that nobody hears would otherwise find out with its next command.
+        var hearing = MemberSet()
+        for member in report.members.indices where !report.members[member].isDeaf { hearing.insert(ReplicaID(member)) }
+        if report.readiness == .ready, !settings.core.quorums.isClassic(hearing) { report.readiness = .noQuorum }
     }
 
     private mutating func member(_ member: Int, decided: UInt64, _ unicastMembers: UInt16) -> ReplicaReport.Member {
@@ -90,6 +95,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             told.knows = settings.core.offers
             told.slotsBehind = decided - min(decided, executedSlot)
             told.diskNanoseconds = reporting.disks[member].nanoseconds(now: now)
+            told.isVoting =
+                core.recalling.isProven && !core.isForgetful && !core.isStranded && !told.isDiskStill && !diskIsFull
             return told
         }
         let id = ReplicaID(member)
@@ -106,7 +113,24 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             told.isHeard && !isUnconfirmed && core.recalling.isProven
             && !core.isHeard(by: id, within: ReplicaReport.Member.silenceNanoseconds)
         told.diskNanoseconds = reporting.disks[member].nanoseconds(now: now)
+        let status = core.status(of: id)
+        told.isNewcomer = status.pointee.flags.contains(.hasForgotten)
+        told.isSeated = status.pointee.number.generation == core.epochs.current.seats[member].since
+        told.isVoting =
+            told.isPresent && !told.isDeaf && !told.isDiskStill
+            && !status.pointee.isLast && status.pointee.flags.isDisjoint(with: [.observes, .stranded])
         return told
+    }
+
+    /// Whether this replica's votes will count again without an operator's word.
+    private var expectsReadmission: Bool {
+        guard core.recalling.mayHaveLostVows, settings.readmits, !readmission.isToldToWait, !core.bindsAlone else {
+            return false
+        }
+        return (0..<settings.core.members).map { ReplicaID($0) }.allSatisfy {
+            let offers = $0 == settings.core.me ? settings.core.offers : core.status(of: $0).pointee.knows
+            return offers.level >= Versions.readmissionLevel || ($0 != settings.core.me && core.heardAt($0) == 0)
+        }
     }
 
     private func readiness(knowsSequencer: Bool) -> Readiness {
@@ -118,7 +142,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if diskIsFull { return .diskFull }
         if core.isStranded || fetcher.isActive { return .needsSnapshot }
         if !knowsSequencer { return .noSequencer }
-        return now - min(now, reporting.targetMetAt) > lagNanoseconds ? .behind : .ready
+        if now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
+        return expectsReadmission ? .readmitting : .ready
     }
 
     // MARK: Disks

@@ -71,7 +71,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var followed = Versions.first
 
     /// The members of this epoch are reached at their addresses (Engine+Members.swift).
-    var addressedEpoch: UInt32 = 0
+    var addressed = Membership(epoch: 0)
 
     // Repair (Engine+Repair.swift).
     var asks: InlineArray<16, BatchAsk> = InlineArray(repeating: BatchAsk())
@@ -306,7 +306,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         let isForAll = core.isStatusDue
         guard isForAll || core.waitsForStatus != nil else { return }
         let destination = isForAll ? Destination.all : .one(core.waitsForStatus!)
-        var writer = WireWriter(message, level: network.level)
+        // The level may have risen in this turn. A status that tells of that slot tells the state machine's version, too.
+        var writer = WireWriter(message, level: min(core.versions.level, Versions.newestLevel))
         core.writeStatus(isForAll: isForAll, into: &writer)
         counters.statusesSent += 1
         transmit(.status, writer, to: destination)

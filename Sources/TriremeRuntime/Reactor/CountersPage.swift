@@ -2,7 +2,8 @@
 //
 //     +0   "TRMC"            +16  u64 process id          +64 + 64·i  name, 48 bytes, padded with zeros
 //     +4   u32 version       +24  u64 start, ns since 1970            8 bytes reserved
-//     +8   u32 entries       +32  reserved                            u64 value
+//     +8   u32 entries       +32  u64 monotonic time of the write     u64 value
+//                            +40  u64 1: the writer marks the file
 //
 // Little-endian. A reader sees each value whole, but not all of one moment.
 import CTrireme
@@ -36,6 +37,8 @@ public final class CountersPage {
     private let memory: UnsafeMutableRawPointer
     private let memoryFile: Int32
     private let page: UnsafeMutableRawPointer
+    /// Shows readers that the writer lives; negative where the file system has no such locks.
+    private var mark: Int32 = -1
     public let count: Int
     private var usedBytes: Int { CountersLayout.headerBytes + count * CountersLayout.entryBytes }
 
@@ -71,17 +74,21 @@ public final class CountersPage {
         // No entries until all of them stand: a reader of this moment finds an empty page.
         fill(0, CountersLayout.headerBytes)
         fill(CountersLayout.headerBytes, CountersLayout.fileBytes - CountersLayout.headerBytes)
+        // Not before the former writer's values are gone: they would pass for this one's.
+        mark = trm_file_mark(path)
         let words = memory.assumingMemoryBound(to: UInt64.self)
         words[0] = (UInt64(CountersLayout.version) << 32 | UInt64(CountersLayout.magic)).littleEndian
         words[1] = UInt64(names.count).littleEndian
         words[2] = UInt64(getpid()).littleEndian
         words[3] = trm_realtime_nanoseconds().littleEndian
+        words[5] = UInt64(mark >= 0 ? 1 : 0).littleEndian
         fill(0, CountersLayout.headerBytes)
     }
     deinit {
         trm_shared_page_unmap(memory, CountersLayout.fileBytes)
         trm_shared_page_unmap(page, CountersLayout.fileBytes)
         close(memoryFile)
+        if mark >= 0 { close(mark) }
     }
 
     private static func offset(_ index: Int) -> Int {
@@ -95,7 +102,9 @@ public final class CountersPage {
         precondition(index >= 0 && index < count)
         memory.storeBytes(
             of: value.littleEndian, toByteOffset: Self.offset(index) + CountersLayout.valueOffset, as: UInt64.self)
-        if index == count - 1 { fill(0, usedBytes) }
+        guard index == count - 1 else { return }
+        memory.storeBytes(of: trm_monotonic_nanoseconds().littleEndian, toByteOffset: 32, as: UInt64.self)
+        fill(0, usedBytes)
     }
 }
 
@@ -103,6 +112,7 @@ public final class CountersPage {
 public final class CountersReader {
     private let base: UnsafeMutableRawPointer
     private let bytes: Int
+    private let path: String
 
     public init(path: String) throws(CountersPageError) {
         var error: Int32 = 0
@@ -125,6 +135,7 @@ public final class CountersReader {
         }
         base = page
         self.bytes = bytes
+        self.path = path
     }
     deinit { trm_shared_page_unmap(base, bytes) }
 
@@ -135,8 +146,19 @@ public final class CountersReader {
     public var processID: Int32 { Int32(truncatingIfNeeded: word(16)) }
     /// Nanoseconds since 1970.
     public var startNanoseconds: UInt64 { word(24) }
-    /// Whether the process that writes the page is there (a process that reused its number would be mistaken for it).
-    public var isLive: Bool { kill(processID, 0) == 0 || errno == EPERM }
+    /// Whether the writer is there. Where it has not marked the file, a process that reused its number is mistaken for it.
+    public var isLive: Bool { word(40) == 1 ? trm_file_is_marked(path) : kill(processID, 0) == 0 || errno == EPERM }
+
+    /// Whether the writer lives and has not written for ``Readiness/hungNanoseconds``. It may take a fifth of a second to say so.
+    public func isHung() -> Bool {
+        let (writtenAt, now) = (word(32), trm_monotonic_nanoseconds())
+        guard writtenAt > 0, max(now, writtenAt) - min(now, writtenAt) > Readiness.hungNanoseconds, isLive else {
+            return false
+        }
+        // A container may have a monotonic clock of its own.
+        for _ in 0..<20 where word(32) == writtenAt { usleep(10_000) }
+        return word(32) == writtenAt
+    }
 
     /// Names and values, in the writer's order.
     public var entries: [(name: String, value: UInt64)] {

@@ -42,7 +42,7 @@ extension JoinEpoch {
     private static let repeatNanoseconds: UInt64 = 20_000_000
 
     /// Asks the other members what they remember of this one. The question names no incarnation, so it changes nothing there.
-    mutating func ask(_ inquiry: borrowing Inquiry, _ core: CoreConfiguration) {
+    mutating func ask(_ inquiry: consuming Inquiry, _ core: CoreConfiguration) {
         var now = trm_monotonic_nanoseconds()
         var (askAt, endAt) = (now, now + Self.timeoutNanoseconds)
         while now < endAt {

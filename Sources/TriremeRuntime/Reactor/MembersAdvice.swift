@@ -14,8 +14,9 @@ enum MembersAdvice {
                     "\(found); the members have agreed on \(agreed), which is used. Correct the file when you like")
             }
             return .warning(
-                "\(found), and the others reach this replica at \(agreed): they drop what it sends. Ask another member: trireme member move "
-                    + "\(member.id) --address \(Sockets.text(member.address))")
+                "\(found), and the members have agreed on \(agreed). If they do not find this replica by its name, ask another member: trireme "
+                    + "member move \(member.id) --address \(Sockets.text(member.address)). Without a quorum, correct their files and restart them"
+            )
         }
     }
 }

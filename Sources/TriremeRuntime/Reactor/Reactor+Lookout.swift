@@ -31,6 +31,8 @@ extension Reactor {
     ) {
         if lookout.begin(now: now) {
             if let line = neighbours.application.reviewExecution(now: now) { options.tell(.info(line)) }
+            let mayTell = engine.network.level >= Versions.introductionLevel && options.engine.core.members > 1
+            addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
             pages.count(systemCalls: UDPNetwork.refreshCalls)
         }
@@ -40,13 +42,31 @@ extension Reactor {
         if let successor = takeHandOver() { engine.step(.handOver(to: successor)) }
         if isRetirementAsked { engine.step(.retire) }
         engine.log.device.slowDown(by: diskSlowdownFactor)
-        if let change = takeSeatChange() { engine.step(.change(change)) }
+        pursueErrands(&engine, fetchedBytes: lookout.reporter.report.progressBytes, now: now)
         if let stranger = engine.network.strangers.takeNotice(now: now) {
-            options.tell(.warning(StrangerAdvice.sentence(stranger, at: options.network)))
+            options.tell(.warning(StrangerAdvice.sentence(stranger, at: engine.network.options)))
         }
         if let change = engine.network.takePathChange(now: now) { options.tell(.warning(PathAdvice.sentence(change))) }
         lookout.reporter.report(&engine, board: board, now: now)
         pages.publish(
             lookout.reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: now)
+    }
+
+    private func pursueErrands<Device: ReactorDevice & ~Copyable>(
+        _ engine: inout Engine<Device, UDPNetwork>, fetchedBytes: UInt64, now: UInt64
+    ) {
+        let open = errands.withLock { errands in
+            errands.dropFinished()
+            return errands
+        }
+        if let event = open.seat?.pursue(engine.core, now: now) { engine.step(event) }
+        for barrier in open.barriers { barrier.pursue(engine.core, fetchedBytes: fetchedBytes, now: now) }
+        for errand in open.images {
+            errand.note(isWriting: engine.snapshots.inFlight != nil, now: now)
+            guard let file = engine.snapshotInMemory(from: errand.slot(executed: engine.core.executor.slot)),
+                let image = engine.log.device.image(of: file, options)
+            else { continue }
+            errand.finish(image)
+        }
     }
 }

@@ -36,7 +36,6 @@ public final class Reactor: @unchecked Sendable {
     private var successor: UnsafeMutablePointer<UInt64> { words + 32 }
     private var snapshotRequests: UnsafeMutablePointer<UInt64> { words + 33 }
     private var readmission: UnsafeMutablePointer<UInt64> { words + 34 }
-    private var seatChange: UnsafeMutablePointer<UInt64> { words + 35 }
     private var retirement: UnsafeMutablePointer<UInt64> { words + 36 }
     private var diskSlowdown: UnsafeMutablePointer<UInt64> { words + 37 }
     private var resync: UnsafeMutablePointer<UInt64> { words + 38 }
@@ -49,12 +48,15 @@ public final class Reactor: @unchecked Sendable {
     private let isJoined = Mutex(false)
     /// What other threads see of this replica.
     public let board: ReportBoard
+    public let addresses: AddressDesk
+    let errands = Mutex(Errands())
 
     public init(
         _ options: ReactorOptions, onEnd: @escaping (RuntimeError?) -> Void,
         neighbours: @escaping (BufferPool, Waker) -> Neighbours
     ) throws(RuntimeError) {
         self.options = options
+        addresses = AddressDesk(options.introduction)
         waker = try Waker()
         makeNeighbours = neighbours
         self.onEnd = onEnd
@@ -155,11 +157,25 @@ public final class Reactor: @unchecked Sendable {
     }
 
     /// Asks for a change of the members: this replica orders for as long as that takes.
-    public func change(_ change: SeatChange) {
-        let flags: UInt64 = change.keepsData ? 1 << 8 : 0
-        trm_store_release_u64(seatChange, UInt64(change.address) << 32 | flags | UInt64(change.member.rawValue) + 1)
-        waker.wake()
+    ///
+    /// - Returns: the change in flight, which is an earlier one if that has not ended.
+    public func begin(_ errand: SeatErrand) -> SeatErrand {
+        errands.withLock { errands in
+            errands.dropFinished()
+            errands.seat = errands.seat ?? errand
+            return errands.seat!
+        }
     }
+    /// Whether an earlier change of a member may still take effect.
+    public func hasUnresolvedChange(of member: ReplicaID) -> Bool {
+        let earlier = errands.withLock { errands in
+            errands.dropFinished()
+            return errands.unresolved[member.index]
+        }
+        return earlier?.mayStillTakeEffect(board.report) ?? false
+    }
+    public func begin(_ errand: BarrierErrand) { errands.withLock { $0.barriers.append(errand) } }
+    public func begin(_ errand: ImageErrand) { errands.withLock { $0.images.append(errand) } }
 
     // MARK: The thread
 
@@ -199,11 +215,5 @@ public final class Reactor: @unchecked Sendable {
         guard trm_load_relaxed_u64(resync) != 0 else { return .none }
         let value = trm_exchange_u64(resync, 0)
         return .some(value == 1 ? nil : ReplicaID(Int(value) - 2))
-    }
-    func takeSeatChange() -> SeatChange? {
-        guard trm_load_relaxed_u64(seatChange) != 0 else { return nil }
-        let value = trm_exchange_u64(seatChange, 0)
-        return SeatChange(
-            ReplicaID(Int(value & 255) - 1), address: UInt32(value >> 32), keepsData: value >> 8 & 1 != 0)
     }
 }

@@ -21,6 +21,7 @@ public struct ReactorOptions: Sendable {
     /// readmitted it (PROTOCOL §9).
     public var joins = false
     public var placement: Placement
+    public var introduction = Introduction()
     /// Where the counters page is kept, if anywhere.
     public var countersPath: String?
 

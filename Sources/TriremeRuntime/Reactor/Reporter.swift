@@ -4,6 +4,8 @@ import TriremeStorage
 import TriremeTransport
 
 struct Reporter {
+    /// Longer than the pause between two probes.
+    private static let otherClusterNanoseconds: UInt64 = 3_000_000_000
     private let tell: @Sendable (LogLine) -> Void
     private var chronicle: Chronicle
     private(set) var report: ReplicaReport
@@ -22,6 +24,12 @@ struct Reporter {
     ) {
         swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
+        for member in report.members.indices {
+            let otherAt = engine.network.otherClusterAt[member]
+            report.members[member].address = engine.network.address(of: ReplicaID(member))
+            report.members[member].hasOtherClusterID =
+                otherAt > 0 && now < otherAt + Self.otherClusterNanoseconds && !report.members[member].isHeard
+        }
         board.put(report)
         chronicle.take(report, now: now)
         while let line = chronicle.next() { tell(line) }

@@ -1,4 +1,4 @@
-// What is wrong with clocks and states, in the words that the log and `trireme status` share.
+// What is wrong with clocks, states and clusterIDs, in the words that the log and `trireme status` share.
 
 public enum Alarm: Hashable, Sendable {
     case wrongClock(member: Int)
@@ -6,10 +6,12 @@ public enum Alarm: Hashable, Sendable {
     case timeLeads
     /// Of this replica itself: a majority has outvoted it.
     case stateDiffers(member: Int)
+    case otherClusterID(member: Int)
 
     /// All that there can be.
     public static func all(members: Int) -> [Alarm] {
         (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads] + (0..<members).map(stateDiffers)
+            + (0..<members).map(otherClusterID)
     }
 
     public func isRaised(in report: ReplicaReport) -> Bool {
@@ -19,12 +21,17 @@ public enum Alarm: Hashable, Sendable {
         case .clocksInDoubt: report.areClocksInDoubt
         case .timeLeads: report.timeLeadNanoseconds > 0
         case .stateDiffers(let member): report.members[member].state.differs
+        case .otherClusterID(let member): report.members[member].hasOtherClusterID
         }
     }
 
     /// What is wrong, and what to do.
     public func sentence(_ report: ReplicaReport) -> String {
         switch self {
+        case .otherClusterID(let member):
+            return
+                "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy one to "
+                + "every host, and empty the data directories that were formatted with another clusterID"
         case .wrongClock(let member):
             let offset = report.members[member].clockOffsetNanoseconds ?? 0
             return
@@ -73,6 +80,7 @@ public enum Alarm: Hashable, Sendable {
         case .wrongClock(let member):
             let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
             return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
+        case .otherClusterID: return nil
         case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"
         case .timeLeads: return "clock: the members' clocks have caught up with the agreed time"
         case .stateDiffers(let member):

@@ -189,7 +189,11 @@ public struct Chronicle {
             let alarm = alarms[index].alarm
             // A reading that was held up makes a clock look wrong for a moment. A digest does not.
             let (kind, wait): (Kind, UInt64) =
-                if case .stateDiffers = alarm { (.state, 0) } else { (.clock, Self.pauseNanoseconds) }
+                switch alarm {
+                case .stateDiffers: (.state, 0)
+                case .otherClusterID: (.link, Self.pauseNanoseconds)
+                case .wrongClock, .clocksInDoubt, .timeLeads: (.clock, Self.pauseNanoseconds)
+                }
             let isRaised = alarm.isRaised(in: report)
             if case .begun = alarms[index].spell.note(isRaised, now: now, after: wait) {
                 alarms[index].isOpen = true

@@ -11,6 +11,7 @@ extension ReplicaReport {
         [
             "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
             "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
+            "IsVoting", "HasOtherClusterID",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -32,7 +33,7 @@ extension ReplicaReport {
         ("hasDiverged", "1 while this replica's state differs from that of a majority which agrees."),
         (
             "member0SilentNanoseconds",
-            "How long member 0 has not been heard; 0 for this replica. Each member has these twelve."
+            "How long member 0 has not been heard; 0 for this replica. Each member has these fourteen."
         ),
         ("member0SlotsBehind", "Decided slots that it has not executed."),
         ("member0DiskNanoseconds", "How long its disk takes for a batch."),
@@ -54,6 +55,11 @@ extension ReplicaReport {
             "member0FirstUnequalSlot",
             "The first slot after which it was found to differ from that state; 0: it does not."
         ),
+        (
+            "member0IsVoting",
+            "1 while its votes count: it is heard and hears, has forgotten nothing, and its disk works."
+        ),
+        ("member0HasOtherClusterID", "1 while it is silent, and datagrams from its address have another clusterID."),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
@@ -90,6 +96,8 @@ extension ReplicaReport {
             body(UInt64(bitPattern: member.clockOffsetNanoseconds ?? .min))
             body(member.state.lastEqualSlot)
             body(member.state.firstUnequalSlot)
+            body(member.isVoting ? 1 : 0)
+            body(member.hasOtherClusterID ? 1 : 0)
         }
     }
 
@@ -99,13 +107,13 @@ extension ReplicaReport {
     }
 
     /// From the counters of a page; `nil` where an earlier version wrote it.
-    public init?(_ counters: [(name: String, value: UInt64)], isLive: Bool) {
+    public init?(_ counters: [(name: String, value: UInt64)], isLive: Bool, isHung: Bool = false) {
         let values = Dictionary(counters.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first })
         guard let readiness = values["readiness"].flatMap(Readiness.init) else { return nil }
         var count = 0
         while values[Self.names(ofMember: count)[0]] != nil { count += 1 }
         self.init(members: count)
-        self.readiness = isLive ? readiness : .ended
+        self.readiness = !isLive ? .ended : isHung && readiness != .starting ? .hung : readiness
         sequencer = values["sequencer"].flatMap { $0 == 0 ? nil : Int(clamping: $0 - 1) }
         round = UInt32(clamping: values["ballotRound"] ?? 0)
         commitIndex = values["commitIndex"] ?? 0
@@ -134,6 +142,9 @@ extension ReplicaReport {
             members[member].clockOffsetNanoseconds = values[Self.names(ofMember: member)[9]]
                 .map(Int64.init(bitPattern:)).flatMap { $0 == .min ? nil : $0 }
             members[member].state = Comparison(lastEqualSlot: found[10], firstUnequalSlot: found[11])
+            members[member].isVoting =
+                values[Self.names(ofMember: member)[12]].map { $0 == 1 } ?? members[member].isHeard
+            members[member].hasOtherClusterID = found[13] == 1
             if found[0] == 0 { me = member }
         }
     }

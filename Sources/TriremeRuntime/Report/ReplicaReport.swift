@@ -40,8 +40,22 @@ public struct ReplicaReport: Sendable, Equatable {
         /// What it offers to speak and execute, when it was last heard.
         public var knows = Versions.first
 
-        /// What the order says of its place, and whether it says that a majority has outvoted its state. Not in the counters.
+        /// Its votes count at this moment: it is heard and hears, has forgotten nothing, needs no snapshot, and its disk works.
+        public var isVoting = false
+        /// It is silent, and what comes from its address has another clusterID.
+        public var hasOtherClusterID = false
+
+        // Not in the counters.
+        /// What the order says of its place.
         public var seat = Seat()
+        /// It was replaced, and its successor has not started yet.
+        public var awaitsSuccessor = false
+        /// It has lost its votes. Its seat names its present start already, or a replacement would.
+        public var isNewcomer = false
+        public var isSeated = false
+        /// Where this replica reaches it; 0: its name has no address.
+        public var address: UInt32 = 0
+        /// It says that a majority has outvoted its state.
         public var isOutvoted = false
 
         /// After so long a member is reported as silent. Heartbeats stream at any distance, and no decision depends on it.
@@ -49,6 +63,9 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isHeard: Bool { silentNanoseconds < Self.silenceNanoseconds }
         /// After so long a disk is reported as stalled. No decision depends on it.
         public static let standstillNanoseconds: UInt64 = 1_000_000_000
+        /// After so long a member's votes are not reckoned with. Whoever asks what the cluster survives waits for longer first.
+        public static let absenceNanoseconds: UInt64 = 200_000_000
+        public var isPresent: Bool { silentNanoseconds < Self.absenceNanoseconds }
         public var isDiskStill: Bool { diskNanoseconds >= Self.standstillNanoseconds }
         public var isClockWrong: Bool { (clockOffsetNanoseconds ?? 0).magnitude / 1_000 > AgreedClock.tolerance }
         public init() {}
@@ -98,6 +115,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var members: [Member]
 
     public init(members: Int) { self.members = Array(repeating: Member(), count: members) }
+
+    public var voters: MemberSet { MemberSet(members.indices.filter { members[$0].isVoting }) }
 
     /// Whether whoever waits for changes hears of this report after `other`. Slots and times alone are no change.
     public func differs(from other: ReplicaReport) -> Bool {
@@ -157,6 +176,13 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     case ended = 10
     /// As in ``Standstill``.
     case diverged = 11
+    /// Its thread has not reported lately. Whoever reads the report finds this.
+    case hung = 12
+    /// It serves, and its votes will count soon. Until then no other member may be stopped.
+    case readmitting = 13
+
+    /// After so long without a report a replica is ``hung``.
+    public static let hungNanoseconds: UInt64 = 2_000_000_000
 
     public init(_ standstill: Standstill) { self = Readiness(rawValue: standstill.rawValue)! }
 
@@ -175,6 +201,8 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .behind: "it executes what was decided while it was away or slow"
         case .starting: "it is starting, and reads its state from the disk"
         case .ended: "it has ended"
+        case .hung: "it has not reported for 2 s: its process is stopped or hangs"
+        case .readmitting: "it has lost its votes, and waits for the other members to readmit it"
         }
     }
 }

@@ -1,4 +1,5 @@
 // Where a replica's thread leaves its latest report for the other threads of the process.
+import CTrireme
 import Synchronization
 
 public final class ReportBoard: Sendable {
@@ -9,8 +10,26 @@ public final class ReportBoard: Sendable {
         var listeners: [UInt64: @Sendable (ReplicaReport?) -> Void] = [:]
         var nextListener: UInt64 = 0
         var isClosed = false
+        var putAt: UInt64?
+
+        var current: ReplicaReport {
+            guard !isClosed, let putAt, trm_monotonic_nanoseconds() - putAt > Readiness.hungNanoseconds else {
+                return report
+            }
+            var report = report
+            report.readiness = .hung
+            return report
+        }
+        /// Those who have to hear of `report`.
+        mutating func listeners(for report: ReplicaReport) -> [@Sendable (ReplicaReport?) -> Void] {
+            guard report.differs(from: told) else { return [] }
+            told = report
+            return Array(listeners.values)
+        }
     }
     private let state: Mutex<State>
+    /// Keeps the news that a replica hangs before the news that it goes on.
+    private let telling = Mutex(())
     /// How long the replica's disk took for what the log gave it, one write at a time.
     public let diskTimes = TimeBuckets()
 
@@ -21,17 +40,26 @@ public final class ReportBoard: Sendable {
         state = Mutex(State(report: report, told: report))
     }
 
-    public var report: ReplicaReport { state.withLock { $0.report } }
+    public var report: ReplicaReport { state.withLock { $0.current } }
 
     /// The reactor's thread only. Listeners are called on it, where something changed.
     func put(_ report: ReplicaReport) {
         let listeners = state.withLock { state -> [@Sendable (ReplicaReport?) -> Void] in
             state.report = report
-            guard report.differs(from: state.told) else { return [] }
-            state.told = report
-            return Array(state.listeners.values)
+            state.putAt = trm_monotonic_nanoseconds()
+            return state.listeners(for: report)
         }
-        for listener in listeners { listener(report) }
+        if !listeners.isEmpty { telling.withLock { _ in for listener in listeners { listener(report) } } }
+    }
+    /// For another thread: tells the listeners if the reactor hangs.
+    public func watch() {
+        telling.withLock { _ in
+            let (report, listeners) = state.withLock { state in
+                let report = state.current
+                return (report, report.readiness == .hung ? state.listeners(for: report) : [])
+            }
+            for listener in listeners { listener(report) }
+        }
     }
     /// The replica has ended: nothing follows.
     func close() {
@@ -55,7 +83,7 @@ public final class ReportBoard: Sendable {
             let number = state.nextListener
             state.nextListener += 1
             if !state.isClosed { state.listeners[number] = listener }
-            return (number, state.report, state.isClosed)
+            return (number, state.current, state.isClosed)
         }
         listener(report)
         if isClosed { listener(nil) }

@@ -48,7 +48,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// A replica without a disk keeps a snapshot only while another one may fetch it.
     mutating func discardSnapshots() {
         guard !log.device.isDurable, log.currentSnapshot != nil, !log.isWritingSnapshot, !log.isReadingSnapshot,
-            !fetcher.isActive, server.isAtRest(now: now)
+            !fetcher.isActive, server.isAtRest(now: now), now >= snapshots.keptUntil
         else { return }
         log.discardSnapshots()
     }

@@ -10,6 +10,8 @@ struct Snapshots {
     var isWanted = false
     /// Another replica needs it. Without a disk none is written for any other reason.
     var isForOthers = false
+    /// One in memory stays until then, for a backup.
+    var keptUntil: UInt64 = 0
     /// The disk has lost something of the one that the superblock names.
     var isDamaged = false
     /// Something was lost that a new one makes dispensable.
@@ -74,6 +76,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard request != snapshots.asked.request, !isSnapshotAskedFor else { return }
         let isWhole = core.executor.isBetweenSlots && !cursor.isActive
         snapshots.asked = (core.executor.slot + (isWhole ? 0 : 1), request)
+    }
+
+    /// Without a disk: has the state written to memory. Returns it once it is whole, and of `slot` or a later one.
+    mutating func snapshotInMemory(from slot: UInt64) -> SnapshotFile? {
+        if let file = log.currentSnapshot, file.name.slot >= slot { return file }
+        snapshots.keptUntil = now + Snapshots.retryNanoseconds
+        if mayBeginSnapshot, !fetcher.isActive { (snapshots.isWanted, snapshots.isForOthers) = (true, true) }
+        return nil
     }
 
     /// Takes a snapshot between two slots once the log has grown enough or runs short, or an index would forget what is

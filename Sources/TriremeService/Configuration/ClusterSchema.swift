@@ -106,8 +106,9 @@ enum ClusterSchema {
 
     /// Levenshtein's: how many letters to insert, delete or replace. Case counts for nothing, so that `clusterId` is near.
     static func distance(_ a: String, _ b: String) -> Int {
-        let a = Array(a.lowercased().utf8)
-        let b = Array(b.lowercased().utf8)
+        // No setting has a longer name, and the work grows with the length.
+        let a = Array(a.prefix(64).lowercased().utf8.prefix(64))
+        let b = Array(b.prefix(64).lowercased().utf8.prefix(64))
         var row = Array(0...b.count)
         for i in 0..<a.count {
             var diagonal = row[0]

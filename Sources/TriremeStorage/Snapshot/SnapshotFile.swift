@@ -42,28 +42,31 @@ extension SnapshotFile {
     /// Reads all blocks in their order, and checks them.
     ///
     /// - Parameters:
+    ///   - damaged: makes the error for what is wrong; `nil`: that for a snapshot in a data directory.
     ///   - read: reads whole pages at an offset of the file; returns how many bytes there were.
     ///   - body: gets each block's number, its pages, and how many bytes of content they hold. The last one comes after the checksum of all.
     func forEachBlock(
+        damaged: ((String) -> StorageError)? = nil,
         read: (UInt64, UnsafeMutableRawBufferPointer) throws(StorageError) -> Int,
         _ body: (UInt64, UnsafeMutableRawBufferPointer, Int) throws(StorageError) -> Void
     ) throws(StorageError) {
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: blockBytes, alignment: Limits.pageBytes)
         defer { memory.deallocate() }
+        let damaged = damaged ?? description.unreadable
         var checksum: UInt32 = 0
         for block in 0..<blocks {
             let content = contentBytes(block)
             let pages = UnsafeMutableRawBufferPointer(
                 rebasing: memory[..<roundedToPages(SnapshotBlock.headerBytes + content)])
-            guard try read(offset(block), pages) == pages.count else { throw description.unreadable("it ends early") }
+            guard try read(offset(block), pages) == pages.count else { throw damaged("it ends early") }
             guard let sum = SnapshotBlock.checked(memory.baseAddress!, name, number: block, contentBytes: content)
             else {
-                throw description.unreadable("block \(block) does not match its checksum")
+                throw damaged("block \(block) does not match its checksum")
             }
             checksum = SnapshotBlock.chain(checksum, sum)
             // The whole is checked before the last piece is believed.
             if block + 1 == blocks, checksum != description.checksum {
-                throw description.unreadable("its blocks do not match its checksum")
+                throw damaged("its blocks do not match its checksum")
             }
             try body(block, pages, content)
         }

@@ -4,9 +4,9 @@ import Glibc
 import TriremeCore
 
 public struct Inquiry: ~Copyable {
-    private let options: UDPNetworkOptions
+    private var options: UDPNetworkOptions
     private let descriptor: Int32
-    private let verifier: DatagramVerifier
+    private var verifier: DatagramVerifier
     private let memory: UnsafeMutableRawPointer
 
     /// The port is free again when this value ends.
@@ -55,7 +55,8 @@ public struct Inquiry: ~Copyable {
     }
 
     /// Waits for one datagram, and shows the control messages of members in it.
-    public func listen(milliseconds: Int32, _ take: (DatagramKind, ReplicaID, UnsafeRawBufferPointer) -> Void) {
+    public mutating func listen(milliseconds: Int32, _ take: (DatagramKind, ReplicaID, UnsafeRawBufferPointer) -> Void)
+    {
         var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, milliseconds) > 0 else { return }
         var source = sockaddr_in()
@@ -69,7 +70,16 @@ public struct Inquiry: ~Copyable {
         while offset < count {
             let rest = UnsafeRawBufferPointer(start: memory + offset, count: count - offset)
             let bytes = DatagramHeader.messageBytes(rest.bytes)
-            switch verifier.verify(memory + offset, count: bytes, from: UInt32(bigEndian: source.sin_addr.s_addr)) {
+            let address = UInt32(bigEndian: source.sin_addr.s_addr)
+            switch verifier.verify(memory + offset, count: bytes, from: address) {
+            case .refused(.address):
+                // A member that has moved sends to this machine once it knows of the replacement. It is asked there, too.
+                let sender = DatagramHeader.sender(rest.bytes)
+                for place in options.members.indices where options.members[place].id.rawValue == sender {
+                    options.members[place].formerAddress = address
+                }
+                verifier.addresses = options.addresses
+                return
             case .control(let kind, let member, _):
                 take(kind, member, UnsafeRawBufferPointer(rebasing: rest[Limits.datagramHeaderBytes..<bytes]))
             case .batch, .fragment: break

@@ -105,6 +105,14 @@ public struct Sockets: ~Copyable {
         return mtu >= FragmentPlan.mtuBytesMinimum ? Int(mtu) : nil
     }
 
+    /// Whether another interface has the name of the one whose groups were joined.
+    var isInterfaceRemade: Bool {
+        let index = withUnsafeBytes(of: interface.name) {
+            if_nametoindex($0.baseAddress!.assumingMemoryBound(to: CChar.self))
+        }
+        return index != 0 && index != interface.index
+    }
+
     /// Bytes that the kernel lets a socket hold, as it accounts for them: twice of what was asked and granted.
     func grantedBytes(_ role: Role) -> Int {
         var buffers = trm_udp_buffers()

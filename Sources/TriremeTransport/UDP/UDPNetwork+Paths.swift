@@ -8,6 +8,8 @@ extension UDPNetwork {
     /// Joining talks to the local switch alone, and the wait doubles.
     private static var rejoinNanoseconds: ClosedRange<UInt64> { 100_000_000...10_000_000_000 }
 
+    private static var interfaceCheckNanoseconds: UInt64 { 1_000_000_000 }
+
     /// Loopback carries what its interface says.
     var asksPaths: Bool { !sockets.interface.loopback }
     /// Bytes that the next datagrams may have, IP's header included.
@@ -25,6 +27,30 @@ extension UDPNetwork {
         options.members[place].formerAddress = nil
         verifier.addresses.set(address, of: member)
         addresses.move(member, to: address)
+        sought &= ~(1 << UInt16(member.rawValue))
+        introductions[member.index].removeAll()
+    }
+    /// Where a member is reached; 0: its name has no address.
+    public func address(of member: ReplicaID) -> UInt32 { verifier.addresses[member] }
+
+    /// Tries a silent member at a second address, too. The first one from which it is heard stays.
+    public mutating func seek(_ member: ReplicaID, at other: UInt32) {
+        let (me, present) = (options.origin.me, address(of: member))
+        guard member != me, !verifier.addresses.accepts(other, from: member, at: me) else { return }
+        guard present != 0 else { return move(member, to: other) }
+        verifier.addresses.set(present, formerAddress: other, of: member)
+        addresses.seek(member, at: present, or: other)
+        sought |= 1 << UInt16(member.rawValue)
+    }
+
+    /// Whether a list of the members, from an address that this replica does not know, has the sender at that address and this replica at its
+    /// own. So a newcomer finds the others though its file has none of their present addresses.
+    func isOwnMembership(_ body: UnsafeRawBufferPointer, from member: ReplicaID, source: UInt32) -> Bool {
+        var reader = WireReader(body)
+        _ = reader.take(UInt64.self)
+        let seats = reader.takeMembership(members: options.members.count).seats
+        let me = options.origin.me
+        return reader.isComplete && seats[member.index].address == source && seats[me.index].address == address(of: me)
     }
 
     /// When the paths, the probes or who is heard next need a look.
@@ -38,6 +64,10 @@ extension UDPNetwork {
                 rejoinWait = Self.rejoinNanoseconds.lowerBound
                 rejoinAt = now + rejoinWait
             }
+        }
+        if asksPaths, now >= interfaceCheckAt {
+            interfaceCheckAt = now + Self.interfaceCheckNanoseconds
+            if sockets.isInterfaceRemade { (rejoinWait, rejoinAt) = (Self.rejoinNanoseconds.lowerBound, now) }
         }
         if now >= rejoinAt { rejoin() }
         if now >= paths.deadline { askPaths() }
@@ -118,7 +148,8 @@ extension UDPNetwork {
 
     /// Members are heard by unicast only: the interface may have been made anew, or a switch without a querier has forgotten who joined.
     private mutating func rejoin() {
-        let lost = hearing.deaf(now: now)
+        // A new interface has none of the groups, also not those of members that are silent.
+        let lost = sockets.isInterfaceRemade ? others & options.joinedLanes : hearing.deaf(now: now)
         guard lost != 0 else {
             rejoinAt = hearing.silent == 0 ? .max : now + Self.rejoinNanoseconds.upperBound
             return

@@ -103,12 +103,16 @@ extension UDPNetwork {
         if isFirst, open.role == .unicast { counters.unicastDatagramsReceived &+= 1 }
         let datagram = UnsafeRawBufferPointer(start: bytes, count: count)
         switch verifier.verify(bytes, count: count, from: open.source) {
+        case .refused(.address):
+            if isFirst { refuse(datagram, .address, from: open.source) }
+            return membership(in: bytes, count, source: open.source)
         case .refused(let reason):
             refuse(datagram, reason, from: open.source)
             current?.leaveDatagram()
             return nil
         case .control(let kind, let from, let bodyBytes):
             addresses.heard(from, from: open.source)
+            if sought & 1 << UInt16(from.rawValue) != 0 { move(from, to: open.source) }
             peerSockets.heard(from, now: now)
             if !options.unicastOnly {
                 // What follows a batch says nothing about the control messages' own group.
@@ -159,6 +163,15 @@ extension UDPNetwork {
         }
     }
 
+    /// The only message that is taken from an unknown address.
+    private func membership(in bytes: UnsafeMutableRawPointer, _ count: Int, source: UInt32) -> Arrival? {
+        guard count <= Limits.datagramHeaderBytes + Limits.controlBodyBytes,
+            case .control(.members, let from, let bodyBytes) = verifier.verify(bytes, count: count)
+        else { return nil }
+        let body = UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)
+        return isOwnMembership(body, from: from, source: source) ? .control(.members, from: from, body: body) : nil
+    }
+
     /// What follows a batch is copied, since the engine takes the buffer.
     private mutating func keepRest() {
         let rest = current!.rest
@@ -181,6 +194,11 @@ extension UDPNetwork {
             if reason == .address {
                 strangers.heard(Stranger(address: source, member: ReplicaID(sender)), now: now)
             }
+        }
+        if reason == .cluster, case let sender = DatagramHeader.sender(datagram.bytes), sender < Limits.members,
+            address(of: ReplicaID(sender)) == source
+        {
+            otherClusterAt[Int(sender)] = now
         }
         counters[reason] &+= 1
     }
@@ -233,6 +251,8 @@ extension UDPNetwork {
             send(.pathAnswer, UnsafeRawBufferPointer(rebasing: body[..<PathQuestion.bytes]), to: from)
         } else if kind == .pathAnswer, let answer = PathQuestion(reading: body.bytes) {
             paths.received(answer, boot: probes.boot, from: from, now: now)
+        } else if kind == .introduction {
+            if !introductions[from.index].elementsEqual(body) { introductions[from.index] = Array(body) }
         } else {
             counters[.malformed] &+= 1
         }

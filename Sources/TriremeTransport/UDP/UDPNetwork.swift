@@ -37,6 +37,12 @@ public struct UDPNetwork: Network, ~Copyable {
     var addresses: UnicastAddresses
     public var strangers = Strangers()
     let others: UInt16
+    /// Members that are tried at a second address, one bit each.
+    var sought: UInt16 = 0
+    /// What each member has said of itself last; empty: nothing since it has its address.
+    public internal(set) var introductions = [[UInt8]](repeating: [], count: Limits.members)
+    /// When a datagram with another clusterID last came from each member's address.
+    public internal(set) var otherClusterAt = InlineArray<16, UInt64>(repeating: 0)
 
     // What reaches whom (UDPNetwork+Paths.swift).
     public internal(set) var paths: PathSizes
@@ -51,6 +57,7 @@ public struct UDPNetwork: Network, ~Copyable {
     /// When the paths, the probes and who is heard are looked after next.
     var watchAt: UInt64 = 0
     var rejoinWait: UInt64 = 0
+    var interfaceCheckAt: UInt64 = 0
 
     /// When batches had to wait for buffers here, or this replica for a processor.
     private var lateAt: UInt64 = 0

@@ -29,6 +29,13 @@ public struct UnicastAddresses: Sendable {
         unheard &= moving
     }
 
+    /// The member may be at either address.
+    public mutating func seek(_ member: ReplicaID, at address: UInt32, or other: UInt32) {
+        (addresses[member.index], alternatives[member.index]) = (address, other)
+        moving |= 1 << UInt16(member.rawValue)
+        unheard |= 1 << UInt16(member.rawValue)
+    }
+
     /// The address for the next datagram to a member, or for all fragments of the next batch.
     public mutating func next(for member: Int) -> UInt32 {
         if unheard & 1 << UInt16(member) != 0 { exchange(member) }

@@ -6,8 +6,10 @@ import TriremeCore
     static let second = Versions(level: 2, machine: 1)
 
     /// Replica 0 of three reigns, and offers level 2.
-    func sequencer(ordering: Ordering = .classic, offers: Versions = second) -> Single {
-        let single = Single(ordering: ordering, offers: offers)
+    func sequencer(ordering: Ordering = .classic, offers: Versions = second, isNew: Bool = false) -> Single {
+        let single = Single(ordering: ordering, offers: offers) { log in
+            if !isNew { log(.snapshot(0, cut(batch(1, 1)).cut)) }
+        }
         let ballot = single.stand()
         _ = single.turn()
         single.durable()
@@ -65,6 +67,16 @@ import TriremeCore
         #expect(sequencer.turn().proposals.isEmpty)
         hear(sequencer, 2, offers: Self.second)
         #expect(sequencer.turn().proposals.map(\.entry) == [Entry(Self.second)])
+    }
+    @Test(arguments: [Ordering.classic, .fast]) func aNewClusterDoesNotWaitForALateMember(ordering: Ordering) {
+        let sequencer = sequencer(ordering: ordering, isNew: true)
+        hear(sequencer, 1, offers: Self.second)
+        _ = sequencer.turn()
+        #expect(sequencer.core.election.currentBallot.kind == .classic)
+        decide(sequencer, 1)
+        _ = sequencer.turn(milliseconds: 1)
+        #expect(sequencer.core.versions == Self.second)
+        #expect(sequencer.core.election.currentBallot.kind == (ordering == .fast ? .fast : .classic))
     }
     @Test func aFastRoundEndsForItAndBeginsAnew() {
         let sequencer = sequencer(ordering: .fast)

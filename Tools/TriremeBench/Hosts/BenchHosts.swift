@@ -56,9 +56,12 @@ package final class BenchHosts {
         guard greeting.clusterFile != clusterFile else { return nil }
         let theirs = greeting.clusterFile.split(separator: "\n")
         let mine = clusterFile.split(separator: "\n")
-        let place = zip(theirs, mine).enumerated().first { $0.element.0 != $0.element.1 }?.offset
-        let difference =
-            place.map { "there \(trimmed(theirs[$0])), here \(trimmed(mine[$0]))" } ?? "one has more settings"
+        func only(_ lines: [Substring], _ others: [Substring]) -> String {
+            let known = Set(others.map(trimmed))
+            return lines.map(trimmed).first { !known.contains($0) } ?? "nothing in its place"
+        }
+        let (there, here) = (only(theirs, mine), only(mine, theirs))
+        let difference = there == here ? "its values stand in other places" : "there \(there), here \(here)"
         return
             "\(name) has another cluster's file (\(difference)): copy the same one to every host, and start its daemon again"
     }

@@ -1,8 +1,11 @@
 // Which kind of round this sequencer opens (PROTOCOL §7).
 
 extension ReplicaCore {
-    /// The kind of the next ballot that this replica takes.
-    var kindToOpen: Ballot.Kind { configuration.ordering == .fast ? .fast : .classic }
+    /// The kind of the next ballot that this replica takes. A new cluster settles its versions first, which takes a classic round.
+    var kindToOpen: Ballot.Kind {
+        let raisesFirst = isFounding && !learner.committed.versions.covers(configuration.offers)
+        return configuration.ordering == .fast && !raisesFirst ? .fast : .classic
+    }
 
     /// Goes on sequencing in a new round of a kind: phase 1 again, which picks up what is under way. When to do so is no question of safety.
     public mutating func openRound(_ kind: Ballot.Kind, into effects: inout Effects) {

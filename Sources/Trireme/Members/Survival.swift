@@ -2,6 +2,11 @@
 import TriremeCore
 
 package enum Survival {
+    /// Whether these members elect a sequencer and decide.
+    package static func goesOn(_ quorums: Quorums, _ members: MemberSet) -> Bool {
+        quorums.isClassic(members) && quorums.isPhase1(members)
+    }
+
     /// - Parameters:
     ///   - heard: members that answer, and whose votes count.
     ///   - announced: how many members each round names; 0: none.
@@ -13,7 +18,7 @@ package enum Survival {
         guard announced == 0 else {
             return missing + "The sequencer names who decides; trireme quorums tells which failures that survives."
         }
-        func goesOn(_ set: MemberSet) -> Bool { quorums.isClassic(set) && quorums.isPhase1(set) }
+        func goesOn(_ set: MemberSet) -> Bool { Self.goesOn(quorums, set) }
         guard goesOn(heard) else {
             return missing + "Commands are decided, but if the sequencer fails no other can be elected."
         }

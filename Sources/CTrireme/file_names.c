@@ -1,0 +1,47 @@
+// Marks on files, and files that get their names when they are whole. Every caller has a way on without them.
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "files.h"
+
+int trm_file_mark(const char *path) {
+    int descriptor = open(path, O_RDONLY | O_CLOEXEC);  // not a site: the process id serves instead
+    if (descriptor < 0) return -errno;
+    struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+    if (fcntl(descriptor, F_OFD_SETLK, &lock) == 0) return descriptor;  // not a site: the same
+    int error = -errno;
+    close(descriptor);
+    return error;
+}
+
+bool trm_file_is_marked(const char *path) {
+    int descriptor = open(path, O_RDONLY | O_CLOEXEC);  // not a site: only tools ask
+    if (descriptor < 0) return false;
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    bool asked = fcntl(descriptor, F_OFD_GETLK, &lock) == 0;  // not a site: only tools ask
+    close(descriptor);
+    return asked && lock.l_type != F_UNLCK;
+}
+
+int trm_file_open_unnamed(const char *directory) {
+    int descriptor = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);  // not a site: a backup's file
+    return descriptor < 0 ? -errno : descriptor;
+}
+
+int trm_file_name(int descriptor, const char *path) {
+    char own[32];
+    snprintf(own, sizeof own, "/proc/self/fd/%d", descriptor);
+    int result = linkat(AT_FDCWD, own, AT_FDCWD, path, AT_SYMLINK_FOLLOW);  // not a site: a backup's file
+    return result == 0 ? 0 : -errno;
+}
+
+int trm_file_rename_new(const char *from, const char *to) {
+    int result = renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE);  // not a site: a backup's file
+    if (result == 0) return 0;
+    if (errno != EINVAL && errno != ENOSYS) return -errno;
+    if (access(to, F_OK) == 0) return -EEXIST;  // not a site: a backup's file
+    return rename(from, to) == 0 ? 0 : -errno;  // not a site: a backup's file
+}

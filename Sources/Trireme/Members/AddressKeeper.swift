@@ -1,0 +1,94 @@
+// Looks for silent members at their names' present addresses. A lookup may take seconds, so it runs away from the reactor.
+import CTrireme
+import Dispatch
+import Glibc
+import TriremeRuntime
+
+/// Used on one queue only.
+final class AddressKeeper: @unchecked Sendable {
+    private static let lookUpNanoseconds: UInt64 = 1_000_000_000
+    private let reactor: Reactor
+    private let path: String
+    private var book: AddressBook
+    private var saved: String
+    private var last: ReplicaReport
+    private var lookUpAt: UInt64 = 0
+    private var attempts = 0
+    private var sought: Set<Int> = []
+
+    init(_ reactor: Reactor, entries: [String]) {
+        self.reactor = reactor
+        path = reactor.options.dataDirectory + "/addresses"
+        book = AddressBook(entries: entries, text: Self.read(path))
+        saved = book.text
+        last = reactor.board.report
+    }
+
+    func review() {
+        let report = reactor.board.report
+        let others = report.members.indices.filter { $0 != report.me }
+        for member in others { note(member, report) }
+        last = report
+        if book.text != saved, !reactor.hasEnded, write(book.text) { saved = book.text }
+        guard trm_monotonic_nanoseconds() >= lookUpAt else { return }
+        for member in others where !report.members[member].isHeard { seek(member, report) }
+        attempts += 1
+        lookUpAt = trm_monotonic_nanoseconds() + Self.lookUpNanoseconds
+    }
+
+    private func note(_ member: Int, _ report: ReplicaReport) {
+        let now = report.members[member]
+        // A replica that catches up may have a newer file than the changes that it reads.
+        let isWitness = last.readiness == .ready && last.members[last.me].isVoting
+        let isOther = reactor.options.network.members[member].address != now.seat.address
+        book.note(seatAddress: now.seat.address, of: member, outdatesEntry: isWitness && isOther)
+        guard now.isHeard else { return }
+        if let name = reactor.addresses.introduction(of: member, at: now.address).hostName {
+            book.note(hostName: name, of: member)
+        }
+        if sought.remove(member) != nil {
+            reactor.options.tell(.info("member: replica \(member) is reached at \(IPv4.description(now.address))"))
+        }
+    }
+
+    private func seek(_ member: Int, _ report: ReplicaReport) {
+        let found = book.places(of: member).compactMap { try? HostName.onlyAddress($0, "") }.filter {
+            $0 != report.members[member].address
+                && MemberChangePlan.refusal(of: $0, for: member, report, force: true) == nil
+        }
+        guard !found.isEmpty else { return }
+        sought.insert(member)
+        reactor.addresses.seek(member, at: found[attempts % found.count])
+    }
+
+    private static func read(_ path: String) -> String {
+        let file = open(path, O_RDONLY | O_CLOEXEC)
+        guard file >= 0 else { return "" }
+        defer { close(file) }
+        var bytes = [UInt8](repeating: 0, count: 16_384)
+        let count = Glibc.read(file, &bytes, bytes.count)
+        return String(decoding: bytes[..<max(0, count)], as: UTF8.self)
+    }
+    /// A failure is tried again with the next review. The replica works without the file.
+    private func write(_ text: String) -> Bool {
+        let file = open(path + ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard file >= 0 else { return false }
+        defer { close(file) }
+        return Glibc.write(file, text, text.utf8.count) == text.utf8.count && fsync(file) == 0
+            && rename(path + ".new", path) == 0
+    }
+}
+
+/// Does something four times a second on a queue of its own, until it is cancelled or dropped.
+final class Chore: @unchecked Sendable {
+    private let timer: any DispatchSourceTimer
+
+    init(_ label: String, _ body: @escaping @Sendable () -> Void) {
+        timer = DispatchSource.makeTimerSource(queue: DispatchQueue(label: label))
+        timer.schedule(deadline: .now(), repeating: .milliseconds(250))
+        timer.setEventHandler(handler: body)
+        timer.activate()
+    }
+    deinit { timer.cancel() }
+    func cancel() { timer.cancel() }
+}

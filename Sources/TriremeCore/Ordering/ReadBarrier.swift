@@ -1,0 +1,56 @@
+// Finds out when this replica has executed everything that was acknowledged anywhere before a moment (PROTOCOL §8, backups).
+
+/// Every acknowledged slot has the votes of a quorum, and a `Q1` meets that. So it is enough to execute up to the highest slot that the members of
+/// a `Q1` had voted for, as they tell it after the moment ◆.
+public struct ReadBarrier: Sendable {
+    private let epoch: UInt32
+    /// This replica's first status after the moment. Whoever echoes it speaks after the moment, too.
+    private let first: StatusNumber
+    private var slots = InlineArray<16, UInt64>(repeating: 0)
+    private var confirmed = MemberSet()
+
+    public init(_ core: borrowing ReplicaCore) {
+        epoch = core.epoch
+        first = StatusNumber(core.generation, core.reports.counter + 1)
+    }
+
+    public enum State: Sendable {
+        /// Too few members have answered.
+        case unconfirmed
+        /// This replica has more to execute.
+        case behind
+        case passed
+    }
+
+    /// Takes the statuses that have come since the last call.
+    public mutating func review(_ core: borrowing ReplicaCore) -> State {
+        // Later slots have other voters.
+        guard core.epoch == epoch, !core.isEpochOver else {
+            self = ReadBarrier(core)
+            return .unconfirmed
+        }
+        var reached = MemberSet()
+        for index in 0..<core.members {
+            let member = ReplicaID(index)
+            if !confirmed.contains(member), let slot = highestSlot(of: member, core) {
+                slots[index] = slot
+                confirmed.insert(member)
+            }
+            if confirmed.contains(member), slots[index] <= core.executor.slot { reached.insert(member) }
+        }
+        let quorums = core.configuration.quorums
+        return quorums.isPhase1(reached) ? .passed : quorums.isPhase1(confirmed) ? .behind : .unconfirmed
+    }
+
+    private func highestSlot(of member: ReplicaID, _ core: borrowing ReplicaCore) -> UInt64? {
+        guard member != core.me else {
+            return core.mayPromise ? max(core.acceptor.highestVoted, core.learner.commitIndex) : nil
+        }
+        let status = core.status(of: member)
+        let echo = status.echo(of: core.me)
+        guard echo.generation == first.generation, echo.counter >= first.counter, status.pointee.epoch == epoch,
+            !status.pointee.flags.contains(.observes)
+        else { return nil }
+        return max(status.pointee.highestVoted, status.pointee.commitIndex)
+    }
+}

@@ -1,0 +1,62 @@
+// Where the reactor meets the thread that looks up members' names (PROTOCOL §10, addresses).
+import Synchronization
+import TriremeCore
+import TriremeTransport
+
+/// What a member says of itself, as its own copy of the cluster's file has it.
+public struct Introduction: Equatable, Sendable {
+    public var hostName: String?
+    public var adminAddress: String?
+
+    public init(hostName: String? = nil, adminAddress: String? = nil) {
+        self.hostName = hostName
+        self.adminAddress = adminAddress
+    }
+    /// Two words, either of which may be empty. The reader checks them.
+    init(_ bytes: [UInt8]) {
+        let words = bytes.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
+            .map { $0.isEmpty ? nil : String(decoding: $0, as: UTF8.self) }
+        self.init(hostName: words[0], adminAddress: words.count > 1 ? words[1] : nil)
+    }
+    var bytes: [UInt8] { Array("\(hostName ?? "") \(adminAddress ?? "")".utf8) }
+}
+
+public final class AddressDesk: Sendable {
+    private struct State {
+        var told = [[UInt8]](repeating: [], count: Limits.members)
+        /// Where each member was reached when it said that.
+        var addresses = InlineArray<16, UInt32>(repeating: 0)
+        var sought: [(member: ReplicaID, address: UInt32)] = []
+        var tellAt: UInt64 = 0
+    }
+    private static let everyNanoseconds: UInt64 = 1_000_000_000
+    private let own: [UInt8]?
+    private let state = Mutex(State())
+
+    init(_ own: Introduction) { self.own = own == Introduction() ? nil : own.bytes }
+
+    /// What the machine at `address` has said.
+    public func introduction(of member: Int, at address: UInt32) -> Introduction {
+        Introduction(state.withLock { $0.addresses[member] == address ? $0.told[member] : [] })
+    }
+    /// Has the reactor try a silent member at this address, too.
+    public func seek(_ member: Int, at address: UInt32) {
+        state.withLock { $0.sought.append((ReplicaID(member), address)) }
+    }
+
+    /// The reactor's thread.
+    func exchange(_ network: inout UDPNetwork, mayTell: Bool, now: UInt64) {
+        let told = network.introductions
+        var addresses = InlineArray<16, UInt32>(repeating: 0)
+        for member in told.indices { addresses[member] = network.address(of: ReplicaID(member)) }
+        let (sought, isDue) = state.withLock { state in
+            let isDue = mayTell && now >= state.tellAt
+            if isDue { state.tellAt = now + Self.everyNanoseconds }
+            (state.told, state.addresses) = (told, addresses)
+            defer { state.sought = [] }
+            return (state.sought, isDue)
+        }
+        for (member, address) in sought { network.seek(member, at: address) }
+        if isDue, let own { own.withUnsafeBytes { network.multicast(.introduction, $0) } }
+    }
+}

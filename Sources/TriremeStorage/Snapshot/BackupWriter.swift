@@ -1,0 +1,101 @@
+// Writes a backup. A file gets its name when it is whole and durable, and leaves nothing behind otherwise.
+import CTrireme
+import Glibc
+
+final class BackupWriter {
+    private static let partialPrefix = ".trireme-partial-"
+    private let place: BackupPlace
+    private let directory: String
+    private var descriptor: Int32 = -1
+    /// The file's name meanwhile, on a file system that has no unnamed files.
+    private var partial: String?
+
+    init(_ place: BackupPlace) throws(StorageError) {
+        self.place = place
+        let path = place.description
+        directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "./"
+        if case .stream(let given, _) = place {
+            descriptor = fcntl(given, F_DUPFD_CLOEXEC, 0)
+            return
+        }
+        try Backup.checkNew(path)
+        descriptor = trm_file_open_unnamed(directory)
+        if descriptor < 0 { try openPartial() }
+    }
+    deinit {
+        if let partial { unlink(partial) }
+        if descriptor >= 0 { close(descriptor) }
+    }
+
+    /// A writer that was killed leaves its file. It holds no lock on it any more, and the next one removes it.
+    private func openPartial() throws(StorageError) {
+        for name in (try? DirectoryEntries.names(in: directory)) ?? [] where name.hasPrefix(Self.partialPrefix) {
+            let left = open(directory + name, O_RDWR | O_CLOEXEC | O_NOFOLLOW)
+            guard left >= 0 else { continue }
+            if flock(left, LOCK_EX | LOCK_NB) == 0, lseek(left, 0, SEEK_END) > 0 { unlink(directory + name) }
+            close(left)
+        }
+        let name = directory + Self.partialPrefix + String(UInt64.random(in: 0 ... .max), radix: 16)
+        descriptor = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw StorageError(.io, "\(place) cannot be made (\(reason(-errno)))") }
+        partial = name
+        flock(descriptor, LOCK_EX)
+    }
+
+    func write(_ header: BackupHeader) throws(StorageError) {
+        try Backup.withPage { (page) throws(StorageError) in
+            header.encode(to: page)
+            try write(UnsafeRawBufferPointer(page), at: 0)
+        }
+    }
+    /// A stream takes the bytes in the order of their offsets.
+    func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) {
+        var done = 0
+        while done < bytes.count {
+            let (start, count) = (bytes.baseAddress! + done, bytes.count - done)
+            let written =
+                switch place {
+                case .file: pwrite(descriptor, start, count, off_t(offset) + done)
+                case .stream: Glibc.write(descriptor, start, count)
+                }
+            if written < 0 && errno == EINTR { continue }
+            guard written > 0 else { throw failure(errno) }
+            done += written
+        }
+    }
+    private func failure(_ error: Int32) -> StorageError {
+        let isFull = error == ENOSPC || error == EDQUOT
+        return StorageError(
+            isFull ? .full : .io,
+            "\(place) cannot be written whole (\(reason(-error)))" + (isFull ? ": free some room" : ""))
+    }
+
+    func finish() throws(StorageError) {
+        guard case .file(let path) = place else { return }
+        guard fsync(descriptor) == 0 else { throw failure(errno) }
+        if partial == nil, trm_file_name(descriptor, path) != 0 {
+            try Backup.checkNew(path)
+            try copyToPartial()
+        }
+        if let name = partial {
+            let result = trm_file_rename_new(name, path)
+            guard result == 0 else { throw StorageError(.io, "\(path) cannot be made (\(reason(result)))") }
+            partial = nil
+        }
+        try DirectoryEntries.sync(directory)
+    }
+
+    /// The file system has unnamed files, but no links.
+    private func copyToPartial() throws(StorageError) {
+        let unnamed = descriptor
+        defer { close(unnamed) }
+        try openPartial()
+        var offset: off_t = 0
+        while true {
+            let count = sendfile(descriptor, unnamed, &offset, 1 << 30)
+            if count == 0 { break }
+            guard count > 0 || errno == EINTR else { throw failure(errno) }
+        }
+        guard fsync(descriptor) == 0 else { throw failure(errno) }
+    }
+}
