@@ -231,6 +231,8 @@ public struct Configuration: Sendable, Equatable {
     public var readmission: Readmission = .automatic
     /// The operator's word to a cluster of one replica: it goes on without commands that its disk has lost.
     public var skipsLostCommands: Bool = false
+    /// The newest version of the state machine that this replica offers, where it holds a newer one back.
+    package var offeredVersion: UInt16?
 
     public init(
         clusterID: ClusterID, members: [Member], interface: String, group: Group = Group(),

@@ -45,6 +45,7 @@ extension ReactorOptions {
         core.knows = Versions(level: Versions.newestLevel, machine: try Self.version(newestVersion))
         core.offers = core.knows
         if let level = configuration.level { core.offers.level = UInt8(level) }
+        if let version = configuration.offeredVersion { core.offers.machine = min(core.knows.machine, version) }
         let window = configuration.ownWindowBatches
         var engine = EngineSettings(
             core: core, batchBytes: configuration.batchBytes, windowBatches: window,

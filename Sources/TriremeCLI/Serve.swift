@@ -74,6 +74,8 @@ struct Serve: ParsableCommand {
         var configuration = try ClusterFile.load(config)
         configuration.skipsLostCommands = skipLost
         configuration.onDivergence = .refuse
+        // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
+        if let level = configuration.level, level < 7 { configuration.offeredVersion = 2 }
         guard configuration.members.indices.contains(replica) else {
             throw TriremeError(
                 .invalidConfiguration,

@@ -164,9 +164,9 @@ public enum Backup {
         copy.description.cut.timestamp = source.description.cut.timestamp
         copy.description.cut.versions = source.description.cut.versions
         copy.description.checksum = 0
-        try source.forEachBlock(
-            damaged: reader.damaged, read: { (_, into) throws(StorageError) in try reader.read(into: into) }
-        ) { (block, bytes, contentBytes) throws(StorageError) in
+        try source.forEachBlock(damaged: reader.damaged) { (_, into) throws(StorageError) in
+            try reader.read(into: into)
+        } _: { (block, bytes, contentBytes) throws(StorageError) in
             let sum = SnapshotBlock.seal(bytes.baseAddress!, copy.name, number: block, contentBytes: contentBytes)
             copy.description.checksum = SnapshotBlock.chain(copy.description.checksum, sum)
             try device.writeNow(.snapshot(0), at: source.offset(block), UnsafeRawBufferPointer(bytes))

@@ -197,9 +197,9 @@ extension StorageDevice where Self: ~Copyable {
     mutating func readSnapshot(
         _ file: SnapshotFile, _ body: (UnsafeRawBufferPointer, Bool) throws(StorageError) -> Void
     ) throws(StorageError) {
-        try file.forEachBlock(read: { (offset, into) throws(StorageError) in
+        try file.forEachBlock(damaged: nil) { (offset, into) throws(StorageError) in
             try readNow(.snapshot(file.description.file), at: offset, into: into)
-        }) { (block, pages, content) throws(StorageError) in
+        } _: { (block, pages, content) throws(StorageError) in
             try body(
                 UnsafeRawBufferPointer(start: pages.baseAddress! + SnapshotBlock.headerBytes, count: content),
                 block + 1 == file.blocks)

@@ -46,7 +46,7 @@ extension SnapshotFile {
     ///   - read: reads whole pages at an offset of the file; returns how many bytes there were.
     ///   - body: gets each block's number, its pages, and how many bytes of content they hold. The last one comes after the checksum of all.
     func forEachBlock(
-        damaged: ((String) -> StorageError)? = nil,
+        damaged: ((String) -> StorageError)?,
         read: (UInt64, UnsafeMutableRawBufferPointer) throws(StorageError) -> Int,
         _ body: (UInt64, UnsafeMutableRawBufferPointer, Int) throws(StorageError) -> Void
     ) throws(StorageError) {
