@@ -45,7 +45,7 @@ package struct AddressBook: Equatable {
         notes[member] = Note(seatAddress: seatAddress, outdatedEntry: outdatesEntry ? entries[member] : nil)
     }
     package mutating func note(hostName: String, of member: Int) {
-        if HostName.isValid(hostName) { notes[member].hostName = hostName }
+        if hostName != notes[member].hostName, HostName.isValid(hostName) { notes[member].hostName = hostName }
     }
 
     /// Names and addresses at which a silent member is tried.

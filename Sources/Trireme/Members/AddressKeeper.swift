@@ -10,8 +10,10 @@ final class AddressKeeper: @unchecked Sendable {
     private let reactor: Reactor
     private let path: String
     private var book: AddressBook
-    private var saved: String
-    private var last: ReplicaReport
+    private var saved: AddressBook
+    private let isNamed: [Bool]
+    /// A replica that catches up may have a newer file than the changes that it reads.
+    private var wasCurrent = false
     private var lookUpAt: UInt64 = 0
     private var attempts = 0
     private var sought: Set<Int> = []
@@ -20,30 +22,30 @@ final class AddressKeeper: @unchecked Sendable {
         self.reactor = reactor
         path = reactor.options.dataDirectory + "/addresses"
         book = AddressBook(entries: entries, text: Self.read(path))
-        saved = book.text
-        last = reactor.board.report
+        saved = book
+        isNamed = entries.map { HostName.isNeeded($0) }
     }
 
+    /// Allocates nothing while all members are heard at the numbers of the cluster's file.
     func review() {
         let report = reactor.board.report
-        let others = report.members.indices.filter { $0 != report.me }
-        for member in others { note(member, report) }
-        last = report
-        if book.text != saved, !reactor.hasEnded, write(book.text) { saved = book.text }
+        for member in report.members.indices where member != report.me { note(member, report) }
+        wasCurrent = report.readiness == .ready && report.members[report.me].isVoting
+        if book != saved, !reactor.hasEnded, write(book.text) { saved = book }
         guard trm_monotonic_nanoseconds() >= lookUpAt else { return }
-        for member in others where !report.members[member].isHeard { seek(member, report) }
+        for member in report.members.indices where !report.members[member].isHeard { seek(member, report) }
         attempts += 1
         lookUpAt = trm_monotonic_nanoseconds() + Self.lookUpNanoseconds
     }
 
     private func note(_ member: Int, _ report: ReplicaReport) {
         let now = report.members[member]
-        // A replica that catches up may have a newer file than the changes that it reads.
-        let isWitness = last.readiness == .ready && last.members[last.me].isVoting
         let isOther = reactor.options.network.members[member].address != now.seat.address
-        book.note(seatAddress: now.seat.address, of: member, outdatesEntry: isWitness && isOther)
+        book.note(seatAddress: now.seat.address, of: member, outdatesEntry: wasCurrent && isOther)
         guard now.isHeard else { return }
-        if let name = reactor.addresses.introduction(of: member, at: now.address).hostName {
+        if isNamed[member] || now.seat.address != 0,
+            let name = reactor.addresses.introduction(of: member, at: now.address).hostName
+        {
             book.note(hostName: name, of: member)
         }
         if sought.remove(member) != nil {
