@@ -11,7 +11,7 @@ extension ReplicaReport {
         [
             "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
             "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
-            "IsVoting", "HasOtherClusterID",
+            "IsVoting", "IsOfOtherCluster",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -59,7 +59,7 @@ extension ReplicaReport {
             "member0IsVoting",
             "1 while its votes count: it is heard and hears, has forgotten nothing, and its disk works."
         ),
-        ("member0HasOtherClusterID", "1 while it is silent, and datagrams from its address have another clusterID."),
+        ("member0IsOfOtherCluster", "1 while it is silent, and datagrams from its address have another clusterID."),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
