@@ -126,7 +126,7 @@ extension ReplicaHost {
         if isStuck { errand.withdraw() }
         switch errand.outcome ?? (isStuck ? .unknown : nil) {
         case nil: return false
-        // Whoever asks next shall see it in the report.
+        // The call returns only when the report shows the change, so that a repetition finds it.
         case .done: return isStuck || board.report.members[member.index].seat != errand.expected
         case .withdrawn where reactor.hasUnresolvedChange(of: member): throw Self.unknown(member)
         case .withdrawn:

@@ -50,8 +50,9 @@ public struct ReplicaReport: Sendable, Equatable {
         public var seat = Seat()
         /// It was replaced, and its successor has not started yet.
         public var awaitsSuccessor = false
-        /// It has lost its votes. Its seat names its present start already, or a replacement would.
+        /// It has lost its votes.
         public var isNewcomer = false
+        /// Its seat names its present start.
         public var isSeated = false
         /// Where this replica reaches it; 0: its name has no address.
         public var address: UInt32 = 0

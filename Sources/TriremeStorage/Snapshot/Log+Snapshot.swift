@@ -52,7 +52,7 @@ extension Log where Device: ~Copyable {
         snapshot.finish(digest: digest)
         pumpSnapshot()
     }
-    /// Gives it up before ``finishSnapshot(digest:)``. ``isWritingSnapshot`` until what is under way has ended.
+    /// Gives it up before ``finishSnapshot(digest:)``. ``isWritingSnapshot`` holds until the writes in flight have ended.
     public mutating func abandonSnapshot() { snapshot.abandon() }
 
     mutating func pumpSnapshot() {
