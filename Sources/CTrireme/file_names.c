@@ -6,10 +6,12 @@
 #include <unistd.h>
 
 #include "files.h"
+#include "host.h"
 
 int trm_file_mark(const char *path) {
     int descriptor = open(path, O_RDONLY | O_CLOEXEC);  // not a site: the process id serves instead
     if (descriptor < 0) return -errno;
+    trm_close_on_fork(descriptor);
     struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
     if (fcntl(descriptor, F_OFD_SETLK, &lock) == 0) return descriptor;  // not a site: the same
     int error = -errno;

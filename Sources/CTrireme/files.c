@@ -15,6 +15,7 @@
 
 #include "faults_private.h"
 #include "host.h"
+#include "host.h"
 #include "message.h"
 
 static int refuse(int error, const char *what, const char *path, const char *mend, char *message,
@@ -115,6 +116,7 @@ int trm_lock_file(const char *path, uint32_t patience_milliseconds, char *messag
                   size_t message_capacity) {
     int descriptor = TRM_CALL(lock_open, open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     if (descriptor < 0) return refuse(-errno, "open", path, "", message, message_capacity);
+    trm_close_on_fork(descriptor);
     const uint32_t step_milliseconds = 10;
     for (uint32_t waited = 0;; waited += step_milliseconds) {
         if (TRM_CALL(lock_take, flock(descriptor, LOCK_EX | LOCK_NB)) == 0) return descriptor;

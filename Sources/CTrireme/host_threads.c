@@ -116,7 +116,7 @@ int trm_thread_start(trm_thread *thread, void (*body)(void *), void *argument, i
     error = pthread_attr_init(&attributes);
     if (error == 0) {
         // Set before the start: a thread's first page faults decide where its stack lies.
-        error = pthread_attr_setaffinity_np(&attributes, sizeof mask, &mask);
+        if (cpu != TRM_CPU_INHERIT) error = pthread_attr_setaffinity_np(&attributes, sizeof mask, &mask);
         if (error == 0) error = pthread_attr_setsigmask_np(&attributes, &blocked);
         if (error == 0) error = TRM_CALL_CODE(thread_create, pthread_create(&handle, &attributes, run, s));
         pthread_attr_destroy(&attributes);

@@ -12,6 +12,7 @@
 
 #include "message.h"
 #include "faults_private.h"
+#include "host.h"
 #include "net.h"
 
 #ifndef UDP_SEGMENT
@@ -169,6 +170,7 @@ int trm_udp_open(const trm_udp_options *options, char *message, size_t message_c
         trm_say(message, message_capacity, "Cannot make a UDP socket: %s.", strerror(-error));
         return error;
     }
+    trm_close_on_fork(descriptor);
     // Buffers before joining: nothing arrives before there is room for it.
     size_buffers(descriptor, options);
     int error = set_up_multicast(descriptor, options, r);

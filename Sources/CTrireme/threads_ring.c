@@ -99,6 +99,7 @@ int trm_threads_update(trm_threads *threads, unsigned index, int descriptor) {
     if (index >= threads->slot_count) return -EINVAL;
     int own = descriptor < 0 ? -1 : TRM_CALL(file_duplicate, fcntl(descriptor, F_DUPFD_CLOEXEC, 0));
     if (descriptor >= 0 && own < 0) return -errno;
+    if (own >= 0) trm_close_on_fork(own);
     trm_slot *slot = &threads->slots[index];
     if (slot->is_watched) {
         // Closing is not enough: epoll watches a file until its last descriptor is closed.

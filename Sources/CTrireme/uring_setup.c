@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "faults_private.h"
+#include "host.h"
 #include "message.h"
 #include "uring_private.h"
 
@@ -142,6 +143,9 @@ int trm_uring_create(trm_ring *ring, const trm_ring_options *options, char *mess
     }
     if (error < 0) return error;
     ring->enter_descriptor = ring->uring.ring_fd;
+    // The ring holds its registered files, and its descriptor and its mappings each hold the ring.
+    trm_close_on_fork(ring->uring.ring_fd);
+    io_uring_ring_dontfork(&ring->uring);
     if (!kernel_suffices(ring, options)) {
         explain_here(-ENOSYS, message, message_capacity);
         return undo(ring, -ENOSYS);

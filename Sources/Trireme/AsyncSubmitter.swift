@@ -24,6 +24,7 @@ final class AsyncSubmitter: @unchecked Sendable {
     }
     private let lock = Mutex(())
     private var state = State()
+    private let isPosted = Atomic(false)
 
     /// The client can only be made once this object can be told of its replies.
     func attach(_ client: consuming Client) {
@@ -118,21 +119,31 @@ final class AsyncSubmitter: @unchecked Sendable {
         }
     }
 
-    // MARK: The reactor's thread
+    // MARK: Replies
 
-    /// Replies have arrived, or the replica has ended.
-    func replied() {
+    /// What the reactor calls when replies have arrived, or the replica has ended. The relay's thread then resumes the tasks.
+    func onReplies(through relay: Relay) -> @Sendable () -> Void {
+        let job: Relay.Job = { [self] in
+            _ = isPosted.exchange(false, ordering: .acquiringAndReleasing)
+            replied()
+        }
+        return { [self] in
+            if !isPosted.exchange(true, ordering: .acquiringAndReleasing) { relay.post(job) }
+        }
+    }
+
+    private func replied() {
         var done: [(Submission, Result<[UInt8], TriremeError>)] = []
         lock.withLock { _ in
             guard let held = state.held else { return }
-            var refused: [Submission] = []
-            held.client.poll(
-                unknown: { done.append((Self.submission($0), .failure(.unanswerable))) },
-                refused: { refused.append(Self.submission($0)) },
-                { done.append((Self.submission($0), .success(Array($1)))) })
-            for submission in refused { done.append((submission, .failure(held.client.refusal))) }
-            guard !held.client.isStopped else {
-                held.client.giveUp { done.append((Self.submission($0), .failure(.endedUnderWay))) }
+            let hasEnded = held.client.isStopped
+            held.client.collect { tag, outcome in
+                switch outcome {
+                case .reply(let bytes): done.append((Self.submission(tag), .success(Array(bytes))))
+                case .refused(let error), .unknown(let error): done.append((Self.submission(tag), .failure(error)))
+                }
+            }
+            guard !hasEnded else {
                 state.queue.removeAll { submission in
                     done.append((submission, .failure(.ended)))
                     return true

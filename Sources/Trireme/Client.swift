@@ -1,11 +1,12 @@
 // The fast way to a replica: submit and poll, without allocation, for one thread.
 import CTrireme
+import TriremeCore
 import TriremeRuntime
 
 /// Submits commands to one replica and takes the replies.
 ///
-/// For one thread at a time. ``submit(_:tag:)-(RawSpan,_)`` copies the command once, into the batch that leaves next. Replies come in
-/// the order of submission through ``poll(limit:unknown:refused:_:)``, once their commands were executed in the order that all replicas agree on.
+/// For one thread at a time; it can move to another one. ``send(_:tag:_:)-(RawSpan,_,_)`` copies the command once, into the batch that leaves next.
+/// Each tag comes back exactly once with its ``Outcome``, in the order of submission.
 /// A client that was made with ``ReplyDurability/quorumPlus(_:)`` gets them once so many more members hold the commands.
 ///
 /// A client keeps its replica running, as a reference to ``Replica`` does. When the replica ends all the same, what is unanswered has an
@@ -13,19 +14,18 @@ import TriremeRuntime
 ///
 /// ```swift
 /// var client = try replica.client()
-/// try client.submit(command.span.bytes, tag: 42)
-/// while client.outstanding > 0 {
-///     try client.wait()
-///     client.poll { tag, reply in print(tag, Array(reply)) }
-/// }
+/// client.send(command.span.bytes, tag: 42) { tag, outcome in print(tag, outcome) }
+/// client.collectAll { tag, outcome in print(tag, outcome) }
 /// ```
-public struct Client: ~Copyable {
+public struct Client: ~Copyable, @unchecked Sendable {
     @usableFromInline let port: ClientPort
     @usableFromInline var tags: TagQueue
     var capacity: Int { tags.capacity }
     private let largest: Int
     /// The replica, which runs as long as this client is there.
     private let replica: AnyObject?
+    /// Told when a poll has had no closure for a tag.
+    private let onDroppedTags: (@Sendable () -> Void)?
     /// Commands that were submitted and not answered yet.
     public var outstanding: Int { tags.count }
 
@@ -34,7 +34,11 @@ public struct Client: ~Copyable {
     /// The tags take 16 bytes each.
     static let outstandingRange = 1...1 << 24
 
-    package init(port: ClientPort, capacity: Int, largestCommandBytes: Int, keeping replica: AnyObject? = nil) {
+    package init(
+        port: ClientPort, capacity: Int, largestCommandBytes: Int, keeping replica: AnyObject? = nil,
+        onDroppedTags: (@Sendable () -> Void)? = nil
+    ) {
+        self.onDroppedTags = onDroppedTags
         self.port = port
         largest = largestCommandBytes
         self.replica = replica
@@ -116,9 +120,11 @@ public struct Client: ~Copyable {
     /// Whether a command of so many bytes is taken at present.
     private func check(_ bytes: Int) throws(TriremeError) {
         guard bytes <= largest else {
+            let fitsLargerBatch = bytes <= Limits.batchBytesMaximum - Limits.headerBytes - 8
             throw TriremeError(
                 .commandTooLarge,
-                "a command of \(bytes) bytes was submitted; one batch holds at most \(largest): split it, or raise batchBytes"
+                "a command of \(bytes) bytes was submitted; one batch holds at most \(largest): split it"
+                    + (fitsLargerBatch ? ", or raise batchBytes" : " into several commands")
             )
         }
         if let refusal = port.refusal { throw error(refusal) }
@@ -126,7 +132,7 @@ public struct Client: ~Copyable {
 
     /// Submits one command. While the replica is overloaded the thread sleeps until there is room.
     ///
-    /// - Parameter reply: takes replies that arrive meanwhile.
+    /// - Parameter reply: takes replies that arrive meanwhile. Commands without a reply are dropped: ``send(_:tag:_:)-(RawSpan,_,_)`` reports those too.
     /// - Throws: as ``submit(_:tag:)-(RawSpan,_)``, but never `overloaded`.
     public mutating func submitWaiting(
         _ command: borrowing RawSpan, tag: UInt64, _ reply: (UInt64, UnsafeRawBufferPointer) -> Void
@@ -143,13 +149,16 @@ public struct Client: ~Copyable {
                 return try submit(command, tag: tag)
             } catch {
                 guard error.code == .overloaded else { throw error }
-                if poll(reply) > 0 { continue }
-                // With as many outstanding as may be, a free buffer does not help.
-                let isFull = outstanding == capacity
-                _ = port.sleep(until: .max, wantsBuffer: !isFull) {
-                    port.hasReplies || !isFull && port.hasBuffer || port.refusal != nil
-                }
+                if poll(reply) == 0 { awaitRoom() }
             }
+        }
+    }
+    /// Sleeps until a buffer is free, or something else has happened.
+    func awaitRoom() {
+        // With as many outstanding as may be, a free buffer does not help.
+        let isFull = outstanding == capacity
+        _ = port.sleep(until: .max, wantsBuffer: !isFull) {
+            port.hasReplies || !isFull && port.hasBuffer || port.refusal != nil
         }
     }
 
@@ -178,7 +187,8 @@ public struct Client: ~Copyable {
     /// - Parameters:
     ///   - limit: how many at most.
     ///   - unknown: takes the tags of commands whose outcome stays unknown though the replica lives: it fell behind so far that
-    ///     it took over another one's state, in which they may be executed or not; or nothing was decided for too long.
+    ///     it took over another one's state, in which they may be executed or not; or nothing was decided for too long; or the state
+    ///     machine's reply was of no use.
     ///   - refused: takes the tags of commands that were not executed and will not be: they were submitted when the replica's log had
     ///     no room any more (``TriremeError/Code/diskFull``), or when something that comes before them was lost
     ///     (``TriremeError/Code/damagedLog``), or while nothing was decided (``TriremeError/Code/unavailable``).
@@ -186,35 +196,57 @@ public struct Client: ~Copyable {
     /// - Returns: how many there were.
     @discardableResult @inlinable @inline(__always)
     public mutating func poll(
-        limit: Int = .max, unknown: (UInt64) -> Void = { _ in }, refused: (UInt64) -> Void = { _ in },
+        limit: Int = .max, unknown: (UInt64) -> Void, refused: (UInt64) -> Void,
         _ body: (UInt64, UnsafeRawBufferPointer) -> Void
     ) -> Int {
         var reader = port.read(limit: min(limit, tags.count))
         while let (result, run) = reader.next() {
             switch result {
             case .executed(let reply): tags.removeFirst(run) { body($0, reply) }
-            case .unknown: tags.removeFirst(run, unknown)
+            case .unknown, .faulty: tags.removeFirst(run, unknown)
             case .refused, .damaged, .standstill: tags.removeFirst(run, refused)
             }
         }
         return port.finish(&reader)
     }
 
-    /// Hands out the tags of all that is unanswered. The replica has ended.
-    mutating func giveUp(_ body: (UInt64) -> Void) { tags.removeFirst(outstanding, body) }
+    /// Takes replies, and drops the tags of commands without one. The replica logs that once. Prefer ``collect(limit:waitingAtMost:_:)``.
+    @discardableResult @inlinable @inline(__always)
+    public mutating func poll(limit: Int = .max, _ body: (UInt64, UnsafeRawBufferPointer) -> Void) -> Int {
+        var hasDropped = false
+        defer { if hasDropped { noteDroppedTags() } }
+        return poll(limit: limit, unknown: { _ in hasDropped = true }, refused: { _ in hasDropped = true }, body)
+    }
+    /// Drops the tags of refused commands only.
+    @discardableResult @inlinable @inline(__always)
+    public mutating func poll(
+        limit: Int = .max, unknown: (UInt64) -> Void, _ body: (UInt64, UnsafeRawBufferPointer) -> Void
+    ) -> Int {
+        var hasDropped = false
+        defer { if hasDropped { noteDroppedTags() } }
+        return poll(limit: limit, unknown: unknown, refused: { _ in hasDropped = true }, body)
+    }
+    /// Drops the tags of commands with an unknown outcome only.
+    @discardableResult @inlinable @inline(__always) @_disfavoredOverload
+    public mutating func poll(
+        limit: Int = .max, refused: (UInt64) -> Void, _ body: (UInt64, UnsafeRawBufferPointer) -> Void
+    ) -> Int {
+        var hasDropped = false
+        defer { if hasDropped { noteDroppedTags() } }
+        return poll(limit: limit, unknown: { _ in hasDropped = true }, refused: refused, body)
+    }
+    @usableFromInline func noteDroppedTags() { onDroppedTags?() }
 
     /// Whether the replica has ended: ``outstanding`` commands then have an unknown outcome, once a last
     /// ``poll(limit:unknown:refused:_:)`` found nothing more.
     public var isStopped: Bool { port.isClosed }
 
-    /// Why commands are refused at present; of those that were refused a moment ago, the disk was full.
-    var refusal: TriremeError { error(port.refusal ?? .standstill) }
     private func error(_ refusal: ClientPort.Refusal) -> TriremeError {
         switch refusal {
         case .ended: .ended
         case .diskFull: .diskFull
         case .damaged: .damaged
-        case .standstill: .undecided(port.standstill?.sentence)
+        case .standstill: .undecided(port.standstill)
         }
     }
 }

@@ -34,6 +34,7 @@ extension Configuration {
         if let windowBatches { try Self.check("windowBatches", windowBatches, Self.windowBatchesAllowed) }
         try Self.check("refuseAfterMilliseconds", refuseAfterMilliseconds, Self.refuseAfterMillisecondsAllowed)
         try Self.check("partitions", partitions, 1...PartitionRouter.partitionsMaximum)
+        try Self.check("maximumReplyBytes", maximumReplyBytes, 1...1 << 31)
         if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }

@@ -187,6 +187,13 @@ public struct Configuration: Sendable, Equatable {
     /// at every replica.
     public var partitions: Int = 1
     public var execution: Execution = .automatic
+    /// Where this replica's threads run. Replicas of one cluster may differ.
+    public var placement: ThreadPlacement = .automatic
+    /// Whether a batch's commands fail with `outcomeUnknown` where the state machine finishes some of their replies and not all. Otherwise the
+    /// last ones get empty replies, and the replica logs it.
+    public var strictReplies: Bool = false
+    /// Most bytes of one reply, up to 2 GiB. A command with a larger one is executed, and fails with `outcomeUnknown`.
+    public var maximumReplyBytes: Int = Configuration.defaultMaximumReplyBytes
     /// How many members a sequencer names, in its round and durably, that alone decide in it; 0: nobody is named, any `Q2` decides
     /// (PROTOCOL §14; Flexible Paxos, section 7). A later sequencer then needs no `Q1`, but a majority with a member of every `Q2` among those. Needs
     /// `Q1` of more than half the members, and classic rounds; a fast round names nobody.
@@ -249,6 +256,7 @@ public struct Configuration: Sendable, Equatable {
     /// Most bytes of one command: a batch less its header and the command's own.
     package var largestCommandBytes: Int { batchBytes - Limits.headerBytes - 8 }
 
+    package static let defaultMaximumReplyBytes = 1 << 30
     /// With so many members votes that go to the sequencer first save processor time: `make bench-votes`.
     package static let gatheringMembers = 13
     package var ownWindowBatches: Int { windowBatches ?? Self.defaultWindowBatches(durability) }

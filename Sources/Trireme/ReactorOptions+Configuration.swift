@@ -86,6 +86,10 @@ extension ReactorOptions {
         let network = UDPNetworkOptions(
             origin: origin, members: addresses, interface: configuration.interface,
             multicastAddress: try Self.address(configuration.group.address), port: configuration.group.port)
+        // Where only their number is known, a host has members that follow each other.
+        let neighbours =
+            replicasHere.map { count in Array(0..<count).map { replica / count * count + $0 } }
+            ?? configuration.neighbours(of: replica)
         self.init(
             engine: engine, network: network,
             identity: LogIdentity(
@@ -93,9 +97,9 @@ extension ReactorOptions {
                 replica: ReplicaID(replica)),
             geometry: geometry, logOptions: LogOptions(), isDurable: isDurable, dataDirectory: dataDirectory,
             format: format,
-            placement: .standard(
-                HostProcessor.here, quota: ContainerLimits.here.processors,
-                replicasHere: replicasHere ?? Self.replicasHere(configuration), replica: replica),
+            placement: try Placement(
+                configuration.placement, host: HostProcessor.here, quota: ContainerLimits.here.processors,
+                replica: replica, neighbours: neighbours),
             countersPath: countersPath)
         if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
         partitions = configuration.partitions
@@ -111,7 +115,6 @@ extension ReactorOptions {
             case .uring: UInt32(TRM_IO_URING)
             case .threads: UInt32(TRM_IO_THREADS)
             }
-        tell = { line in logger.log(level: line.isWarning ? .warning : .info, "\(line.text)") }
     }
 
     /// How the state machine's commands are executed here. The engine needs more buffers where other threads may do it.
@@ -123,11 +126,6 @@ extension ReactorOptions {
 
     /// What `durability: memory` keeps of the latest records, in bytes.
     private static var memoryRetentionBytes: Int { 64 << 20 }
-
-    /// Members that share this machine, as far as their addresses tell.
-    private static func replicasHere(_ configuration: Configuration) -> Int {
-        configuration.members.filter { $0.address.hasPrefix("127.") }.count
-    }
 
     static func version(_ newest: Int) throws(TriremeError) -> UInt16 {
         guard newest > 0, let version = UInt16(exactly: newest) else {

@@ -1,6 +1,5 @@
 // A state of the cluster in a file, and new clusters that begin with one.
 import Logging
-import Synchronization
 import TriremeRuntime
 import TriremeStorage
 
@@ -13,6 +12,24 @@ public struct BackupSummary: Sendable, Equatable {
     public let timestamp: UInt64
     /// The state machine's digest; `nil` in a backup from below level 7.
     public let digest: UInt64?
+    private let checksum: UInt32
+
+    init(_ backup: BackupDescription) {
+        clusterID = ClusterID(backup.owner.cluster)!
+        (slot, timestamp, digest, checksum) = (backup.slot, backup.timestamp, backup.digest, backup.checksum)
+    }
+
+    /// Draws an identity for a new cluster that begins with this backup. Each call draws another one: give all members the same.
+    public func drawClusterID() -> ClusterID { ClusterID(LogIdentity.drawCluster(backupChecksum: checksum))! }
+}
+
+/// A backup that was just written.
+public struct WrittenBackup: Sendable, Equatable {
+    public let summary: BackupSummary
+    /// The ``Configuration/clusterID`` that ``Replica/restore(_:id:dataDirectory:from:)`` wants with this file.
+    public let newClusterID: ClusterID
+    /// The file has the state after this slot.
+    public var slot: UInt64 { summary.slot }
 }
 
 extension Replica {
@@ -22,8 +39,42 @@ extension Replica {
     ///
     /// - Parameter allowStale: take what this replica has executed, without asking the others.
     /// - Throws: ``TriremeError`` with one sentence: `unavailable` where no quorum confirms that the state is current, `storage` or `diskFull` where
-    ///   the file cannot be written, `stopped` where the replica ends or the task is cancelled.
+    ///   the file cannot be written, `stateMachine` where its snapshot throws, `stopped` where the replica ends or the task is cancelled.
+    @discardableResult
+    public func backup(to path: String, allowStale: Bool = false) async throws(TriremeError) -> WrittenBackup {
+        let path = absolute(path)
+        do {
+            let summary = BackupSummary(try await writeBackup(to: path, allowStale: allowStale))
+            return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID())
+        } catch {
+            throw Wording.library(directory: path).of(error)
+        }
+    }
+    /// The same without a result, as the first releases had it.
+    @_disfavoredOverload
     public func backup(to path: String, allowStale: Bool = false) async throws(TriremeError) {
+        let _: WrittenBackup = try await backup(to: path, allowStale: allowStale)
+    }
+
+    /// Writes a snapshot of what this replica has executed, so that the next start has less to execute. Returns when it is durable.
+    ///
+    /// - Returns: the snapshot's slot.
+    /// - Throws: `invalidConfiguration` for a replica in memory, `stateMachine` where its snapshot throws, `diskFull`, or `stopped` where the
+    ///   replica ends or the task is cancelled.
+    @discardableResult
+    public func snapshot() async throws(TriremeError) -> UInt64 {
+        guard isDurable else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "durability is memory, so no snapshot outlives this process: call backup(to:), or set durability to disk"
+            )
+        }
+        let request = host.askForSnapshot()
+        while try !host.hasSnapshot(request) { try await pause() }
+        return board.report.snapshotSlot
+    }
+
+    private func writeBackup(to path: String, allowStale: Bool) async throws(TriremeError) -> BackupDescription {
         try host.checkBackupSource()
         do { try Backup.checkNew(path) } catch { throw TriremeError(RuntimeError(error)) }
         if !allowStale {
@@ -32,18 +83,17 @@ extension Replica {
         }
         var image: MemorySnapshot?
         if isDurable {
-            let request = host.askForSnapshot()
-            while try !host.hasSnapshot(request) { try await pause() }
+            try await snapshot()
         } else {
             let errand = try host.beginImage()
             while try !host.hasImage(errand) { try await pause() }
             image = errand.image
         }
-        let cancellation = Cancellation()
+        let cancellation = Flag()
         let result = await withTaskCancellationHandler {
             await awayFromTasks { [image, dataDirectory] in
                 Result { () throws(StorageError) in
-                    let goesOn: Backup.Progress = { _, _ in !cancellation.isSet.load(ordering: .relaxed) }
+                    let goesOn: Backup.Progress = { _, _ in !cancellation.isSet }
                     guard let image else {
                         return try Backup.writeNewest(of: dataDirectory, to: .file(path), progress: goesOn)
                     }
@@ -51,16 +101,16 @@ extension Replica {
                 }
             }
         } onCancel: {
-            cancellation.isSet.store(true, ordering: .relaxed)
+            cancellation.set()
         }
-        do { _ = try result.get() } catch { throw TriremeError(RuntimeError(error)) }
+        do { return try result.get() } catch { throw TriremeError(RuntimeError(error)) }
     }
-    private final class Cancellation: Sendable { let isSet = Atomic(false) }
 
     private func pause() async throws(TriremeError) {
-        guard !hasEnded else { throw TriremeError(.stopped, "the replica has ended; no backup was written") }
+        guard !hasEnded else { throw TriremeError(.stopped, "the replica has ended before it had written its state") }
         do { try await Task.sleep(for: .milliseconds(10)) } catch {
-            throw TriremeError(.stopped, "the backup was cancelled; no file was written", cause: error)
+            throw TriremeError(
+                .stopped, "the task was cancelled before the replica had written its state", cause: error)
         }
     }
 
@@ -72,12 +122,9 @@ extension Replica {
             Result { () throws(StorageError) in try Backup.check(.file(path)) { _, _ in true } }
         }
         do {
-            let found = try result.get()
-            return BackupSummary(
-                clusterID: ClusterID(found.owner.cluster)!, slot: found.slot, timestamp: found.timestamp,
-                digest: found.digest)
+            return BackupSummary(try result.get())
         } catch {
-            throw TriremeError(RuntimeError(error))
+            throw Wording.library(directory: path).of(TriremeError(RuntimeError(error)))
         }
     }
 
@@ -85,8 +132,8 @@ extension Replica {
     /// any of them starts; then start them without `format`.
     ///
     /// - Parameters:
-    ///   - configuration: of the new cluster: with as many `partitions` as the old one had, and a `clusterID` that ends in the backup's checksum. The
-    ///     error of one that does not names one.
+    ///   - configuration: of the new cluster: with as many `partitions` as the old one had, and a `clusterID` that belongs to the backup:
+    ///     ``WrittenBackup/newClusterID``, or one from ``BackupSummary/drawClusterID()``.
     ///   - dataDirectory: absent or empty.
     public static func restore(
         _ configuration: Configuration, id: Int, dataDirectory: String, from path: String
@@ -96,7 +143,7 @@ extension Replica {
                 try ReplicaHost.restore(configuration, replica: id, dataDirectory: dataDirectory, from: .file(path))
             }
         }
-        _ = try result.get()
+        _ = try result.mapError(Wording.library(directory: dataDirectory).of).get()
     }
 }
 
@@ -141,6 +188,9 @@ extension ReplicaHost {
     }
     package func hasSnapshot(_ request: UInt64) throws(TriremeError) -> Bool {
         let report = board.report
+        guard request > report.snapshotFailures.lastRequest else {
+            throw TriremeError(.stateMachine, report.snapshotFailures.sentence)
+        }
         guard report.snapshotRequest >= request || !report.isSnapshotRefused else {
             throw TriremeError(.diskFull, "the replica's disk has no room for a snapshot; free some, and try again")
         }
@@ -148,6 +198,7 @@ extension ReplicaHost {
     }
     package func hasImage(_ errand: ImageErrand) throws(TriremeError) -> Bool {
         guard errand.image == nil, errand.isGivenUp else { return errand.image != nil }
+        if let failure = errand.failure { throw TriremeError(.stateMachine, failure) }
         throw TriremeError(
             .unavailable,
             "this replica waits for a snapshot or a batch, and has no whole state meanwhile: ask another one")

@@ -41,8 +41,9 @@ extension Replica {
         let change = try asked.get()
         await Self.pause(ReplicaHost.settlingMilliseconds)
         guard !Task.isCancelled else { throw TriremeError(.stopped, "the task was cancelled; nothing was changed") }
-        guard let errand = try host.begin(change, force: force) else { return }
-        while try !host.isDone(errand) {
+        guard let errand = try wording.errors({ () throws(TriremeError) in try host.begin(change, force: force) })
+        else { return }
+        while try !wording.errors({ () throws(TriremeError) in try host.isDone(errand) }) {
             if Task.isCancelled { errand.withdraw() }
             await Self.pause(10)
         }
@@ -122,7 +123,7 @@ extension ReplicaHost {
 
     package func isDone(_ errand: SeatErrand) throws(TriremeError) -> Bool {
         let member = errand.change.member
-        let isStuck = hasEnded || board.report.readiness == .hung
+        let isStuck = hasEnded || board.report.isUnresponsive
         if isStuck { errand.withdraw() }
         switch errand.outcome ?? (isStuck ? .unknown : nil) {
         case nil: return false
@@ -158,7 +159,7 @@ extension ReplicaHost {
         guard report.members.indices.contains(member) else {
             throw TriremeError(.invalidArgument, "\(member) is no member; they are 0 to \(report.members.count - 1)")
         }
-        guard report.readiness != .hung, report.readiness != .ended else {
+        guard !report.isUnresponsive, report.readiness != .ended else {
             return "this replica cannot tell, since \(report.reason): ask another one"
         }
         var rest = report.voters

@@ -22,6 +22,8 @@ public struct SurvivingState: Sendable, Equatable {
     public var isDamaged: Bool
     /// This member refused its clients, since its state differed from a majority's. Another member's directory is the better one.
     public var hasDiverged = false
+    /// So many slots after ``slot`` are here, and are left out because of `beforeSlot`.
+    public var slotsLeftOut: UInt64 = 0
 }
 
 extension Replica {
@@ -33,16 +35,18 @@ extension Replica {
     ///   - dataDirectory: of a member that does not run.
     ///   - stateMachine: in its initial state; brought to the end of what the directory holds.
     ///   - path: of the file. It appears when it is whole and durable.
+    ///   - beforeSlot: leaves out this slot and all later ones, such as one on which the state machine traps.
     ///   - acceptsLoss: is told how far that is, before anything is executed. Where it says no, no file is written.
     /// - Returns: an identity that the new cluster may have; others are refused. `nil` where the loss was not accepted.
     /// - Throws: ``TriremeError`` with one sentence: `locked` while a replica runs there, `dataDirectory` where nothing is to be had,
     ///   `wrongCluster`, `damagedLog`, `invalidConfiguration`, `storage` or `diskFull`.
     @discardableResult
-    public static func recover<Machine: StateMachine & ~Copyable & Sendable>(
-        _ configuration: Configuration, dataDirectory: String, stateMachine: consuming Machine, to path: String,
+    public static func recover<Machine: StateMachine & ~Copyable>(
+        _ configuration: Configuration, dataDirectory: String, stateMachine: consuming sending Machine, to path: String,
+        beforeSlot: UInt64? = nil,
         acceptsLoss: @escaping @Sendable (SurvivingState) -> Bool
     ) async throws(TriremeError) -> ClusterID? {
-        try await recover(configuration, dataDirectory, StateMachines(stateMachine), path, acceptsLoss)
+        try await recover(configuration, dataDirectory, StateMachines(stateMachine), path, beforeSlot, acceptsLoss)
     }
 
     /// The same with a state in parts that execute side by side: ``PartitionedStateMachine``.
@@ -51,26 +55,41 @@ extension Replica {
     @discardableResult
     public static func recover<Machine: PartitionedStateMachine & ~Copyable & Sendable>(
         _ configuration: Configuration, dataDirectory: String, partition: (Int) -> Machine, to path: String,
+        beforeSlot: UInt64? = nil,
         acceptsLoss: @escaping @Sendable (SurvivingState) -> Bool
     ) async throws(TriremeError) -> ClusterID? {
         try configuration.validate()
         let machine = StateMachines(partitions: configuration.partitions, partition)
-        return try await recover(configuration, dataDirectory, machine, path, acceptsLoss)
+        return try await recover(configuration, dataDirectory, machine, path, beforeSlot, acceptsLoss)
+    }
+
+    /// The same with partitions that are not `Sendable`.
+    @discardableResult
+    public static func recover<Machine: PartitionedStateMachine & ~Copyable>(
+        _ configuration: Configuration, dataDirectory: String, partition: (Int) -> sending Machine, to path: String,
+        beforeSlot: UInt64? = nil, acceptsLoss: @escaping @Sendable (SurvivingState) -> Bool
+    ) async throws(TriremeError) -> ClusterID? {
+        try configuration.validate()
+        let machine = StateMachines(partitions: configuration.partitions, partition)
+        return try await recover(configuration, dataDirectory, machine, path, beforeSlot, acceptsLoss)
     }
 
     private static func recover(
         _ configuration: Configuration, _ dataDirectory: String, _ machine: StateMachines, _ path: String,
-        _ acceptsLoss: @escaping @Sendable (SurvivingState) -> Bool
+        _ beforeSlot: UInt64?, _ acceptsLoss: @escaping @Sendable (SurvivingState) -> Bool
     ) async throws(TriremeError) -> ClusterID? {
         let handed = Handed(machine: machine)
+        let (dataDirectory, path) = (absolute(dataDirectory), absolute(path))
         let result = await awayFromTasks {
             Result { () throws(TriremeError) in
                 try ReplicaHost.recover(
                     configuration, dataDirectory: dataDirectory, machine: handed.machine, to: path,
-                    acceptsLoss: acceptsLoss)
+                    beforeSlot: beforeSlot, acceptsLoss: acceptsLoss)
             }
         }
-        return try result.get().flatMap { ClusterID($0.drawClusterID()) }
+        return try result.mapError(Wording.library(directory: dataDirectory).of).get().flatMap {
+            ClusterID($0.drawClusterID())
+        }
     }
     /// Nobody else touches the state machine.
     private struct Handed: @unchecked Sendable { let machine: StateMachines }
@@ -80,7 +99,8 @@ extension ReplicaHost {
     /// - Returns: what was written; `nil` where the loss was not accepted.
     package static func recover(
         _ configuration: Configuration, dataDirectory: String, machine: StateMachines, to path: String,
-        progress: @escaping LastState.Progress = { _, _, _ in }, acceptsLoss: (SurvivingState) -> Bool
+        beforeSlot: UInt64? = nil, progress: @escaping LastState.Progress = { _, _, _ in },
+        acceptsLoss: (SurvivingState) -> Bool
     ) throws(TriremeError) -> BackupDescription? {
         let quorums = try configuration.validatedQuorums()
         try check(machine, configuration)
@@ -103,11 +123,14 @@ extension ReplicaHost {
             core.knows.machine = try ReactorOptions.version(machine.newestVersion)
             var settings = EngineSettings(core: core)
             settings.acceptsLossyRestore = configuration.acceptsLossyRestore
-            var last = try LastState(directory, settings, progress: progress)
+            var last = try LastState(directory, settings, before: beforeSlot ?? .max, progress: progress)
             guard last.cut.timestamp > 0 else {
                 throw StorageError(
                     .unformatted,
-                    "data directory \(dataDirectory): it holds no command that could be executed; name the directory of another member"
+                    "data directory \(dataDirectory): it holds no command "
+                        + (last.slotsLeftOut > 0
+                            ? "before slot \(beforeSlot ?? 0); name a later slot, or begin an empty cluster"
+                            : "that could be executed; name the directory of another member")
                 )
             }
             guard acceptsLoss(SurvivingState(last)) else { return nil }
@@ -139,6 +162,7 @@ extension SurvivingState {
     init(_ last: borrowing LastState) {
         self.init(
             member: last.member.index, slot: last.slot, timestamp: last.cut.timestamp, votedSlots: last.votedSlots,
-            slotsBehindGap: last.slotsBehindGap, isDamaged: last.isDamaged, hasDiverged: last.hasDiverged)
+            slotsBehindGap: last.slotsBehindGap, isDamaged: last.isDamaged, hasDiverged: last.hasDiverged,
+            slotsLeftOut: last.slotsLeftOut)
     }
 }

@@ -19,8 +19,8 @@ extension Replica {
     /// - Throws: `invalidArgument` where no state is known to be better, `unavailable` where no donor is heard, `stopped` where the replica
     ///   ends or the task is cancelled.
     public func resync(from donor: Int? = nil) async throws(TriremeError) {
-        let before = try host.beginResync(from: donor)
-        while try !host.hasResynced(since: before) {
+        let before = try wording.errors { () throws(TriremeError) in try host.beginResync(from: donor) }
+        while try !wording.errors({ () throws(TriremeError) in try host.hasResynced(since: before) }) {
             do { try await Task.sleep(for: .milliseconds(10)) } catch {
                 throw TriremeError(.stopped, "nobody waits for the resync any more; it goes on", cause: error)
             }

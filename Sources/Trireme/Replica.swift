@@ -1,4 +1,5 @@
 // What a service embeds: one replica of its state machine.
+import CTrireme
 import Logging
 import Synchronization
 import TriremeRuntime
@@ -20,6 +21,7 @@ public final class Replica: Sendable {
     private let logger: Logger
     let dataDirectory: String
     let isDurable: Bool
+    var wording: Wording { .library(directory: dataDirectory) }
 
     /// Opens the data directory, recovers from it, and joins the others. Returns once the replica runs, which does not mean that
     /// a quorum of them does. A task that is cancelled meanwhile gives the start up.
@@ -27,20 +29,21 @@ public final class Replica: Sendable {
     /// - Parameters:
     ///   - configuration: the same at every replica.
     ///   - id: which of its members this is.
-    ///   - dataDirectory: this replica's own; locked while it runs.
+    ///   - dataDirectory: this replica's own; locked while it runs. A relative path counts from the present working directory.
     ///   - format: the operator's word that this identity is new: an absent or empty directory is prepared. Without it an
     ///     unformatted directory is refused, since a lost directory is amnesia and not a fresh start (PROTOCOL §9).
     ///   - joins: the operator's word that this member has run before and that its data is lost, with its machine perhaps: an absent or empty
     ///     directory is prepared. The replica fetches the state from the others, and its votes count once all of them have told it what binds it.
-    ///   - stateMachine: in its initial state; restored from the snapshot where there is one.
-    ///   - logger: takes what an operator should know: who orders, which members are silent, what is wrong and how to mend it.
+    ///   - stateMachine: in its initial state; restored from the snapshot where there is one. It need not be `Sendable`.
+    ///   - logger: takes what an operator should know: who orders, which members are silent, what is wrong and how to fix it. A thread of its own
+    ///     calls it, so a slow one delays no command.
     ///   - onFailure: called once if the replica ends by itself, with the reason. It may start another one in the same directory.
     /// - Throws: ``TriremeError`` with one sentence: what, found, needed, how to mend it. Nothing then runs. Its code says what was
     ///   refused: `invalidConfiguration`, `dataDirectory`, `locked`, `wrongCluster`, `damagedLog`, `diskFull`, `storage`, `network`,
-    ///   `unsupportedMachine`, or `stopped` when the task was cancelled.
-    public convenience init<Machine: StateMachine & ~Copyable & Sendable>(
+    ///   `unsupportedMachine`, `unsupportedVersion`, `stateMachine`, or `stopped` when the task was cancelled.
+    public convenience init<Machine: StateMachine & ~Copyable>(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
-        stateMachine: consuming Machine, logger: Logger = Logger(label: "trireme"),
+        stateMachine: consuming sending Machine, logger: Logger = Logger(label: "trireme"),
         onFailure: (@Sendable (TriremeError) async -> Void)? = nil
     ) async throws(TriremeError) {
         try await self.init(
@@ -64,12 +67,27 @@ public final class Replica: Sendable {
             onFailure: onFailure)
     }
 
+    /// The same with partitions that are not `Sendable`.
+    public convenience init<Machine: PartitionedStateMachine & ~Copyable>(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        partition: (Int) -> sending Machine, logger: Logger = Logger(label: "trireme"),
+        onFailure: (@Sendable (TriremeError) async -> Void)? = nil
+    ) async throws(TriremeError) {
+        try configuration.validate()
+        try await self.init(
+            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
+            machine: StateMachines(partitions: configuration.partitions, partition), logger: logger,
+            onFailure: onFailure)
+    }
+
     private init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
         machine: StateMachines,
         logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
         let start = Start(machine: machine)
+        let dataDirectory = absolute(dataDirectory)
+        let wording = Wording.library(directory: dataDirectory)
         // Recovery may read for minutes.
         let result = await withTaskCancellationHandler {
             await awayFromTasks {
@@ -77,18 +95,19 @@ public final class Replica: Sendable {
                     try ReplicaHost.start(
                         configuration, replica: id, dataDirectory: dataDirectory, format: format, joins: joins,
                         machine: start.machine,
-                        load: nil, countersPath: dataDirectory + "/counters", logger: logger,
-                        goesOn: { _ in !start.isCancelled.load(ordering: .relaxed) },
-                        onFailure: { error in
+                        load: nil, countersPath: dataDirectory + "/counters", logger: logger, wording: wording,
+                        goesOn: { _ in !start.isCancelled.isSet },
+                        onFailure: { failure in
+                            let error = wording.of(failure)
                             logger.critical("replica \(id) has ended: \(error)")
                             if let onFailure { Task { await onFailure(error) } }
                         })
                 }
             }
         } onCancel: {
-            start.isCancelled.store(true, ordering: .relaxed)
+            start.isCancelled.set()
         }
-        host = try result.get()
+        host = try result.mapError(wording.of).get()
         self.logger = logger
         self.dataDirectory = dataDirectory
         isDurable = configuration.durability == .disk
@@ -98,13 +117,13 @@ public final class Replica: Sendable {
     /// What the thread that starts a replica is given. Nobody else touches the state machine.
     private final class Start: @unchecked Sendable {
         let machine: StateMachines
-        let isCancelled = Atomic(false)
+        let isCancelled = Flag()
         init(machine: StateMachines) { self.machine = machine }
     }
 
     /// Submits one command and waits for its reply.
     ///
-    /// Costs a lock, a continuation and a dictionary entry: a microsecond or two beyond the replication itself. A busy thread
+    /// Costs a lock, a continuation, and the wake-up of the thread that resumes the task. A busy thread
     /// uses ``client(outstanding:durability:)``.
     ///
     /// It ends at once when its task is cancelled. A command that is under way then may be executed or not.
@@ -140,7 +159,7 @@ public final class Replica: Sendable {
         of host: ReplicaHost, _ durability: ReplyDurability
     ) throws(TriremeError) -> AsyncSubmitter {
         let new = AsyncSubmitter()
-        new.attach(try host.client(durability: durability) { new.replied() })
+        new.attach(try host.client(durability: durability, onReplies: new.onReplies(through: host.relay)))
         return new
     }
 
@@ -183,7 +202,7 @@ public final class Replica: Sendable {
     package var hasEnded: Bool { host.hasEnded }
 
     /// Why the replica ended by itself, if it did.
-    public var failure: String? { host.failure }
+    public var failure: String? { host.failure.map(wording.of) }
 
     /// Ends the replica and waits for its threads. Commands under way get ``TriremeError/Code/outcomeUnknown``.
     public func stop() { host.stop() }
@@ -192,14 +211,16 @@ public final class Replica: Sendable {
     /// ``submit(_:durability:whenFull:timeout:)`` has under way is answered. New commands are refused as `stopped`. A ``Client`` of one's own is
     /// polled until it has nothing outstanding, and given up, before.
     ///
-    /// - Parameter patience: how long that may take; then it ends as with ``stop()``.
+    /// - Parameter patience: how long that may take; then it ends as with ``stop()``. A state machine that is stuck then is left behind: it
+    ///   keeps the ports and the data directory until it returns.
     public func stop(within patience: Duration) async {
-        let clock = ContinuousClock()
-        let end = clock.now + .nanoseconds(patience.wholeNanoseconds)
+        let deadline = trm_monotonic_nanoseconds() + patience.wholeNanoseconds
         let submitters = patient.withLock { [submitter] + $0.values }
         for submitter in submitters { submitter.retire() }
         await host.letGo(milliseconds: Int(patience.wholeNanoseconds / 2_000_000))
-        while clock.now < end, submitters.contains(where: \.isBusy) { try? await Task.sleep(for: .milliseconds(1)) }
-        await awayFromTasks { [host] in host.stop() }
+        while trm_monotonic_nanoseconds() < deadline, submitters.contains(where: \.isBusy) {
+            try? await Task.sleep(for: .milliseconds(1))
+        }
+        await awayFromTasks { [host] in host.stop(by: deadline) }
     }
 }

@@ -12,23 +12,26 @@ package final class ReplicaHost: Sendable {
     let reactor: Reactor
     /// Client ports, when the load does not come from inside.
     package let clients: ClientGateway?
-    private let largestCommandBytes: Int
-    let quorums: Quorums
     private let chores: [Chore]
-    let countersPath: String?
+    private let log: ReplicaLog
+    /// Resumes the embedder's tasks.
+    let relay: Relay
+    private let ending: ReplicaEnding
+    private let hasDroppedTags = Flag()
+    var quorums: Quorums { reactor.options.engine.core.quorums }
+    var countersPath: String? { reactor.options.countersPath }
 
     private init(
-        reactor: Reactor, clients: ClientGateway?, largestCommandBytes: Int, quorums: Quorums, countersPath: String?,
-        chores: [Chore]
+        reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore]
     ) {
-        self.chores = chores
         self.reactor = reactor
-        self.countersPath = countersPath
         self.clients = clients
-        self.largestCommandBytes = largestCommandBytes
-        self.quorums = quorums
+        self.log = log
+        self.relay = relay
+        self.chores = chores
+        ending = ReplicaEnding(reactor, calls: calls, log: log)
     }
-    deinit { reactor.stop() }
+    deinit { ending.stop() }
 
     /// Starts a replica and waits until it runs. Nothing is left behind when it throws.
     ///
@@ -38,12 +41,13 @@ package final class ReplicaHost: Sendable {
     ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the number of processors.
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
     ///   - goesOn: asked ten times a second while the replica starts; it gives up the start when that says no.
-    ///   - onFailure: called on the reactor's thread when a replica that has started ends by itself. Its ports and files are free then.
+    ///   - onFailure: called on the logger's thread when a replica that has started ends by itself. Its ports and files are free then.
     package static func start(
         _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, joins: Bool = false,
         machine: StateMachines, load: ((BufferPool) -> any (Gateway & ReplySink))?, countersPath: String?,
         placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger = Logger(label: "trireme"),
-        goesOn: (StartProgress) -> Bool = { _ in true }, onFailure: (@Sendable (TriremeError) -> Void)? = nil
+        wording: Wording = .command, goesOn: (StartProgress) -> Bool = { _ in true },
+        onFailure: (@Sendable (TriremeError) -> Void)? = nil
     ) throws(TriremeError) -> ReplicaHost {
         try check(machine, configuration)
         var chosen = try ReactorOptions(
@@ -57,21 +61,44 @@ package final class ReplicaHost: Sendable {
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
         let choice = chosen.chooseExecution(configuration.execution, partitions: machine.count)
+        let log = try ReplicaLog(logger, wording: wording)
+        let calls = CallNotes()
+        chosen.tell = log.tell
+        chosen.onLocked = {
+            let former = calls.open(in: dataDirectory)
+            for call in former { log.tell(.warning(CrashReport.sentence(call, directory: dataDirectory))) }
+            // This process may trap in a moment, too.
+            if !former.isEmpty { log.flush() }
+        }
         let options = chosen
         let made = Made()
-        let life = Life(onFailure)
+        let life = Life { error in log.then { onFailure?(error) } }
+        // What the start has to say comes before its result.
+        defer { log.flush() }
+        let relay: Relay
+        do { relay = try Relay(name: "trireme-tasks") } catch {
+            log.close()
+            throw error
+        }
         do {
             let reactor = try Reactor(
                 options,
                 onEnd: {
                     made.clients?.shut()
+                    calls.close()
                     if let failure = $0 { life.ended(failure) }
+                    relay.close()
+                    log.close()
                 },
                 neighbours: { pool, waker in
                     var execution = ExecutionSettings(choice)
                     execution.cpus = options.placement.executionCPUs
                     execution.idle = ExecutionIdle(options.placement.idle)
                     execution.wake = { waker.wake() }
+                    execution.calls = calls
+                    execution.replies = ReplyRules(
+                        maximumBytes: configuration.maximumReplyBytes, isStrict: configuration.strictReplies,
+                        tell: log.tell)
                     if let load {
                         let source = load(pool)
                         return Neighbours(
@@ -85,19 +112,31 @@ package final class ReplicaHost: Sendable {
                         application: StateMachineHost(machine, sink: gateway, execution: execution),
                         gateway: gateway)
                 })
+            // The start calls the state machine too.
+            let watching = Self.watch(calls, board: reactor.board, log: log)
             try reactor.start(whileTrue: goesOn)
             life.started()
             let keeper = AddressKeeper(reactor, entries: configuration.members.map(\.address))
-            let chores = [
-                Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } },
-                Chore("trireme-watch") { reactor.board.watch() },
-            ]
+            let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
-                reactor: reactor, clients: made.clients,
-                largestCommandBytes: options.engine.batchBytes - Limits.headerBytes - 8,
-                quorums: options.engine.core.quorums, countersPath: countersPath, chores: chores)
+                reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores)
         } catch {
+            relay.close()
+            log.close()
             throw TriremeError(error)
+        }
+    }
+
+    /// Tells the log and the board when the state machine or the reactor is stuck.
+    private static func watch(_ calls: CallNotes, board: ReportBoard, log: ReplicaLog) -> Chore {
+        let watch = Mutex(CallWatch(calls))
+        return Chore("trireme-watch") {
+            let isReady = board.report.readiness == .ready
+            let (line, stuck) = watch.withLock {
+                ($0.review(now: trm_monotonic_nanoseconds(), isReady: isReady), $0.stuck)
+            }
+            if let line { log.tell(line) }
+            board.watch(stuck: stuck)
         }
     }
 
@@ -115,23 +154,23 @@ package final class ReplicaHost: Sendable {
 
     /// Tells once why a replica has ended, whether that was before or after its start returned. A start that throws tells nothing more.
     private final class Life: Sendable {
-        private let onFailure: (@Sendable (TriremeError) -> Void)?
+        private let onFailure: @Sendable (TriremeError) -> Void
         private let state = Mutex<(isStarted: Bool, failure: RuntimeError?)>((false, nil))
-        init(_ onFailure: (@Sendable (TriremeError) -> Void)?) { self.onFailure = onFailure }
+        init(_ onFailure: @escaping @Sendable (TriremeError) -> Void) { self.onFailure = onFailure }
 
         func started() {
             let failure = state.withLock { state in
                 state.isStarted = true
                 return state.failure
             }
-            if let failure { onFailure?(TriremeError(failure)) }
+            if let failure { onFailure(TriremeError(failure)) }
         }
         func ended(_ failure: RuntimeError) {
             let isStarted = state.withLock { state in
                 state.failure = failure
                 return state.isStarted
             }
-            if isStarted { onFailure?(TriremeError(failure)) }
+            if isStarted { onFailure(TriremeError(failure)) }
         }
     }
 
@@ -155,11 +194,20 @@ package final class ReplicaHost: Sendable {
                 .overloaded,
                 "a replica serves at most \(ClientGateway.ports) clients; share them between threads in turn")
         }
+        ending.add(port)
         // The reactor lends it a buffer in its next turn.
         _ = port.sleep(until: trm_monotonic_nanoseconds() + 1_000_000_000) { port.hasBuffer || port.refusal != nil }
         return Client(
-            port: port, capacity: outstanding, largestCommandBytes: largestCommandBytes,
-            keeping: keepsReplica ? self : nil)
+            port: port, capacity: outstanding,
+            largestCommandBytes: reactor.options.engine.batchBytes - Limits.headerBytes - 8,
+            keeping: keepsReplica ? self : nil
+        ) { [log, hasDroppedTags] in
+            guard !hasDroppedTags.set() else { return }
+            log.tell(
+                .warning(
+                    "client: poll has dropped the tags of commands that were refused or have an unknown outcome, and such a command may be "
+                        + "executed: use send and collect, which return every tag"))
+        }
     }
     package var members: Int { quorums.members }
     package func handOver(to member: Int) { reactor.handOver(to: ReplicaID(member)) }
@@ -170,8 +218,8 @@ package final class ReplicaHost: Sendable {
     /// another member orders, or after so long.
     package func letGo(milliseconds: Int) async {
         retire()
-        for _ in 0..<milliseconds {
-            guard hasToHandOver else { return }
+        let deadline = ContinuousClock.now + .milliseconds(milliseconds)
+        while hasToHandOver, ContinuousClock.now < deadline, !Task.isCancelled {
             try? await Task.sleep(for: .milliseconds(1))
         }
     }
@@ -188,10 +236,15 @@ package final class ReplicaHost: Sendable {
         board.report.timeOffsetMicroseconds.map { UInt64(clamping: Int64(trm_monotonic_nanoseconds() / 1_000) + $0) }
     }
     package var board: ReportBoard { reactor.board }
-    package var hasEnded: Bool { reactor.hasEnded }
+    package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     package func stop() {
         for chore in chores { chore.cancel() }
-        reactor.stop()
+        ending.stop()
+    }
+    /// The same, but a reactor that is stuck after the deadline (on the monotonic clock) is left behind.
+    func stop(by deadline: UInt64) {
+        for chore in chores { chore.cancel() }
+        ending.stop(by: deadline)
     }
 }
 
@@ -217,6 +270,9 @@ extension TriremeError.Code {
                 case .locked: .locked
                 case .unsupported: .unsupportedMachine
                 case .interrupted: .stopped
+                case .settings: .invalidConfiguration
+                case .version: .unsupportedVersion
+                case .stateMachine: .stateMachine
                 }
             }
     }

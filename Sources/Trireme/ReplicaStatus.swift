@@ -92,7 +92,7 @@ public struct ReplicaStatus: Sendable, Equatable {
             case .sequencer: .sequencer
             case .observer: .observer
             }
-        reason = report.readiness == .ready ? nil : report.reason
+        reason = report.readiness == .ready ? nil : Wording.library().of(report.reason)
         sequencer = report.sequencer
         usesRing = report.way == .ring || report.way == .ringForRoom
         decidedSlot = report.commitIndex
@@ -125,10 +125,12 @@ extension Replica {
     /// multicast, writes to its disk, has a wrong clock or has another state differs from before. Slots alone are no change. A slow reader misses
     /// those in between. Ends with the replica.
     public var statusChanges: AsyncStream<ReplicaStatus> {
-        AsyncStream(bufferingPolicy: .bufferingNewest(1)) { [board] continuation in
+        AsyncStream(bufferingPolicy: .bufferingNewest(1)) { [board, relay = host.relay] continuation in
             let number = board.listen { report in
-                guard let report else { return continuation.finish() }
-                continuation.yield(ReplicaStatus(report))
+                relay.post {
+                    guard let report else { return continuation.finish() }
+                    continuation.yield(ReplicaStatus(report))
+                }
             }
             continuation.onTermination = { _ in board.leave(number) }
         }

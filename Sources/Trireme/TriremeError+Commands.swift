@@ -1,4 +1,5 @@
 // What a client is told of a command that has no reply.
+import TriremeRuntime
 
 extension TriremeError {
     static let overloaded = TriremeError(
@@ -18,6 +19,14 @@ extension TriremeError {
         .notSubmitted, "the replica had no room for the command within its timeout: it was not executed")
     static let lateUnderWay = TriremeError(
         .outcomeUnknown, "no reply came within the timeout: the command may have been executed or not")
+    static let miscounted = TriremeError(
+        .outcomeUnknown,
+        "the command was executed and its reply is lost, since the state machine did not finish one reply for each command of the batch: the "
+            + "replica's log names the slot")
+    static let replyTooLarge = TriremeError(
+        .outcomeUnknown,
+        "the command was executed and its reply is lost, since that was larger than Configuration.maximumReplyBytes: ask for less at a time"
+    )
     static let damaged = TriremeError(
         .damagedLog,
         "this replica can execute no command, since commands that come before it are lost: its log and 'trireme status' say which, and how "
@@ -27,10 +36,15 @@ extension TriremeError {
         "this replica's disk is full and its log takes no more commands: free some room there; commands go to another one meanwhile"
     )
 
-    static func undecided(_ reason: String?) -> TriremeError {
-        TriremeError(
-            .unavailable,
-            "the command was not executed: \(reason ?? "nothing was decided a moment ago"); try again, or at another replica"
-        )
-    }
+    static func undecided(_ reason: Standstill?) -> TriremeError { refusals[reason]! }
+    /// Made once: a stall refuses thousands of commands at a time.
+    private static let refusals: [Standstill?: TriremeError] = Dictionary(
+        uniqueKeysWithValues: ([nil] + Standstill.allCases).map { (reason: Standstill?) in
+            let sentence = Wording.library().of(reason?.sentence ?? "nothing was decided a moment ago")
+            return (
+                reason,
+                TriremeError(
+                    .unavailable, "the command was not executed: \(sentence); try again, or at another replica")
+            )
+        })
 }

@@ -29,6 +29,10 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let network = Code("network")
         /// The machine lacks, or forbids, what is needed: io_uring, memory, processors.
         public static let unsupportedMachine = Code("unsupportedMachine")
+        /// A newer release of Trireme, or a newer version of the state machine, wrote what is stored.
+        public static let unsupportedVersion = Code("unsupportedVersion")
+        /// The state machine could not write a snapshot, or did not restore one as it was written.
+        public static let stateMachine = Code("stateMachine")
         /// Nothing is decided at present, since too few members are heard, say: the command was not executed. Another replica may take it.
         public static let unavailable = Code("unavailable")
         /// There is no room for another command now.
@@ -42,7 +46,7 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         /// The task was cancelled, or its time was up, before the replica took the command: it was not executed.
         public static let notSubmitted = Code("notSubmitted")
         /// The command was under way when the replica ended, the task was cancelled or its time was up, or nothing was decided for too long: it
-        /// may have been executed or not.
+        /// may have been executed or not. A command whose reply the state machine got wrong has this code too.
         public static let outcomeUnknown = Code("outcomeUnknown")
         /// A mistake in Trireme itself.
         public static let `internal` = Code("internal")

@@ -78,6 +78,7 @@ struct Status: ParsableCommand {
         var entries: [(name: String, value: UInt64)]
         let isLive: Bool
         let isHung: Bool
+        let stuck: StuckCall?
 
         init(name: String?, path: String) throws(CountersPageError) {
             self.name = name
@@ -85,6 +86,7 @@ struct Status: ParsableCommand {
             // Before the values are read, or those of an ended process could pass for its successor's.
             isLive = reader.isLive
             isHung = reader.isHung()
+            stuck = CallNotes.stuckCall(in: path)
             entries = reader.entries
         }
     }

@@ -6,7 +6,7 @@ package enum ReportText {
     /// - Parameter name: how the sentence begins, such as "replica 0".
     package static func lines(_ name: String, _ report: ReplicaReport) -> [String] {
         var lines = [headline(name, report)]
-        guard report.readiness != .ended, report.readiness != .starting, report.readiness != .hung else { return lines }
+        guard report.readiness != .ended, report.readiness != .starting, !report.isUnresponsive else { return lines }
         let rows =
             [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level"]]
             + report.members.enumerated().map { row($0, $1, isMe: $0 == report.me) }
@@ -24,7 +24,7 @@ package enum ReportText {
             let reached = StartProgress(
                 readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes)
             return "\(name) is not ready: it is starting; \(reached.sentence)"
-        case .hung: return "\(name) is not ready: \(report.reason)"
+        case .hung, .stuck: return "\(name) is not ready: \(report.reason)"
         case .ready: return "\(name) is ready: \(role(report))"
         case .needsSnapshot, .behind:
             return "\(name) is not ready: \(report.readiness.sentence) (\(Chronicle.progress(report))); \(role(report))"
@@ -141,5 +141,9 @@ extension ReplicaReport.Member {
 
 extension Status.Page {
     /// `nil` where the program that wrote the page did not know of reports yet.
-    var report: ReplicaReport? { ReplicaReport(entries, isLive: isLive, isHung: isHung) }
+    var report: ReplicaReport? {
+        var report = ReplicaReport(entries, isLive: isLive, isHung: isHung)
+        if report?.isUnresponsive == true { report?.note(stuck: stuck) }
+        return report
+    }
 }

@@ -1,7 +1,7 @@
 // The command line: parses, and hands over. One file for each subcommand.
 import ArgumentParser
+import Trireme
 import TriremeBench
-import TriremeService
 
 @main
 package struct TriremeCommand: ParsableCommand {
@@ -22,8 +22,9 @@ package struct TriremeCommand: ParsableCommand {
     package init() {}
 }
 
-enum TriremeVersion {
-    static let text = "0.1.0"
+/// CHANGELOG.md begins with it.
+package enum TriremeVersion {
+    package static let text = "0.2.0"
 }
 
 /// Prints what went wrong, in the one form that all subcommands share, and ends with the code.

@@ -125,6 +125,8 @@ public protocol Gateway: AnyObject {
     var pendingSince: UInt64? { get }
     /// Whether something has come that no poll has seen: asked before the reactor sleeps.
     var hasWork: Bool { get }
+    /// Whether a client has made room for replies that wait: asked before the reactor sleeps.
+    var hasRepliesToMove: Bool { get }
     /// A turn has ended: clients whose replies came in it are woken, once each.
     func turnEnded()
     /// The log takes no commands, since the disk has no room for the snapshot that would free it: clients hear so, and what waits to be
@@ -150,6 +152,7 @@ public protocol Gateway: AnyObject {
 extension Gateway {
     public var batchesAwaitingCopies: Int { 0 }
     public var isFedByThreads: Bool { false }
+    public var hasRepliesToMove: Bool { false }
     public func copied(_ reach: CopyReach) {}
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}
@@ -161,7 +164,7 @@ public protocol ReplySink: AnyObject {
     /// Whether replies shall be collected at all.
     var wantsReplies: Bool { get }
     /// The next own batch, in the order of sealing, was executed: `count` replies, each a u32 length and bytes padded to
-    /// four. Without ``wantsReplies`` the bytes are empty.
+    /// four, or a ``ReplyFault``. Without ``wantsReplies`` the bytes are empty.
     func executed(count: Int, replies: UnsafeRawBufferPointer)
     /// The next `batches` own batches, in the order of sealing, were decided and executed by others; their replies are not to be
     /// had here, so that to their clients the outcome is unknown.

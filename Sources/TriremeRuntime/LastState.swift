@@ -20,6 +20,8 @@ public struct LastState: ~Copyable {
     public let votedSlots: UInt64
     /// Later slots that the log mentions.
     public let slotsBehindGap: UInt64
+    /// Slots that could be executed, and are left out as the caller asked.
+    public let slotsLeftOut: UInt64
     /// The disk has lost something of the log.
     public let isDamaged: Bool
     /// A majority had outvoted this replica's state.
@@ -27,10 +29,19 @@ public struct LastState: ~Copyable {
     public var member: ReplicaID { directory.superblock.identity.replica }
 
     /// Reads everything, to see that it is whole and how far it reaches.
+    ///
+    /// - Parameter end: the first slot that is left out.
     public init(
-        _ directory: consuming StoppedDirectory, _ settings: EngineSettings, progress: @escaping Progress
+        _ directory: consuming StoppedDirectory, _ settings: EngineSettings, before end: UInt64 = .max,
+        progress: @escaping Progress
     ) throws(StorageError) {
         var directory = directory
+        if let snapshot = directory.superblock.snapshot, snapshot.slot >= end {
+            throw StorageError(
+                .settings,
+                "the state before slot \(end) is gone, since this member's snapshot is of slot \(snapshot.slot): name a later slot, or take another "
+                    + "member's directory or a backup")
+        }
         var recovered = RecoveredState(settings)
         var readBytes: UInt64 = 0
         let isWhole = try directory.readLog { (event) throws(StorageError) in
@@ -49,29 +60,31 @@ public struct LastState: ~Copyable {
         let decided = recovered.core.learner.commitIndex
         recovered.core.takeVotesAsDecided()
         if let refusal = settings.core.knows.refusal(of: recovered.core.versions) {
-            throw StorageError(.unsupported, refusal)
+            throw StorageError(.version, refusal)
         }
         // A slot is executed whole or not at all.
         var ahead = recovered.core.executor
         var slot = ahead.slot
         var cut = ahead.cut
+        var last = slot
         var payloadBytes: UInt64 = 0
         look: while let step = recovered.core.lookAhead(&ahead) {
             switch step {
-            case .batches(_, let lane, let generation, let first, let last, _):
+            case .batches(let slot, let lane, let generation, let first, let last, _):
                 for sequence in first...last {
                     guard let cell = recovered.store.cell(lane, generation, sequence), !cell.pointee.isDamaged else {
                         break look
                     }
-                    payloadBytes += UInt64(cell.pointee.batch.payloadBytes)
+                    if slot < end { payloadBytes += UInt64(cell.pointee.batch.payloadBytes) }
                 }
             case .endOfSlot(let reached):
-                slot = reached
-                cut = ahead.cut
+                last = reached
+                if reached < end { (slot, cut) = (reached, ahead.cut) }
             }
         }
         votedSlots = slot - min(slot, decided)
-        slotsBehindGap = recovered.core.highestKnown - slot
+        slotsBehindGap = recovered.core.highestKnown - last
+        slotsLeftOut = last - slot
         isDamaged = !isWhole
         self.slot = slot
         self.cut = cut
@@ -121,7 +134,7 @@ public struct LastState: ~Copyable {
     public func write(_ application: any Application, to path: String) throws(StorageError) -> BackupDescription {
         func written<Value>(_ body: () throws -> Value) throws(StorageError) -> Value {
             do { return try body() } catch {
-                throw StorageError(.unsupported, "the state machine could not write its snapshot: \(error)")
+                throw StorageError(.stateMachine, "the state machine could not write its snapshot: \(error)")
             }
         }
         let digest = application.stateDigest

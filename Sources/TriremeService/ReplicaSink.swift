@@ -109,7 +109,7 @@ package final class ReplicaSink: CommandSink, @unchecked Sendable {
             let outcome: CommandOutcome =
                 switch result {
                 case .executed: .executed
-                case .unknown: .undecided
+                case .unknown, .faulty: .undecided
                 case .refused: .diskFull
                 case .damaged: .damaged
                 case .standstill: .standstill

@@ -53,7 +53,7 @@ public struct LogGeometry: Hashable, Sendable {
             segments < 1 << 20
         else {
             throw StorageError(
-                .unsupported,
+                .settings,
                 "log: \(segments) segments of \(segmentBytes) bytes; needed are at least 2, each a multiple of "
                     + "\(Limits.pageBytes) and not below \(Limits.batchBytesMaximum) bytes")
         }

@@ -98,6 +98,12 @@ public struct StorageError: Error, Sendable, CustomStringConvertible {
         case io, full, damaged, foreign, unformatted, alreadyFormatted, locked, unsupported, tooFewSuperblocks
         /// The replica was told to end while it started.
         case interrupted
+        /// A setting does not fit what is stored.
+        case settings
+        /// A newer release, or a newer state machine, wrote what is stored.
+        case version
+        /// The state machine could not write or restore a snapshot.
+        case stateMachine
     }
     public var code: Code
     public var message: String

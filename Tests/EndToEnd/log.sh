@@ -28,6 +28,11 @@ eventually 10 at_rest || die "log verify: does not say what a start would do"
 grep -q '"isWhole": true' "$WORK/verify.log" || die "log verify --json: not whole"
 "$TRIREME" log inspect "$replica" --kind vote --limit 2 --json >"$WORK/inspect.log"
 [ "$(grep -c '"item": "vote", "slot": ' "$WORK/inspect.log")" = 2 ] || die "log inspect --json: not two votes"
+"$TRIREME" log inspect "$replica" --kind batch --lane 0 --limit 1 >"$WORK/inspect.log"
+read -r batch count < <(sed -n 's/.*lane 0 \(g[0-9.:]*\), \([0-9,]*\) commands.*/\1 \2/p' "$WORK/inspect.log")
+"$TRIREME" log inspect "$replica" --lane 0 --batch "$batch" --limit 1 >"$WORK/inspect.log"
+[ "$(grep -c '^  command ' "$WORK/inspect.log")" = "${count//,/}" ] || die "log inspect --batch $batch: not $count commands"
+! "$TRIREME" log inspect "$replica" --batch g9.9:1 2>/dev/null || die "log inspect --batch: a missing batch counts as success"
 "$TRIREME" log stat "$replica" --json >"$WORK/stat.log"
 before=$(cd "$replica" && cat superblock log/* | cksum)
 "$TRIREME" log stat "$replica" >/dev/null

@@ -103,6 +103,7 @@ import TriremeStorage
         let shape = LogGeometry(segmentBytes: 65_536, segments: 4)
         if durability == .memory {
             _ = try MemoryDirectory(at: first.replica(0), identity: identity, epoch: 1, format: true)
+            #expect(FileManager.default.createFile(atPath: first.replica(0) + "/executing", contents: nil))
         } else {
             try DataDirectory.create(at: first.replica(0), geometry: shape)
             var device = RingDevice(try DataDirectory(at: first.replica(0), geometry: shape))

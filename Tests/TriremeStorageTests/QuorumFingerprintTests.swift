@@ -28,7 +28,7 @@ struct QuorumFingerprintTests {
         ]
         for other in others {
             let error = refusal(disk, other)
-            #expect(error?.code == .unsupported)
+            #expect(error?.code == .settings)
             #expect(error?.message.contains("3 members with quorums of at least (2, 2, 3)") == true)
         }
     }
@@ -46,7 +46,7 @@ struct QuorumFingerprintTests {
         _ = try open(disk, quorums: usual, partitions: 2)
         #expect(refusal(2) == nil)
         for other in [1, 3] {
-            #expect(refusal(other)?.code == .unsupported)
+            #expect(refusal(other)?.code == .settings)
             #expect(
                 refusal(other)?.message.contains("created with 2 partitions, but the configuration says \(other)")
                     == true)
@@ -68,7 +68,7 @@ struct QuorumFingerprintTests {
         #expect(rows.phase1 == crossed.phase1 && rows.classic == crossed.classic && rows.fast == crossed.fast)
         _ = try open(disk, quorums: rows)
         #expect(refusal(disk, rows) == nil)
-        #expect(refusal(disk, crossed)?.code == .unsupported)
+        #expect(refusal(disk, crossed)?.code == .settings)
     }
 
     @Test("a log that was begun before any were kept learns them at its next start")
@@ -77,11 +77,11 @@ struct QuorumFingerprintTests {
         _ = try open(disk)
         let five = try Quorums.standard(members: 5)
         _ = try open(disk, quorums: five)
-        #expect(refusal(disk, try Quorums.standard(members: 3))?.code == .unsupported)
+        #expect(refusal(disk, try Quorums.standard(members: 3))?.code == .settings)
         // An update of the superblock at run time keeps them.
         var log = try open(disk, quorums: five)
         log.becomeForgetful()
         log.settle()
-        #expect(refusal(disk, try Quorums.standard(members: 3))?.code == .unsupported)
+        #expect(refusal(disk, try Quorums.standard(members: 3))?.code == .settings)
     }
 }

@@ -237,7 +237,7 @@ struct RecoveryTests {
         var other = small
         other.segments += 1
         let unequal = found(disk, geometry: other).refusal
-        #expect(unequal?.code == .unsupported)
+        #expect(unequal?.code == .settings)
         #expect(unequal?.message.contains("log.segments") == true)
         #expect(found(disk).refusal == nil)
     }

@@ -237,7 +237,7 @@ struct RingDeviceTests {
         }
         let other = LogGeometry(segmentBytes: 8 << 20, segments: 3)
         let unequal = refusal { () throws(StorageError) in _ = try DataDirectory(at: path, geometry: other) }
-        #expect(unequal?.code == .unsupported)
+        #expect(unequal?.code == .settings)
         #expect(unequal?.message.contains("log.segmentMebibytes") == true)
         let huge = LogGeometry(segmentBytes: 1 << 40, segments: 1_000)
         let full = refusal { () throws(StorageError) in

@@ -40,7 +40,7 @@ struct SuperblockTests {
         for i in copiesOfIt..<4 { disk.flip(.superblock, at: i * 4_096 + 20) }
         let before = copies(disk)
         let refusal = found(disk).refusal
-        #expect(refusal?.code == .unsupported)
+        #expect(refusal?.code == .version)
         #expect(refusal?.message.hasPrefix("superblock: it has version 9, and this program reads version 1") == true)
         #expect(copies(disk) == before)
     }

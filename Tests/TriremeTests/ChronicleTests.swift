@@ -115,7 +115,12 @@ private func wellReport() -> ReplicaReport {
         _ = lines(wellReport())
         var report = wellReport()
         report.members[2].silentNanoseconds = 600_000_000
-        #expect(lines(report) == [.warning("member: replica 2 has fallen silent")])
+        #expect(
+            lines(report) == [
+                .warning(
+                    "member: replica 2 has fallen silent: its process, its state machine or the network has stopped, and its own log says which"
+                )
+            ])
         report.members[2].silentNanoseconds += 10_000_000
         #expect(lines(report).isEmpty)
         #expect(lines(wellReport(), after: 3).map(\.text) == ["member: replica 2 is heard again, after 3.6 s"])

@@ -26,6 +26,22 @@ import TriremeRuntime
         #expect(wakeUps(forBytes: 8) == 1)
     }
 
+    /// The client's wake-up does nothing while the reactor is awake, so the reactor has to look before it sleeps.
+    @Test func roomForWaitingRepliesKeepsTheReactorAwake() throws {
+        let reactor = HandReactor()
+        let port = try #require(reactor.gateway.makePort(capacity: 64, replyBytes: 64))
+        reactor.turn()
+        for command in 0..<8 as Range<UInt64> { #expect(append(command, to: port)) }
+        reactor.turn()
+        #expect(!reactor.gateway.hasRepliesToMove)
+        var replies = drain(port)
+        #expect(replies.count < 8 && reactor.gateway.hasRepliesToMove)
+        reactor.turn()
+        #expect(!reactor.gateway.hasRepliesToMove)
+        replies += drain(port)
+        #expect(replies == Array(0..<8))
+    }
+
     /// A client looks twice before each sleep, and once when its time is up.
     @Test func anEmptyBufferDoesNotWakeAClientThatWaitsForReplies() throws {
         let reactor = HandReactor()

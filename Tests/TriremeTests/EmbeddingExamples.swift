@@ -14,11 +14,9 @@ import TriremeMetrics
         var total: UInt64 = 0
 
         mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-            var commands = batch.commands
-            while let command = commands.next() {
+            batch.forEach(replies: &replies) { command, reply in
                 if command.byteCount == 8 { total &+= command.load(UInt64.self, at: 0) }
-                replies.append(total)
-                replies.finish()
+                reply.append(total)
             }
         }
         func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(total) }
@@ -48,20 +46,17 @@ import TriremeMetrics
             command.byteCount == 24 ? nil : command.byteCount == 16 ? command.load(Int.self, at: 0) : 0
         }
         mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-            var deposits = batch.commands
-            while let deposit = deposits.next() {
+            batch.forEach(replies: &replies) { deposit, reply in
                 if deposit.byteCount == 16 {
                     balances[deposit.load(Int.self, at: 0), default: 0] &+= deposit.load(Int.self, at: 8)
-                    replies.append(balances[deposit.load(Int.self, at: 0)]!)
+                    reply.append(balances[deposit.load(Int.self, at: 0)]!)
                 }
-                replies.finish()
             }
         }
         static func apply(
             _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Accounts>, replies: inout ReplyWriter
         ) {
-            var transfers = batch.commands
-            while let transfer = transfers.next() {
+            batch.forEach(replies: &replies) { transfer, _ in
                 let (from, to) = (transfer.load(Int.self, at: 0), transfer.load(Int.self, at: 8))
                 partitions[for: from].balances[from, default: 0] &-= transfer.load(Int.self, at: 16)
                 partitions[for: to].balances[to, default: 0] &+= transfer.load(Int.self, at: 16)
@@ -160,14 +155,39 @@ import TriremeMetrics
     @Test func theFastClient() async throws {
         try await cluster.start(0, format: true)
         let replica = cluster.replicas[0]!
+        func take(_ tag: UInt64, _ outcome: Client.Outcome) {
+            switch outcome {
+            case .reply(let reply): print(tag, "has a reply of \(reply.count) bytes")
+            case .refused(let error): print(tag, "was not executed: \(error)")
+            case .unknown(let error): print(tag, "may have been executed: \(error)")
+            }
+        }
         var client = try replica.client()
-        for number in 0..<1_000 as Range<UInt64> {
-            try client.submitWaiting(bytes.span.bytes, tag: number) { tag, reply in print(tag, reply.count) }
-        }
-        while client.outstanding > 0 {
-            try client.wait()
-            client.poll { tag, reply in print(tag, reply.count) }
-        }
+        for number in 0..<1_000 as Range<UInt64> { client.send(bytes.span.bytes, tag: number, take) }
+        client.collectAll(take)
+    }
+
+    @Test func aMemberThatHasLostItsData() async throws {
+        let cluster = TestCluster(members: 3)
+        for id in 0..<3 { try await cluster.start(id, format: true) }
+        _ = try await cluster.replicas[2]!.submit(bytes)
+        cluster.stop(2)
+        let (configuration, emptyDirectory) = (cluster.configuration, cluster.directory + "/new")
+        let replica = try await Replica(
+            configuration, id: 2, dataDirectory: emptyDirectory, joins: true, stateMachine: Ledger())
+        #expect(try await replica.submit(bytes) == Array(repeating: 2, count: 8))
+    }
+
+    @Test func backupAndRestore() async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true)
+        let (replica, file, emptyDirectory) = (cluster.replicas[0]!, cluster.directory + "/a", cluster.directory + "/b")
+        var configuration = cluster.configuration
+        _ = try await replica.submit(bytes)
+        let backup = try await replica.backup(to: file)
+        print("the file has the state after slot \(backup.slot)")
+        configuration.clusterID = backup.newClusterID
+        try await Replica.restore(configuration, id: 0, dataDirectory: emptyDirectory, from: file)
     }
 
     @Test func beginningAndEnd() async throws {

@@ -18,7 +18,12 @@ import Trireme
             _ = try await Replica(configuration, id: 0, dataDirectory: directory, stateMachine: Ledger())
         }
         // Its ports are taken as well as its directory.
-        #expect(await code { try await open(cluster.configuration) } == .network)
+        #expect(await code { try await open(cluster.configuration) } == .locked)
+        let elsewhere = await code {
+            _ = try await Replica(
+                cluster.configuration, id: 0, dataDirectory: directory + "-other", format: true, stateMachine: Ledger())
+        }
+        #expect(elsewhere == .network)
         var beside = cluster.configuration
         beside.group.port += 10
         #expect(await code { try await open(beside) } == .locked)

@@ -3,15 +3,6 @@ import Foundation
 import Testing
 import Trireme
 
-/// Its snapshot fails as soon as one is wanted.
-private struct Unwritable: StateMachine {
-    struct Failed: Error, CustomStringConvertible { let description = "no ink" }
-    var digest: UInt64 { 0 }
-    mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {}
-    func snapshot(to writer: inout SnapshotWriter) throws { throw Failed() }
-    mutating func restore(from reader: inout SnapshotReader) throws {}
-}
-
 @Suite(.serialized, .timeLimit(.minutes(1))) struct ReplicaLifeTests {
     /// Ports and directory are free at once: the next one starts where the last one was.
     @Test func whoeverDropsAReplicaStopsIt() async throws {
@@ -60,36 +51,32 @@ private struct Unwritable: StateMachine {
     }
 
     @Test func aReplicaThatEndsByItselfSaysWhy() async throws {
-        let cluster = TestCluster(members: 1)
-        try FileManager.default.createDirectory(atPath: cluster.directory, withIntermediateDirectories: true)
+        let cluster = TestCluster(members: 3)
+        for id in 0..<2 { try await cluster.start(id, format: true) }
         let (logger, lines) = Journal.make()
         let (errors, told) = AsyncStream.makeStream(of: TriremeError.self)
-        let directory = cluster.directory + "/0"
+        let directory = cluster.directory + "/2"
         let replica = try await Replica(
-            cluster.configuration, id: 0, dataDirectory: directory, format: true, stateMachine: Unwritable(),
+            cluster.configuration, id: 2, dataDirectory: directory, format: true, stateMachine: Ledger(),
             logger: logger
         ) { [configuration = cluster.configuration] error in
             // The directory and the ports are free.
             do {
-                _ = try await Replica(configuration, id: 0, dataDirectory: directory, stateMachine: Unwritable())
+                _ = try await Replica(configuration, id: 2, dataDirectory: directory, stateMachine: Ledger())
             } catch {
                 Issue.record("the next one does not start: \(error)")
             }
             told.yield(error)
             told.finish()
         }
-        // More than the log holds without a snapshot.
-        var end: TriremeError?
-        for _ in 0..<2_000 where end == nil {
-            do { _ = try await replica.submit([UInt8](repeating: 0, count: 10_000)) } catch { end = error }
-        }
-        #expect(end?.code == .outcomeUnknown || end?.code == .stopped)
+        _ = try await replica.submit([])
+        try await waitUntil { cluster.replicas[0]!.status.level >= 4 }
+        try await cluster.replicas[0]!.replace(2, force: true)
         var reasons: [String] = []
         for await error in errors { reasons.append(error.message) }
-        #expect(reasons.count == 1 && reasons[0].contains("no ink"))
+        #expect(reasons.count == 1 && reasons[0].contains("was replaced") && reasons[0].contains("joins: true"))
         #expect(replica.failure == reasons.first)
-        let said = lines.texts.withLock { $0.filter { $0.hasPrefix("critical: replica 0 has ended: ") } }
-        #expect(said.count == 1 && said[0].contains("no ink"))
+        #expect(lines.containing("critical: replica 2 has ended: member 2 was replaced").count == 1)
     }
 
     @Test func aReplicaThatIsStoppedIsNoFailure() async throws {

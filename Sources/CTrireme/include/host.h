@@ -57,6 +57,9 @@ typedef struct trm_thread {
     uint64_t handle;
 } trm_thread;
 
+/// In place of a CPU: the new thread may run wherever its starter may.
+#define TRM_CPU_INHERIT (-2)
+
 /// Starts a thread, pinned to `cpu` before its first instruction (-1: not pinned). `name` is cut to
 /// 15 bytes. Signals are blocked in it: they belong to the main thread. Returns 0 or -errno.
 int trm_thread_start(trm_thread *thread, void (*body)(void *TRM_NULLABLE), void *TRM_NULLABLE argument,
@@ -104,6 +107,9 @@ trm_group_limits trm_group_limits_find(const char *list, const char *mount);
 /// Has the kernel send `signal` to this process when the thread that started it ends, so that a parent
 /// that was killed leaves nobody behind. Returns 0 or -errno; -ESRCH when `parent` is gone already.
 int trm_end_with_parent(int parent, int signal);
+
+/// Has a child of fork close this descriptor, as close-on-exec does for exec.
+void trm_close_on_fork(int descriptor);
 
 // MARK: memory
 

@@ -17,6 +17,8 @@ final class ExecutionCrew: @unchecked Sendable {
     let snapshots: [PartitionSnapshot]
     /// Threads; 0: whoever hands over executes.
     let threads: Int
+    let rules: ReplyRules
+    let calls: CallNotes
     private let wake: @Sendable () -> Void
     private let idle: ExecutionIdle
     private var workers: [PartitionWorker] = []
@@ -50,34 +52,31 @@ final class ExecutionCrew: @unchecked Sendable {
     private(set) var given: UInt64 = 0
     private(set) var taken: UInt64 = 0
 
-    /// - Parameters:
-    ///   - threads: at most as many as there are partitions; 0: none.
-    ///   - isDriven: none is started: ``step(_:)`` takes their place.
-    ///   - cpus: what to pin them to; those beyond run where the kernel likes.
-    ///   - wake: called by a thread when a job is done.
-    init(
-        _ state: StateMachines, snapshots: [PartitionSnapshot], threads: Int, isDriven: Bool = false, cpus: [Int] = [],
-        idle: ExecutionIdle = ExecutionIdle(), wake: @escaping @Sendable () -> Void = {}
-    ) {
+    /// - Parameter threads: at most as many as there are partitions; 0: none.
+    init(_ state: StateMachines, snapshots: [PartitionSnapshot], threads: Int, _ settings: ExecutionSettings) {
         precondition(threads <= state.count, "a thread would have no partition to execute")
         self.state = state
         self.snapshots = snapshots
-        self.wake = wake
-        self.idle = idle
+        wake = settings.wake
+        idle = settings.idle
+        rules = settings.replies
+        calls = settings.calls
         jobs = .allocate(capacity: Self.places)
-        jobs.initialize(repeating: ExecutionJob(), count: Self.places)
+        jobs.initialize(repeating: ExecutionJob(call: MachineCall(.apply)), count: Self.places)
         let writers = Self.places * (state.count + 2)
         replies = .allocate(capacity: writers)
-        for i in 0..<writers { (replies + i).initialize(to: ReplyWriter(capacity: 4_096)) }
+        for i in 0..<writers {
+            (replies + i).initialize(to: ReplyWriter(capacity: 4_096, maximumBytes: rules.maximumBytes))
+        }
         routes = .allocate(capacity: Self.places * Self.commandsMaximum)
         let count = (3 + Self.places + max(1, threads)) * Self.line
         words = .allocate(capacity: count)
         words.initialize(repeating: 0, count: count)
         self.threads = threads
-        self.isDriven = isDriven
+        isDriven = settings.isDriven
         batchesAhead = EngineSettings.handedBatches
         workers = (0..<max(1, threads)).map { PartitionWorker($0, of: max(1, threads), self) }
-        if !isDriven { start(cpus) }
+        if !isDriven { start(settings.cpus) }
     }
     deinit {
         precondition(handles.isEmpty, "threads that execute outlive what they execute")
@@ -121,8 +120,15 @@ final class ExecutionCrew: @unchecked Sendable {
         let place = Int(taken % UInt64(Self.places))
         let answer = replies + place * repliesPerJob + (state.router == nil ? 0 : merged)
         answer.pointee.withBytes { body(jobs[place], $0) }
-        answer.pointee.removeAll()
+        answer.pointee.removeAll(freesLarge: true)
         taken += 1
+    }
+
+    /// Frees reply buffers that were not needed lately. No worker touches the places of jobs that are not handed over.
+    func trimReplies() {
+        for job in given..<taken + UInt64(Self.places) {
+            for writer in 0..<repliesPerJob { replies(of: job, partition: writer).pointee.trim() }
+        }
     }
 
     /// What the workers have found for the oldest job, which is a finished digest.
@@ -184,7 +190,7 @@ final class ExecutionCrew: @unchecked Sendable {
             offsets[writer] += (first + writer).pointee.copyReply(at: offsets[writer], to: &all.pointee)
         }
         _ = all.pointee.endBatch()
-        for writer in 0...several { (first + writer).pointee.removeAll() }
+        for writer in 0...several { (first + writer).pointee.removeAll(freesLarge: true) }
     }
 
     /// A worker stands before a command that touches several partitions: the first one executes it, and waits for the others.

@@ -1,4 +1,5 @@
 // What the threads that execute are given.
+import TriremeRuntime
 
 /// A batch, or something to do at its place between two batches.
 struct ExecutionJob {
@@ -15,13 +16,15 @@ struct ExecutionJob {
     var payload = UnsafeRawBufferPointer(start: nil, count: 0)
     var count = 0
     var stride = 0
-    var slot: UInt64 = 0
+    /// What the state machine is asked, for the report of a crash or a stall.
+    var call: MachineCall
     var timestamp: UInt64 = 0
     var version = 1
     var isOwn = false
     /// Somebody waits for its replies.
     var isWanted = false
 
+    var slot: UInt64 { call.slot }
     var isDigest: Bool { if case .digest = work { true } else { false } }
 
     /// Some of its commands, which lie at `bytes`.

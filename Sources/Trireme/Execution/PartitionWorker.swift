@@ -1,6 +1,7 @@
 // One thread's part of execution: it goes through every batch and executes the commands of its own partitions.
 import CTrireme
 import TriremeCore
+import TriremeRuntime
 
 /// Works in steps that never wait, so that a thread, the reactor or a simulation can drive it.
 ///
@@ -12,6 +13,8 @@ final class PartitionWorker {
     /// Its partitions: this one, and every so many after it.
     private let workers: Int
     private let allPartitions: Int
+    private let record: CallRecord
+    private let rules: ReplyRules
 
     /// The job under way or next.
     @exclusivity(unchecked) private var next: UInt64 = 0
@@ -39,6 +42,8 @@ final class PartitionWorker {
         self.number = number
         self.workers = workers
         self.crew = crew
+        record = crew.calls.record(ofThread: 1 + number)
+        rules = crew.rules
         let partitions = crew.state.count
         allPartitions = partitions
         shares = .allocate(capacity: partitions)
@@ -68,7 +73,9 @@ final class PartitionWorker {
     func step() -> Bool {
         guard canStep, let job = crew.job(next) else { return false }
         let since = trm_monotonic_nanoseconds()
+        record.enter(job.pointee.call)
         let isDone = execute(job)
+        record.leave()
         if !job.pointee.isDigest { account.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since }
         guard isDone else { return false }
         isUnderWay = false
@@ -111,6 +118,7 @@ final class PartitionWorker {
         let replies = crew.replies(of: next, partition: partition)
         replies.pointee.beginBatch(count: count, isWanted: job.pointee.isWanted)
         crew.state.machines[partition].apply(job.pointee.commands(bytes, count: count), replies: &replies.pointee)
+        replies.pointee.check(rules, slot: job.pointee.slot)
         // To be put in order with those of other partitions, each command needs one.
         if crew.state.router != nil { replies.pointee.finishAll() }
         _ = replies.pointee.endBatch()
@@ -203,6 +211,7 @@ final class PartitionWorker {
         replies.pointee.beginBatch(count: run.count, isWanted: job.pointee.isWanted)
         let batch = job.pointee.commands(run.bytes, count: run.count)
         crew.state.router!.apply(batch, to: crew.state.machines, replies: &replies.pointee)
+        replies.pointee.check(rules, slot: job.pointee.slot)
         replies.pointee.finishAll()
         _ = replies.pointee.endBatch()
         account.commands &+= UInt64(run.count)

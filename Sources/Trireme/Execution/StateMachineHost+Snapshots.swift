@@ -12,8 +12,10 @@ extension StateMachineHost {
         if let crew, crew.threads > 0 {
             while !crew.hasRoom { awaitWorkers() }
             snapshotSteps += 1
-            return crew.give(ExecutionJob(work: work, version: version))
+            return crew.give(ExecutionJob(work: work, call: MachineCall(.snapshot), version: version))
         }
+        record.enter(MachineCall(.snapshot))
+        defer { record.leave() }
         switch work {
         case .batch, .digest: preconditionFailure("that is no step of a snapshot")
         case .beginSnapshot: for snapshot in snapshots { snapshot.begin(version: version) }
@@ -63,9 +65,11 @@ extension StateMachineHost {
     package func beginRestore() throws {
         drain()
         sorter = SnapshotSorter()
-        for snapshot in snapshots { try snapshot.beginRestore() }
+        try record.during(.restore) { for snapshot in snapshots { try snapshot.beginRestore() } }
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
+        record.enter(MachineCall(.restore))
+        defer { record.leave() }
         guard state.count > 1 else { return try snapshots[0].restore(piece, isLast: isLast, version: version) }
         try sorter.take(piece, isLast: isLast, partitions: state.count) { partition, bytes, isLast in
             try snapshots[partition].restore(bytes, isLast: isLast, version: version)

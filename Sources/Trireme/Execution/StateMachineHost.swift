@@ -15,6 +15,8 @@ package struct ExecutionSettings {
     package var wake: @Sendable () -> Void = {}
     /// No thread is started: whoever owns the host has the workers take steps (``StateMachineHost/step(worker:)``), as a simulation does.
     package var isDriven = false
+    package var replies = ReplyRules()
+    package var calls = CallNotes()
     package init(_ choice: ExecutionChoice) { self.choice = choice }
 }
 
@@ -27,7 +29,12 @@ package final class StateMachineHost: Application {
     /// Executes several partitions, or beside this thread; `nil`: this thread executes the one that there is.
     @exclusivity(unchecked) var crew: ExecutionCrew?
     @exclusivity(unchecked) private var shared = SharedProcessors()
-    @exclusivity(unchecked) private var replies = ReplyWriter()
+    @exclusivity(unchecked) private var replies: ReplyWriter
+    private let rules: ReplyRules
+    /// Of the calls that this thread makes itself.
+    let record: CallRecord
+    @exclusivity(unchecked) private var trimAt: UInt64 = 0
+    private static let trimNanoseconds: UInt64 = 1_000_000_000
     /// Of the state machine, in force for what is executed next.
     @exclusivity(unchecked) var version = 1
     /// Batches that the crew is done with and the engine does not know of yet.
@@ -57,6 +64,9 @@ package final class StateMachineHost: Application {
         self.sink = sink
         self.settings = settings
         choice = settings.choice
+        rules = settings.replies
+        replies = ReplyWriter(maximumBytes: rules.maximumBytes)
+        record = settings.calls.record(ofThread: 0)
         snapshots = state.machines.enumerated().map { place, machine in
             PartitionSnapshot(
                 machine, label: state.count == 1 ? nil : SnapshotLabel(partition: place, partitions: state.count))
@@ -85,10 +95,11 @@ package final class StateMachineHost: Application {
     ) -> Bool {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
         let isWanted = isOwn && sink.wantsReplies
+        let call = MachineCall(applying: batch, slot: slot)
         if let crew {
             crew.give(
                 ExecutionJob(
-                    payload: bytes, count: Int(batch.count), stride: Int(batch.stride), slot: slot,
+                    payload: bytes, count: Int(batch.count), stride: Int(batch.stride), call: call,
                     timestamp: timestamp, version: version, isOwn: isOwn, isWanted: isWanted))
             guard crew.threads == 0 else { return false }
             collect()
@@ -100,7 +111,10 @@ package final class StateMachineHost: Application {
             payload: bytes, count: Int(batch.count), stride: Int(batch.stride), slot: slot, timestamp: timestamp,
             isOwn: isOwn, version: version)
         replies.beginBatch(count: Int(batch.count), isWanted: isWanted)
+        record.enter(call)
         state.machines[0].apply(commands, replies: &replies)
+        record.leave()
+        replies.check(rules, slot: slot)
         let range = replies.endBatch()
         if since > 0 {
             timed.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since
@@ -160,17 +174,17 @@ package final class StateMachineHost: Application {
 
     package var stateDigest: UInt64 {
         drain()
-        return state.digest
+        return record.during(.digest) { state.digest }
     }
     package func beginDigest() -> TimedDigest? {
         if let crew, crew.threads > 0,
             crew.taken < crew.given || !digests.isEmpty || digestNanoseconds > Self.quickDigestNanoseconds
         {
             while !crew.hasRoom { awaitWorkers() }
-            crew.give(ExecutionJob(work: .digest))
+            crew.give(ExecutionJob(work: .digest, call: MachineCall(.digest)))
             return nil
         }
-        let digest = state.digest(of: 0..<state.count)
+        let digest = record.during(.digest) { state.digest(of: 0..<state.count) }
         digestNanoseconds = digest.nanoseconds
         return digest
     }
@@ -215,6 +229,11 @@ package final class StateMachineHost: Application {
     }
 
     package func reviewExecution(now: UInt64) -> String? {
+        if now >= trimAt {
+            trimAt = now + Self.trimNanoseconds
+            replies.trim()
+            crew?.trimReplies()
+        }
         let reactor = trm_thread_cpu_nanoseconds()
         let account = account
         defer { look = (now, reactor, account) }
@@ -246,9 +265,7 @@ package final class StateMachineHost: Application {
         }
         crew = nil
         guard state.router != nil || threads > 0 else { return }
-        let next = ExecutionCrew(
-            state, snapshots: snapshots, threads: threads, isDriven: settings.isDriven, cpus: settings.cpus,
-            idle: settings.idle, wake: settings.wake)
+        let next = ExecutionCrew(state, snapshots: snapshots, threads: threads, settings)
         guard next.isComplete else {
             next.end()
             choice.giveUpThreads()

@@ -1,25 +1,21 @@
 // Where replies are written: on the origin only, into one buffer that is reused from batch to batch.
+import TriremeRuntime
 
-/// Takes one reply for each command of a batch, in the order of the commands.
+/// Takes one reply for each command of a batch, in the order of the commands. Hand it to ``CommandBatch/forEach(replies:_:)``.
 ///
-/// A reply is any bytes, also none. Give it whole (``write(_:)-(RawSpan)``) or piece by piece (``append(_:)-(RawSpan)`` …
-/// ``finish()``). Commands at the end of a batch that got no reply get an empty one, so a service without replies calls
-/// nothing at all; to leave one *between* others empty, call ``finish()`` alone.
+/// A state machine that loops by itself gives each reply whole (``write(_:)-(RawSpan)``) or piece by piece (``append(_:)-(RawSpan)`` …
+/// ``finish()``). Replies find their commands by their count alone, so one that is skipped gives all later ones to the wrong clients:
 ///
-/// ```swift
-/// if let value = table[key] {
-///     replies.write(value)
-/// } else {
-///     replies.finish()
-/// }
-/// ```
+/// - Commands at the end of a batch that got no reply get an empty one, so a service without replies calls nothing at all. Where a batch has
+///   some replies and not all, the replica logs it; with ``Configuration/strictReplies`` the batch's commands fail.
+/// - More replies than commands fail the batch's commands.
+/// - A reply beyond ``Configuration/maximumReplyBytes`` fails its command.
 ///
 /// On all replicas but the one that the client talks to nobody waits: there ``isWanted`` is `false` and every call returns at
 /// once without storing anything. Ask ``isWanted`` before work that only the reply needs.
 ///
-/// Cost: a few ns and one copy of the bytes for each reply; the buffer grows (by doubling) until it fits the largest batch's
-/// replies, and is then reused.
-public struct ReplyWriter: ~Copyable {
+/// Cost: a few ns and one copy of the bytes for each reply. The buffer doubles until it fits a batch's replies, and is reused.
+public struct ReplyWriter: ~Copyable, ReplyOutput {
     @usableFromInline var base: UnsafeMutableRawPointer
     @usableFromInline var capacity: Int
     /// Offset of the header of the reply under way; its room is always there.
@@ -32,6 +28,17 @@ public struct ReplyWriter: ~Copyable {
     @usableFromInline var left = 0
     /// Commands of the batch under way.
     var count = 0
+    /// Most bytes of the open reply; negative once that has outgrown ``maximumBytes``.
+    @usableFromInline var limit: Int
+    private let maximumBytes: Int
+    /// Of this batch: replies beyond its commands, and whether one was too large.
+    private var surplus = 0
+    private var hasTooLarge = false
+    /// The buffer never shrinks below this.
+    private let leastCapacity: Int
+    /// The most that it has held since the last ``trim()``.
+    private var peakBytes = 0
+    private static let largeBytes = 4 << 20
 
     /// Whether anybody waits for the replies of this batch. Differs between replicas: the state must not depend on it.
     public internal(set) var isWanted = false
@@ -39,28 +46,49 @@ public struct ReplyWriter: ~Copyable {
     package var openBytes: Int { end - start - 4 }
 
     /// A writer whose buffer has `capacity` bytes at first.
-    package init(capacity: Int = 65_536) {
+    package init(capacity: Int = 65_536, maximumBytes: Int = Configuration.defaultMaximumReplyBytes) {
         self.capacity = max(capacity, 64)
+        leastCapacity = self.capacity
+        self.maximumBytes = maximumBytes
+        limit = maximumBytes
         base = UnsafeMutableRawPointer.allocate(byteCount: self.capacity, alignment: 4096)
     }
 
     deinit { base.deallocate() }
 
     /// Completes the reply under way. Without any piece before it: an empty reply.
-    ///
-    /// Traps when the batch has no command left to reply to.
     @inlinable @inline(__always)
     public mutating func finish() {
         guard isWanted else { return }
-        precondition(left > 0, "more replies than commands in the batch")
-        left -= 1
         let length = end - start - 4
+        guard left > 0, length <= limit else { return finishWrongly() }
+        left -= 1
         // Zeros for the padding, which may reach into a word that nothing has written.
         base.storeBytes(of: 0, toByteOffset: end, as: UInt32.self)
         base.storeBytes(of: UInt32(truncatingIfNeeded: length).littleEndian, toByteOffset: start, as: UInt32.self)
         start += commandFootprint(length)
         end = start + 4
-        if capacity - end < 16 { grow(by: 16) }
+        if capacity - end < 16 { resize(to: capacity * 2) }
+    }
+
+    @usableFromInline @inline(never)
+    mutating func finishWrongly() {
+        limit = maximumBytes
+        guard left > 0 else {
+            surplus += 1
+            end = start + 4
+            return
+        }
+        hasTooLarge = true
+        finish(as: .tooLarge)
+    }
+    /// Stores a fault in place of the open reply.
+    private mutating func finish(as fault: ReplyFault) {
+        left -= 1
+        base.storeBytes(of: fault.rawValue.littleEndian, toByteOffset: start, as: UInt32.self)
+        start += 4
+        end = start + 4
+        if capacity - end < 16 { resize(to: capacity * 2) }
     }
 
     /// One whole reply.
@@ -87,14 +115,37 @@ public struct ReplyWriter: ~Copyable {
         finish()
     }
 
-    /// Makes room for at least `bytes` more, and for the end of the reply under way.
+    /// One whole reply.
+    @inlinable
+    public mutating func write(_ bytes: [UInt8]) {
+        append(bytes)
+        finish()
+    }
+
+    /// One whole reply, as UTF-8.
+    @inlinable @_disfavoredOverload
+    public mutating func write(_ text: String) {
+        append(text)
+        finish()
+    }
+
+    /// Makes room for at least `bytes` more, and for the end of the open reply. False where that is too large already.
     @usableFromInline @inline(never)
-    mutating func grow(by bytes: Int) {
-        capacity = max(capacity * 2, end + bytes + 64)
-        let larger = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 4096)
-        larger.copyMemory(from: base, byteCount: end)
+    mutating func grow(by bytes: Int) -> Bool {
+        guard openBytes <= limit, bytes <= max(maximumBytes, 20) else {
+            limit = -1
+            return false
+        }
+        resize(to: max(capacity * 2, end + bytes + 64, peakBytes + 64))
+        return true
+    }
+    @usableFromInline @inline(never)
+    mutating func resize(to bytes: Int) {
+        capacity = bytes
+        let other = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 4096)
+        other.copyMemory(from: base, byteCount: end)
         base.deallocate()
-        base = larger
+        base = other
     }
 }
 
@@ -112,7 +163,7 @@ extension ReplyWriter {
     @inlinable @inline(__always)
     public mutating func append(_ bytes: UnsafeRawBufferPointer) {
         guard isWanted, let source = bytes.baseAddress else { return }
-        if capacity - end < bytes.count + 16 { grow(by: bytes.count) }
+        if capacity - end < bytes.count + 16, !grow(by: bytes.count) { return }
         (base + end).copyMemory(from: source, byteCount: bytes.count)
         end += bytes.count
     }
@@ -127,7 +178,7 @@ extension ReplyWriter {
     @inlinable @inline(__always)
     public mutating func append<T: FixedWidthInteger & BitwiseCopyable>(_ value: T) {
         guard isWanted else { return }
-        if capacity - end < MemoryLayout<T>.size + 16 { grow(by: MemoryLayout<T>.size) }
+        if capacity - end < MemoryLayout<T>.size + 16, !grow(by: MemoryLayout<T>.size) { return }
         base.storeBytes(of: value.littleEndian, toByteOffset: end, as: T.self)
         end += MemoryLayout<T>.size
     }
@@ -135,7 +186,7 @@ extension ReplyWriter {
     /// Adds an integer in decimal digits to the reply under way.
     public mutating func append(decimal value: Int64) {
         guard isWanted else { return }
-        if capacity - end < 20 + 16 { grow(by: 20) }
+        if capacity - end < 20 + 16, !grow(by: 20) { return }
         var digits = InlineArray<20, UInt8>(repeating: 0)
         var first = 20
         var rest = value.magnitude
@@ -165,9 +216,10 @@ extension ReplyWriter {
         beginBatch(count: batch.count, isWanted: batch.isOwn)
     }
 
-    /// What the clients of this batch get, one reply for each command: empty ones where none was written. Nothing where nobody waits.
+    /// What the clients of this batch get, one reply for each command: empty ones where none was written. Nothing where nobody waits,
+    /// or where there were more replies than commands.
     public var all: [[UInt8]] {
-        guard isWanted else { return [] }
+        guard isWanted, surplus == 0 else { return [] }
         return withBytes { bytes in
             var replies = Replies(UnsafeRawBufferPointer(rebasing: bytes[batchStart...]))
             return (0..<count).map { _ in Array(replies.next()) }
@@ -185,6 +237,22 @@ extension ReplyWriter {
         self.count = count
         batchStart = start
         end = start + 4
+        (limit, surplus, hasTooLarge) = (maximumBytes, 0, false)
+    }
+
+    /// After the state machine has returned: counts its replies, and fails the batch's commands where the rules say so.
+    @inline(__always)
+    package mutating func check(_ rules: ReplyRules, slot: UInt64) {
+        if isWanted, left > 0 || surplus > 0 || hasTooLarge { checkClosely(rules, slot: slot) }
+    }
+    private mutating func checkClosely(_ rules: ReplyRules, slot: UInt64) {
+        let isShort = left > 0 && (left < count || openBytes > 0 || limit < 0)
+        if hasTooLarge { rules.report(.tooLarge(limitBytes: maximumBytes), slot: slot) }
+        if surplus > 0 { rules.report(.tooMany(replies: count + surplus, commands: count), slot: slot) }
+        if isShort { rules.report(.tooFew(replies: count - left, commands: count), slot: slot) }
+        guard surplus > 0 || isShort && rules.isStrict else { return }
+        (start, left) = (batchStart, count)
+        while left > 0 { finish(as: .miscounted) }
     }
 
     /// Closes the batch and returns where its replies lie in ``withBytes(_:)``, to be read with ``Replies``. Empty replies at
@@ -199,22 +267,37 @@ extension ReplyWriter {
     package mutating func finishAll() {
         guard isWanted else { return }
         // What was begun and not finished is no reply.
-        end = start + 4
+        (end, limit) = (start + 4, maximumBytes)
         while left > 0 { finish() }
     }
 
     /// Gives a finished reply, which begins at an offset, to another writer as its next one. Returns the bytes that it takes.
     mutating func copyReply(at offset: Int, to other: inout ReplyWriter) -> Int {
         let length = Int(UInt32(littleEndian: base.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
+        if length > maximumBytes, let fault = ReplyFault(rawValue: UInt32(length)) {
+            other.finish(as: fault)
+            return 4
+        }
         other.write(UnsafeRawBufferPointer(start: base + offset + 4, count: length))
         return commandFootprint(length)
     }
 
-    /// Forgets the replies and keeps the memory.
-    package mutating func removeAll() {
+    /// Forgets the replies.
+    ///
+    /// - Parameter freesLarge: gives a large buffer back at once, for a writer that is one of hundreds.
+    package mutating func removeAll(freesLarge: Bool = false) {
+        peakBytes = max(peakBytes, start)
         start = 0
         end = 4
+        if freesLarge, capacity > Self.largeBytes { resize(to: leastCapacity) }
     }
+
+    /// Frees the memory of an empty writer that has needed little of it since the last call.
+    package mutating func trim() {
+        if capacity > leastCapacity, peakBytes < capacity / 8 { resize(to: max(leastCapacity, 2 * peakBytes)) }
+        peakBytes = 0
+    }
+    package var capacityBytes: Int { capacity }
 
     /// Bytes of all finished replies, headers and padding included.
     package var byteCount: Int { start }
@@ -232,10 +315,14 @@ package struct Replies {
 
     package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-    /// The next command's reply; empty for commands after the last reply that was written.
+    /// The next command's reply; empty for commands after the last reply that was written, and for a ``ReplyFault``.
     package mutating func next() -> UnsafeRawBufferPointer {
         guard offset < bytes.count else { return UnsafeRawBufferPointer(start: nil, count: 0) }
         let length = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
+        guard ReplyFault(rawValue: UInt32(length)) == nil else {
+            offset += 4
+            return UnsafeRawBufferPointer(start: nil, count: 0)
+        }
         defer { offset += commandFootprint(length) }
         return UnsafeRawBufferPointer(rebasing: bytes[offset + 4..<offset + 4 + length])
     }

@@ -6,8 +6,8 @@
 /// implementation looks at nothing but its own state and the batch: no clock (``CommandBatch/timestamp`` is the agreed
 /// time), no randomness, no I/O, no iteration over a `Dictionary` or `Set` (their order differs between processes).
 ///
-/// A replica calls its state machine from one thread. Dispatch is once per batch, so ``apply(_:replies:)`` should hold the
-/// loop over the commands itself. Within it, allocation, locks and reference counting are what costs; a type that
+/// A replica calls its state machine from one thread. Dispatch is once per batch: ``apply(_:replies:)`` goes through
+/// the commands with ``CommandBatch/forEach(replies:_:)``. Within it, allocation, locks and reference counting are what costs; a type that
 /// owns its memory may be noncopyable.
 ///
 /// ```swift
@@ -15,11 +15,9 @@
 ///     var total: UInt64 = 0
 ///
 ///     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-///         var commands = batch.commands
-///         while let command = commands.next() {
+///         batch.forEach(replies: &replies) { command, reply in
 ///             if command.byteCount >= 8 { total &+= command.load(UInt64.self, at: 0) }
-///             replies.append(total)
-///             replies.finish()
+///             reply.append(total)
 ///         }
 ///     }
 ///     func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(total) }
@@ -41,7 +39,7 @@ public protocol StateMachine: ~Copyable {
     /// Writes the whole state at once. Called between batches; execution stands still meanwhile, and the bytes are kept in memory
     /// until they are written. A state that is too large for that is written in pieces: ``beginSnapshot(to:)``.
     ///
-    /// - Throws: what the writer throws; the replica then ends.
+    /// - Throws: any error. The replica warns and tries again; it refuses commands once its log is full.
     func snapshot(to writer: inout SnapshotWriter) throws
 
     /// Replaces the whole state by what ``snapshot(to:)`` wrote, perhaps on another replica.
@@ -76,12 +74,13 @@ public protocol StateMachine: ~Copyable {
     ///   the elements in a snapshot is the state machine's own affair.
     /// - *Persistent structures*: trees whose nodes are never changed in place. The snapshot keeps the old root.
     /// - *Copies*: where copying the state takes less than a few milliseconds, copy it here and write the copy. The system can do
-    ///   that lazily: a child process (`fork`) keeps the old pages; it must then hand the bytes back through shared memory.
+    ///   that lazily: a child process (`fork`) keeps the old pages; it must then hand the bytes back through shared memory. The
+    ///   child holds none of the replica's ports and locks, and must not use the replica.
     ///
     /// The default writes everything at once through ``snapshot(to:)``.
     ///
     /// - Returns: whether that was everything.
-    /// - Throws: what the writer throws; the replica then ends.
+    /// - Throws: as ``snapshot(to:)``. ``endSnapshot()`` follows.
     mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress
 
     /// Writes the next piece, about `budgetBytes` of it (more where one element is larger). Called between batches, often; a

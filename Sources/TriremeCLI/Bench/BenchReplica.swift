@@ -1,8 +1,8 @@
 // `trireme bench-replica`: what `trireme bench` starts; nobody types it.
 import ArgumentParser
 import CAllocations
+import Trireme
 import TriremeBench
-import TriremeService
 
 struct BenchReplicaCommand: ParsableCommand {
     static let configuration = CommandConfiguration(commandName: "bench-replica", shouldDisplay: false)

@@ -75,7 +75,7 @@ package struct ClusterDirectory {
         guard isNew else { return false }
         if configuration.durability == .memory {
             // No replica of it runs any more, so all have forgotten the same: everything.
-            for name in ["memory", "counters"] { unlink("\(replica(id))/\(name)") }
+            for name in ["memory", "counters", "executing"] { unlink("\(replica(id))/\(name)") }
         }
         return try DirectoryStage(of: replica(id)).refusalOfFormat(replica(id)) == nil
     }

@@ -17,6 +17,7 @@ struct LogInspect: ParsableCommand {
               trireme log inspect /var/lib/trireme --limit 20
               trireme log inspect /var/lib/trireme --from 52428800 --kind vote
               trireme log inspect /var/lib/trireme --kind batch --lane 2 --limit 0 --json
+              trireme log inspect /var/lib/trireme --lane 2 --batch g1.3:57
             """)
 
     enum Kind: String, ExpressibleByArgument, CaseIterable {
@@ -34,6 +35,8 @@ struct LogInspect: ParsableCommand {
     var kind: Kind?
     @Option(help: ArgumentHelp("Only batches of this lane.", valueName: "replica"))
     var lane: Int?
+    @Option(help: ArgumentHelp("Only this batch, such as g1.3:57, with its commands.", valueName: "name"))
+    var batch: BatchName?
     @Option(help: ArgumentHelp("Records to show at most; 0 for all.", valueName: "n"))
     var limit = 100
 
@@ -46,8 +49,10 @@ struct LogInspect: ParsableCommand {
 
     func run() throws {
         try target.look("inspect") { inspection in
-            heading(inspection)
-            files(inspection)
+            if batch == nil {
+                heading(inspection)
+                files(inspection)
+            }
             try records(&inspection)
         }
     }
@@ -104,6 +109,7 @@ struct LogInspect: ParsableCommand {
 
     private func isWanted(_ record: InspectedRecord) -> Bool {
         if let lane, record.header.kind != .batch || record.header.content.lane.index != lane { return false }
+        if let batch, !batch.matches(record) { return false }
         switch kind {
         case nil: return true
         case .batch: return record.header.kind == .batch
@@ -140,12 +146,22 @@ struct LogInspect: ParsableCommand {
                 }
                 shown += 1
                 say(record)
+                if batch != nil {
+                    for line in BatchCommands.lines(of: record, isJSON: target.json) { Terminal.say(line) }
+                }
             }
             return true
         }
+        if let batch, shown == 0 {
+            throw fail(
+                "log inspect",
+                BenchError(
+                    "the log in \(target.directory) has no batch \(batch)\(lane.map { " of lane \($0)" } ?? ""): a replica may execute a batch before its own "
+                        + "disk has it, so look at another member's log"))
+        }
         if let next {
             if !target.json { Terminal.say("more: --from \(next) goes on there, --limit 0 shows all") }
-        } else if let end {
+        } else if let end, batch == nil {
             if target.json {
                 Terminal.say(
                     JSON.members([

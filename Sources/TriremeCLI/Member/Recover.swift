@@ -28,6 +28,8 @@ struct RecoverCommand: ParsableCommand {
     var config: String?
     @Flag(help: "Write the file, though commands may be lost whose clients have seen them acknowledged.")
     var acceptLoss = false
+    @Option(help: ArgumentHelp("Leave out this slot and all later ones.", valueName: "slot"))
+    var beforeSlot: UInt64?
 
     func validate() throws {
         guard !acceptLoss || file != nil else {
@@ -45,6 +47,7 @@ struct RecoverCommand: ParsableCommand {
             var progress = ByteProgress()
             let found = try ReplicaHost.recover(
                 configuration, dataDirectory: from, machine: .keyValue(configuration), to: file ?? "",
+                beforeSlot: beforeSlot,
                 progress: { progress.tell($0, $1, of: $2) },
                 acceptsLoss: {
                     tell($0)
@@ -84,6 +87,9 @@ struct RecoverCommand: ParsableCommand {
         Terminal.say(
             "May be lost: commands that only the other members have, even if their clients have seen them acknowledged."
         )
+        if state.slotsLeftOut > 0 {
+            Terminal.say("Left out, as --before-slot says: \(Self.slots(state.slotsLeftOut)) after slot \(state.slot).")
+        }
         if state.slotsBehindGap > 0 {
             Terminal.say(
                 "Lost: \(Self.slots(state.slotsBehindGap)) after slot \(state.slot), since something is missing here before them."

@@ -185,6 +185,11 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         return false
     }
 
+    public var hasRepliesToMove: Bool {
+        for port in ports { if let port, port.hasNewRoom { return true } }
+        return false
+    }
+
     public func tell(diskIsFull: Bool) {
         takeArrivals()
         tend()

@@ -24,7 +24,7 @@ public final class ClientPort: @unchecked Sendable {
     private let refusing: UnsafeMutablePointer<UInt64>
     /// Set when the client is gone: its buffers come back.
     private let left: UnsafeMutablePointer<UInt64>
-    /// Set while replies wait for room: the client wakes the reactor when it has made some.
+    /// 1 while replies wait for room: the client sets it to 2 and wakes the reactor when it has made some.
     private let wantsRoom: UnsafeMutablePointer<UInt64>
     /// The ``News`` that the client's thread waits for while it sleeps, or is about to; else 0.
     let sleeps: UnsafeMutablePointer<UInt64>
@@ -227,7 +227,10 @@ public final class ClientPort: @unchecked Sendable {
         if count > 0 {
             // Either the reactor sees the room, or this thread sees that it is wanted.
             trm_fence()
-            if trm_load_relaxed_u64(wantsRoom) != 0 { wake() }
+            if trm_load_relaxed_u64(wantsRoom) != 0 {
+                trm_store_relaxed_u64(wantsRoom, 2)
+                wake()
+            }
         }
         return count
     }
@@ -262,6 +265,11 @@ public final class ClientPort: @unchecked Sendable {
         _ = trm_fetch_or_u64(refusing, Refusal.ended.rawValue)
         wakeClient(for: .outcome)
     }
+    /// The reactor is stuck, and nobody waits for its end any more. Any thread, where `onReplies` allows that.
+    public func abandon() {
+        shut()
+        onReplies?()
+    }
     func tell(_ refusal: Refusal, _ isOn: Bool) {
         guard isOn != (trm_load_relaxed_u64(refusing) & refusal.rawValue != 0) else { return }
         if isOn {
@@ -283,6 +291,9 @@ public final class ClientPort: @unchecked Sendable {
         trm_store_relaxed_u64(wantsRoom, isWanted ? 1 : 0)
         trm_fence()
     }
+
+    /// Replies wait, and the client has made room since the reactor last tried.
+    var hasNewRoom: Bool { !overflow.isEmpty && trm_load_relaxed_u64(wantsRoom) == 2 }
 
     var hasLeft: Bool { trm_load_acquire_u64(left) != 0 }
     /// Takes back the buffers of a client that is gone. Returns whether nothing of it is left to be done.

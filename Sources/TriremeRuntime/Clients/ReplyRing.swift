@@ -12,8 +12,17 @@ public enum CommandResult {
     case damaged
     /// It was not executed and will not be: nothing is decided at present.
     case standstill
+    /// It was executed, and the state machine's reply is of no use.
+    case faulty(ReplyFault)
 
     public var reply: UnsafeRawBufferPointer? { if case .executed(let reply) = self { reply } else { nil } }
+}
+
+/// Why an executed command has no reply. In a batch's replies, the raw value stands in place of that reply's length.
+public enum ReplyFault: UInt32, Sendable {
+    /// The state machine wrote more or fewer replies than the batch has commands.
+    case miscounted = 0xFFFF_FFF9
+    case tooLarge = 0xFFFF_FFF8
 }
 
 /// One producer, one consumer. An entry is a u32 length and the bytes, padded to four; entries never wrap: where one
@@ -28,8 +37,8 @@ struct ReplyRing {
     static let damaged: UInt32 = .max - 3
     static let standstill: UInt32 = .max - 4
     fileprivate static let large: UInt32 = .max - 5
-    /// So many empty replies in a row: their number follows.
-    static let empty: UInt32 = .max - 6
+    /// So many empty replies in a row: their number follows. The values of ``ReplyFault`` are just above it, and stand alone.
+    static let empty: UInt32 = .max - 8
     fileprivate static let wrap: UInt32 = .max
     fileprivate static let largeFootprint = 20
 
@@ -117,7 +126,7 @@ struct ReplyRing {
         case unknown: .unknown
         case refused: .refused
         case damaged: .damaged
-        default: .standstill
+        default: ReplyFault(rawValue: mark).map(CommandResult.faulty) ?? .standstill
         }
     }
 }

@@ -48,7 +48,7 @@ public struct RecoveredState: ~Copyable {
         }
         // Before the start writes anything.
         if let refusal = core.configuration.knows.refusal(of: core.versions) {
-            throw StorageError(.unsupported, refusal)
+            throw StorageError(.version, refusal)
         }
     }
 
@@ -160,7 +160,7 @@ extension Application {
                 try body()
             } catch {
                 throw StorageError(
-                    .unsupported, "the snapshot of slot \(snapshot.slot) could not be restored: \(error)")
+                    .stateMachine, "the snapshot of slot \(snapshot.slot) could not be restored: \(error)")
             }
         }
         use(version: snapshot.cut.versions.machine)
@@ -171,7 +171,7 @@ extension Application {
         do {
             return try check.check(self, written: digest, slot: snapshot.slot)
         } catch {
-            throw StorageError(.unsupported, error.description)
+            throw StorageError(.stateMachine, error.description)
         }
     }
 }

@@ -75,6 +75,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         report.snapshotSlot = core.snapshot.slot
         if !isSnapshotAskedFor { report.snapshotRequest = snapshots.asked.request }
+        report.snapshotFailures = snapshots.failures.report
         report.isSnapshotRefused = snapshots.refused != nil
         // One in memory is no news.
         report.snapshotBytes = log.device.isDurable ? log.snapshotDescription?.lengthBytes ?? 0 : 0

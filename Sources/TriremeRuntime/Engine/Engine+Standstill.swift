@@ -15,6 +15,8 @@ public enum Standstill: UInt64, Sendable, CaseIterable {
     case undecided = 4
     /// Its state differs from that of a majority.
     case diverged = 11
+    /// The state machine's snapshot throws, so logs fill up and ordering stops.
+    case snapshotFails = 15
 }
 
 /// Since when this replica's clients have waited in vain.
@@ -82,7 +84,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private var standstillReason: Standstill {
         if snapshots.isRefusalTold { return .diskFull }
         if !hearsQuorum { return .noQuorum }
-        return core.isStranded ? .catchingUp : .undecided
+        if core.isStranded { return .catchingUp }
+        return snapshots.failures.isFailing && log.device.isDurable && isSnapshotDue ? .snapshotFails : .undecided
     }
 
     /// After so long without a status a member counts as unreachable for what is decided now.
@@ -112,6 +115,8 @@ extension Standstill {
         case .diskFull: "this replica's disk is full: free some room there"
         case .catchingUp: "this replica has fallen behind and fetches a snapshot from another one"
         case .undecided: "this replica hears a quorum, but no command of its clients is being decided"
+        case .snapshotFails:
+            "this replica's log is full, since its state machine's snapshot throws: fix that, and restart it"
         case .diverged: "this replica's state differs from the majority's: trireme member resync replaces it"
         }
     }

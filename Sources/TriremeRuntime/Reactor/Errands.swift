@@ -108,6 +108,8 @@ public final class ImageErrand: Sendable {
         var workedAt: UInt64?
         var image: MemorySnapshot?
         var isGivenUp = false
+        var formerFailures: UInt64?
+        var failure: String?
     }
     private static let timeoutNanoseconds: UInt64 = 10_000_000_000
     private let state = Mutex(State())
@@ -116,13 +118,17 @@ public final class ImageErrand: Sendable {
 
     public var image: MemorySnapshot? { state.withLock { $0.image } }
 
-    /// No snapshot could begin.
+    /// Why the state machine wrote none.
+    public var failure: String? { state.withLock { $0.failure } }
+    /// No snapshot could begin, or one has failed.
     public var isGivenUp: Bool { state.withLock { $0.isGivenUp } }
 
-    func note(isWriting: Bool, now: UInt64) {
+    func note(isWriting: Bool, failures: SnapshotFailures.Report, now: UInt64) {
         state.withLock { state in
+            state.formerFailures = state.formerFailures ?? failures.count
+            if state.formerFailures != failures.count { state.failure = failures.sentence }
             if isWriting || state.workedAt == nil { state.workedAt = now }
-            state.isGivenUp = now - state.workedAt! > Self.timeoutNanoseconds
+            state.isGivenUp = state.failure != nil || now - state.workedAt! > Self.timeoutNanoseconds
         }
     }
     /// The slot that was executed when the reactor first looked.

@@ -79,9 +79,13 @@ public struct Placement: Sendable, Equatable {
     /// replica the kernel places the threads, and a reactor polls only for a decision; with more, each has a processor and polls before it sleeps.
     /// A quota names no processors, and other containers use the same ones, so nothing is pinned then. Polling would use up a small quota.
     ///
-    /// A replica keeps to one NUMA node, with its threads, buffers and state; replicas take nodes by turns.
+    /// A replica keeps to one NUMA node, with its threads, buffers and state; replicas take nodes in rotation.
+    ///
+    /// - Parameters:
+    ///   - replica: its place among the replicas of this host, from 0 on.
+    ///   - firstCore: which of its cores the reactor gets. Members in containers of one host each seem to be alone, and must not all take one core.
     public static func standard(
-        _ host: [HostProcessor], quota: Int? = nil, replicasHere: Int, replica: Int
+        _ host: [HostProcessor], quota: Int? = nil, replicasHere: Int, replica: Int, firstCore: Int = 0
     ) -> Placement {
         let replicas = max(1, replicasHere)
         var placement = Placement(idle: quota == nil ? .yielding(spinNanoseconds: 0) : .block)
@@ -109,8 +113,9 @@ public struct Placement: Sendable, Equatable {
             (own.contains($0) ? 0 : 1, $0) < (own.contains($1) ? 0 : 1, $1)
         }
         placement.share = mine.count
-        placement.reactorCPU = mine[0]
-        placement.executionCPUs = Array(mine.dropFirst())
+        let reactor = mine[firstCore % min(share, mine.count)]
+        placement.reactorCPU = reactor
+        placement.executionCPUs = mine.filter { $0 != reactor }
         placement.node = nodes.count > 1 ? node : nil
         return placement
     }

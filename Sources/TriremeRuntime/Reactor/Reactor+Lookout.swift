@@ -62,7 +62,8 @@ extension Reactor {
         if let event = open.seat?.pursue(engine.core, now: now) { engine.step(event) }
         for barrier in open.barriers { barrier.pursue(engine.core, fetchedBytes: fetchedBytes, now: now) }
         for errand in open.images {
-            errand.note(isWriting: engine.snapshots.inFlight != nil, now: now)
+            errand.note(
+                isWriting: engine.snapshots.inFlight != nil, failures: engine.snapshots.failures.report, now: now)
             guard let file = engine.snapshotInMemory(from: errand.slot(executed: engine.core.executor.slot)),
                 let image = engine.log.device.image(of: file, options)
             else { continue }

@@ -101,6 +101,7 @@ extension Reactor {
         } else {
             let directory = try openMemoryDirectory(joiningAs: joiningEpoch)
             pages.open()
+            options.onLocked()
             settings.generation = directory.generation
             let log = Log(
                 volatile: MemoryDevice(), identity: options.identity, generation: settings.generation,
@@ -178,6 +179,12 @@ extension Reactor {
                     default: 0
                     }
                 guard trm_monotonic_nanoseconds() - begin < patience else {
+                    if error.code == .portInUse, trm_lock_is_held(options.dataDirectory + "/lock") {
+                        throw RuntimeError(
+                            .storage(.locked),
+                            "data directory \(options.dataDirectory): a replica runs there already, and has this member's ports; stop that one first"
+                        )
+                    }
                     throw RuntimeError(error.code == .ring ? .machine : .network, error.message)
                 }
             }
@@ -229,6 +236,7 @@ extension Reactor {
             }
             // The directory is locked, so nobody else writes the page.
             pages.open()
+            options.onLocked()
             var reached = StartProgress(readBytes: 0, snapshotBytes: 0)
             for (index, descriptor) in device.directory.ringFiles.enumerated()
             where trm_ring_update_file(ring, Layout.storageFiles + UInt32(index), descriptor) != 0 {

@@ -51,7 +51,8 @@ extension Reactor {
     private func isNeeded<Device: StorageDevice & ~Copyable>(
         _ engine: borrowing Engine<Device, UDPNetwork>, by neighbours: Neighbours
     ) -> Bool {
-        (neighbours.gateway.hasWork && engine.maySeal) || neighbours.application.hasExecuted || isStopping
+        (neighbours.gateway.hasWork && engine.maySeal) || neighbours.gateway.hasRepliesToMove
+            || neighbours.application.hasExecuted || isStopping
     }
 
     /// The kernel may want memory for a moment (EAGAIN) or its completions taken first (EBUSY); nothing else passes by itself.

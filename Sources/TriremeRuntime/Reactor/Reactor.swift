@@ -108,9 +108,13 @@ public final class Reactor: @unchecked Sendable {
 
     /// Ends the loop and waits for the thread. Any thread, more than once; the reactor's own ends after the present turn.
     public func stop() {
+        requestStop()
+        join()
+    }
+    /// Ends the loop after the present turn, without waiting.
+    public func requestStop() {
         trm_store_release_u64(stopping, 1)
         waker.wake()
-        join()
     }
     private func join() {
         guard let thread, !trm_thread_is_current(thread) else { return }

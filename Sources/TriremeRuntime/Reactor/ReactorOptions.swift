@@ -30,6 +30,8 @@ public struct ReactorOptions: Sendable {
 
     /// Takes what the log of the process should say.
     public var tell: @Sendable (LogLine) -> Void = { _ in }
+    /// Called on the reactor's thread once the data directory is locked, before the state machine gets any call.
+    public var onLocked: @Sendable () -> Void = {}
 
     public init(
         engine: EngineSettings, network: UDPNetworkOptions, identity: LogIdentity, geometry: LogGeometry,

@@ -30,6 +30,7 @@ struct Reporter {
             report.members[member].hasOtherClusterID =
                 otherAt > 0 && now < otherAt + Self.otherClusterNanoseconds && !report.members[member].isHeard
         }
+        report.note(stuck: board.stuck)
         board.put(report)
         chronicle.take(report, now: now)
         while let line = chronicle.next() { tell(line) }

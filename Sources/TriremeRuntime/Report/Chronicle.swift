@@ -133,7 +133,10 @@ public struct Chronicle {
                 let since = isNew ? begunAt ?? now : now - min(now, state.silentNanoseconds)
                 guard !isNew || now - since >= Self.firstHearingNanoseconds else { continue }
                 silent[member] = since
-                let text = isNew ? "has not been heard since this one started" : "has fallen silent"
+                let text =
+                    isNew
+                    ? "has not been heard since this one started"
+                    : "has fallen silent: its process, its state machine or the network has stopped, and its own log says which"
                 say(.member, now, .warning("member: replica \(member) \(text)"))
             }
         }

@@ -98,6 +98,10 @@ public struct ReplicaReport: Sendable, Equatable {
     public var snapshotRequest: UInt64 = 0
     /// The disk has no room for the next one.
     public var isSnapshotRefused = false
+    /// The state machine's snapshots that threw. Not in the counters.
+    public var snapshotFailures = SnapshotFailures.Report()
+    /// Set while the readiness is ``Readiness/stuck``. Not in the counters.
+    public var stuck: StuckCall?
     /// How much is here of the snapshot that is being fetched, or read at the start; both 0 where there is none.
     public var progressBytes: UInt64 = 0
     public var progressTotalBytes: UInt64 = 0
@@ -119,6 +123,9 @@ public struct ReplicaReport: Sendable, Equatable {
 
     public var voters: MemberSet { MemberSet(members.indices.filter { members[$0].isVoting }) }
 
+    /// Its thread may not be running, so the rest of the report may be old.
+    public var isUnresponsive: Bool { readiness == .hung || readiness == .stuck }
+
     /// Whether whoever waits for changes hears of this report after `other`. Slots and times alone are no change.
     public func differs(from other: ReplicaReport) -> Bool {
         guard role == other.role, readiness == other.readiness, sequencer == other.sequencer,
@@ -132,10 +139,17 @@ public struct ReplicaReport: Sendable, Equatable {
 
     /// Why this replica is not ready, after "not ready: ". Without a sequencer it names what is in the election's way.
     public var reason: String {
+        if readiness == .stuck, let stuck { return stuck.sentence }
         guard sequencer == nil, readiness == .noSequencer || readiness == .undecided else { return readiness.sentence }
         let state =
             obstacle == .othersFollow ? "this replica hears no sequencer" : "no member is the sequencer at present"
         return "\(state): \(obstacle.sentence)"
+    }
+
+    /// A stuck state machine comes before every other reason not to be ready.
+    public mutating func note(stuck: StuckCall?) {
+        self.stuck = stuck
+        if stuck != nil, readiness != .ended { readiness = .stuck }
     }
 
     /// Which way batches take, and why.
@@ -181,6 +195,10 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     case hung = 12
     /// It serves, and its votes will count soon. Until then no other member may be stopped.
     case readmitting = 13
+    /// A call into its state machine does not return.
+    case stuck = 14
+    /// As in ``Standstill``.
+    case snapshotFails = 15
 
     /// After so long without a report a replica is ``hung``.
     public static let hungNanoseconds: UInt64 = 2_000_000_000
@@ -203,6 +221,8 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .starting: "it is starting, and reads its state from the disk"
         case .ended: "it has ended"
         case .hung: "it has not reported for 2 s: its process is stopped or hangs"
+        case .stuck: "its state machine has not returned from a call; its log says which"
+        case .snapshotFails: Standstill.snapshotFails.sentence
         case .readmitting: "it has lost its votes, and waits for the other members to readmit it"
         }
     }

@@ -11,13 +11,14 @@ public final class ReportBoard: Sendable {
         var nextListener: UInt64 = 0
         var isClosed = false
         var putAt: UInt64?
+        var stuck: StuckCall?
 
         var current: ReplicaReport {
-            guard !isClosed, let putAt, trm_monotonic_nanoseconds() - putAt > Readiness.hungNanoseconds else {
-                return report
-            }
             var report = report
-            report.readiness = .hung
+            if !isClosed, let putAt, trm_monotonic_nanoseconds() - putAt > Readiness.hungNanoseconds {
+                report.readiness = .hung
+            }
+            if let stuck { report.note(stuck: stuck) }
             return report
         }
         /// Those who have to hear of `report`.
@@ -42,27 +43,31 @@ public final class ReportBoard: Sendable {
 
     public var report: ReplicaReport { state.withLock { $0.current } }
 
+    var stuck: StuckCall? { state.withLock { $0.stuck } }
+
     /// The reactor's thread only. Listeners are called on it, where something changed.
     func put(_ report: ReplicaReport) {
         let listeners = state.withLock { state -> [@Sendable (ReplicaReport?) -> Void] in
+            guard !state.isClosed else { return [] }
             state.report = report
             state.putAt = trm_monotonic_nanoseconds()
             return state.listeners(for: report)
         }
         if !listeners.isEmpty { telling.withLock { _ in for listener in listeners { listener(report) } } }
     }
-    /// For another thread: tells the listeners if the reactor hangs.
-    public func watch() {
+    /// For another thread: tells the listeners if the reactor hangs, or the state machine is stuck.
+    public func watch(stuck: StuckCall? = nil) {
         telling.withLock { _ in
             let (report, listeners) = state.withLock { state in
+                state.stuck = stuck
                 let report = state.current
-                return (report, report.readiness == .hung ? state.listeners(for: report) : [])
+                return (report, report.isUnresponsive ? state.listeners(for: report) : [])
             }
             for listener in listeners { listener(report) }
         }
     }
-    /// The replica has ended: nothing follows.
-    func close() {
+    /// The replica has ended, or was left behind: nothing follows. Any thread.
+    public func close() {
         let (report, listeners) = state.withLock { state in
             state.report.readiness = .ended
             state.isClosed = true

@@ -47,10 +47,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// A replica without a disk keeps a snapshot only while another one may fetch it.
     mutating func discardSnapshots() {
-        guard !log.device.isDurable, log.currentSnapshot != nil, !log.isWritingSnapshot, !log.isReadingSnapshot,
+        guard !log.device.isDurable, log.currentSnapshot != nil || snapshots.hasAbandonedBlocks, !log.isWritingSnapshot,
+            !log.isReadingSnapshot,
             !fetcher.isActive, server.isAtRest(now: now), now >= snapshots.keptUntil
         else { return }
         log.discardSnapshots()
+        snapshots.hasAbandonedBlocks = false
     }
 
     /// When snapshots want the next turn.

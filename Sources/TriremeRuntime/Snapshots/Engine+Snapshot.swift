@@ -52,6 +52,9 @@ struct Snapshots {
     var refused: (bytes: UInt64, until: UInt64)?
     /// The operator knows that; until one is durable.
     var isRefusalTold = false
+    var failures = SnapshotFailures()
+    /// Without a disk, what was written of a failed one takes memory.
+    var hasAbandonedBlocks = false
 
     init(members: Int) { pace = WritePace(members: members) }
 
@@ -72,6 +75,7 @@ struct Snapshots {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// A snapshot of the present state is wanted, as for a backup.
     mutating func askForSnapshot(request: UInt64) {
+        snapshots.failures.note(request: request)
         // One after the other, so that none waits for those that come after it. What is half executed belongs to the next slot.
         guard request != snapshots.asked.request, !isSnapshotAskedFor else { return }
         let isWhole = core.executor.isBetweenSlots && !cursor.isActive
@@ -95,12 +99,16 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             // Execution waits for a snapshot that is wanted, so there must be something new to take, or something to replace.
             if core.executor.slot > core.snapshot.slot || snapshots.isDamaged {
-                snapshots.isWanted = isSnapshotDue
+                snapshots.isWanted = isSnapshotDue || snapshots.failures.isFailing && log.device.isDurable
             } else if logRunsShort {
                 makeRoom()
             }
         }
         guard snapshots.isWanted else { return }
+        if !snapshots.failures.mayTry(now: now), log.device.isDurable || snapshots.isForOthers {
+            (snapshots.isWanted, snapshots.isForOthers) = (false, false)
+            return
+        }
         guard hasRoomForSnapshot() else {
             snapshots.isWanted = false
             return
@@ -115,7 +123,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     var isSnapshotAskedFor: Bool { snapshots.asked.slot > core.snapshot.slot || snapshots.isDamaged }
     /// Whether the last one is over, and no read that was begun for it may still end in the memory of its blocks.
     var mayBeginSnapshot: Bool { snapshots.inFlight == nil && !log.isWritingSnapshot && !fetcher.isReading }
-    private var isSnapshotDue: Bool {
+    var isSnapshotDue: Bool {
         if logRunsShort || damage.wantsSnapshot || snapshots.isDamaged || snapshots.isWantedByDamage { return true }
         // The next one takes the place of the former: while somebody fetches that, it waits as long as it may.
         let isServing = server.isServingFormer(now: now, log: log)
@@ -205,14 +213,21 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let reached = log.writtenSnapshot.description.lengthBytes
         refuse(reached + reached / 8, refusal)
         guard snapshots.inFlight != nil else { return fetcher.refused(now: now, log: &log) }
+        dropSnapshot()
+    }
+    private mutating func dropSnapshot() {
         snapshots.inFlight = nil
         snapshots.takenAt = snapshots.takenBefore
         if snapshots.isTaking { application.endSnapshot() }
         snapshots.isTaking = false
     }
     private mutating func snapshotFailed(_ error: any Error) {
-        failure = EngineFailure(
-            "the state machine could not write its snapshot of slot \(snapshots.inFlight?.slot ?? 0): \(error)")
+        if isSnapshotAskedFor { snapshots.asked = (0, snapshots.failures.failRequests()) }
+        if let warning = snapshots.failures.fail(error, slot: snapshots.inFlight?.slot ?? 0, now: now) { note(warning) }
+        snapshots.hasAbandonedBlocks = true
+        core.reports.limitsRelease = false
+        if snapshots.isTaking { log.abandonSnapshot() } else { application.endSnapshot() }
+        dropSnapshot()
     }
 
     /// What execution may have set aside before the snapshot pauses no more, and before execution waits for it.
@@ -259,6 +274,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if isFinished {
                 application.endSnapshot()
                 snapshots.isTaking = false
+                if let line = snapshots.failures.succeed(slot: snapshots.inFlight?.slot ?? 0) { note(line) }
                 snapshots.estimate.took(
                     length: snapshots.schedule.takenBytes, former: log.snapshotDescription?.lengthBytes ?? 0,
                     appended: snapshots.takenAt - min(snapshots.takenAt, snapshots.takenBefore))

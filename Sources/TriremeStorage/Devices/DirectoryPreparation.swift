@@ -34,7 +34,7 @@ struct DirectoryPreparation {
         if wanted.segments != superblock.geometry.segments {
             guard losses.isEmpty else {
                 throw StorageError(
-                    .unsupported,
+                    .settings,
                     "data directory \(path): log.segments cannot change from \(superblock.geometry.segments) to \(wanted.segments) while "
                         + "\(losses[0].name) \(losses[0].what); set it back for one start")
             }
@@ -59,7 +59,7 @@ struct DirectoryPreparation {
                 bytes % (1 << 20) == 0 ? "\(bytes >> 20) MiB" : "\(bytes) bytes"
             }
             throw StorageError(
-                .unsupported,
+                .settings,
                 "data directory \(path): log.segmentMebibytes says \(text(wanted.segmentBytes)), but its log was made of segments of "
                     + "\(text(found.geometry.segmentBytes)), and their size is for good; set it back (log.segments may change). Nothing was "
                     + "changed")

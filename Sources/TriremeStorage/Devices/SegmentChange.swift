@@ -105,7 +105,7 @@ extension DirectoryPreparation {
                 || log.st_mode & S_IFMT != S_IFDIR
         else { return }
         throw StorageError(
-            .unsupported,
+            .settings,
             "data directory \(path): log.segments cannot change from \(old.segments) to \(wanted.segments) where `log` is a link or a mount; "
                 + "set it back, or move its files into the data directory for one start. Nothing was changed")
     }
@@ -126,7 +126,7 @@ extension DirectoryPreparation {
         let least = used + Self.spareSegments
         guard wanted.segments < least else { return }
         throw StorageError(
-            .unsupported,
+            .settings,
             "data directory \(path): log.segments was lowered from \(geometry.segments) to \(wanted.segments), but its log fills \(used) of them "
                 + "and needs \(Self.spareSegments) to go on: \(min(least, geometry.segments)) is the least that works now. Nothing was changed"
         )

@@ -101,7 +101,7 @@ extension Superblock {
         }
         guard geometry == wantedGeometry else {
             throw StorageError(
-                .unsupported,
+                .settings,
                 "log: it was formatted with \(geometry.segments) segments of \(geometry.segmentBytes) bytes, the "
                     + "configuration says \(wantedGeometry.segments) of \(wantedGeometry.segmentBytes) (log.segments, "
                     + "log.segmentMebibytes); set them back")
@@ -115,13 +115,13 @@ extension Superblock {
         }
         guard quorums.partitions == wanted.partitions else {
             throw StorageError(
-                .unsupported,
+                .settings,
                 "log: its cluster was created with \(quorums.partitions) partition\(quorums.partitions == 1 ? "" : "s"), but the configuration "
                     + "says \(wanted.partitions). Their number cannot be changed, because it says where the state of each command lies: set "
                     + "`partitions` back in the cluster's file, or begin a new cluster in new directories")
         }
         throw StorageError(
-            .unsupported,
+            .settings,
             "log: its cluster was created with \(quorums), but the configuration says \(wanted). They cannot be changed, because the "
                 + "cluster could then reverse its decisions: set `members` and `quorums` back in the cluster's file, or begin a "
                 + "new cluster in new directories")

@@ -49,7 +49,7 @@ struct LogScan: ~Copyable {
             for _ in 0..<header.content.count {
                 guard let (item, bytes) = LogItem.decode(rest, members: Int(header.content.stride)) else {
                     throw StorageError(
-                        .unsupported,
+                        .version,
                         "log: an items record at stream offset \(header.offset) holds what this version does not know; start "
                             + "the version that wrote it")
                 }

@@ -150,7 +150,7 @@ public enum Backup {
         }
         guard had == partitions else {
             throw StorageError(
-                .unsupported,
+                .settings,
                 "\(backup) has \(had) partitions, and the new cluster's file says \(partitions): set it to \(had)")
         }
         try DataDirectory.create(at: path, geometry: geometry, isRestoring: true)

@@ -3,7 +3,7 @@ import CTrireme
 
 extension LogIdentity {
     /// 64 drawn bits, a mark of 32 bits that follows from the rest, and the backup's checksum.
-    static func drawCluster(backupChecksum checksum: UInt32) -> String {
+    public static func drawCluster(backupChecksum checksum: UInt32) -> String {
         let high = UInt64.random(in: 0 ... .max)
         return digits(high, 16) + digits(UInt64(mark(high, checksum)) << 32 | UInt64(checksum), 16)
     }

@@ -24,7 +24,7 @@ extension SuperblockCopies {
         let readable = copies.compactMap { $0 }
         if readable.count < 2, let version = Superblock.laterVersion(pages) {
             throw StorageError(
-                .unsupported,
+                .version,
                 "superblock: it has version \(version), and this program reads version \(Superblock.version): start the program that "
                     + "wrote it. Nothing was changed")
         }

@@ -68,7 +68,7 @@ struct SegmentChangeTests {
                 guard let disk = ScriptedDisk(directory: picture, shape(segments)) else { continue }
                 let (content, refusal) = TriremeStorageTests.found(disk, geometry: shape(segments))
                 #expect(
-                    refusal?.code == .unsupported || refusal == nil && content == before.content,
+                    refusal?.code == .settings || refusal == nil && content == before.content,
                     "step \(i), \(segments)")
             }
             let back = try directory.copy(picture)
@@ -102,7 +102,7 @@ struct SegmentChangeTests {
                 changes += next == segments ? 0 : 1
                 segments = next
             } catch {
-                #expect(next < segments && error.code == .unsupported, "from \(segments) to \(next): \(error)")
+                #expect(next < segments && error.code == .settings, "from \(segments) to \(next): \(error)")
                 // What it names is what works.
                 let words = error.message.components(separatedBy: ": ").last?.split(separator: " ")
                 let least = try #require(words?.first.flatMap { Int($0) })
@@ -131,12 +131,12 @@ struct SegmentChangeTests {
             } catch { return error }
         }
         let size = refused(LogGeometry(segmentBytes: 32 * Limits.pageBytes, segments: 8))
-        #expect(size?.code == .unsupported && size?.message.contains("log.segmentMebibytes") == true)
+        #expect(size?.code == .settings && size?.message.contains("log.segmentMebibytes") == true)
         // Another one's log, though its number would fit.
         let stranger = LogIdentity(clusterLow: 1, clusterHigh: 2, replica: ReplicaID(1), group: 3)
         #expect(refused(shape(9), LogOwner(identity: stranger))?.code == .foreign)
         let few = refused(shape(2))
-        #expect(few?.code == .unsupported && few?.message.contains("least that works now") == true)
+        #expect(few?.code == .settings && few?.message.contains("least that works now") == true)
     }
 
     @Test("more segments than the disk has room for are refused before anything is touched")

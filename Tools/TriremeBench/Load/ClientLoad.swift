@@ -134,11 +134,15 @@ final class ClientLoad: @unchecked Sendable {
         let now = trm_monotonic_nanoseconds()
         let taken: Int
         if interval > 0 {
-            taken = client.poll { tag, _ in latencies.record(nanoseconds: now &- min(now, intended(tag)), count: 1) }
+            taken = client.collect { tag, outcome in
+                guard case .reply = outcome else { return }
+                latencies.record(nanoseconds: now &- min(now, intended(tag)), count: 1)
+            }
         } else {
             // The tags of what was submitted together follow each other.
             var (first, count): (UInt64, UInt64) = (0, 0)
-            taken = client.poll { tag, _ in
+            taken = client.collect { tag, outcome in
+                guard case .reply = outcome else { return }
                 if tag &- first >= UInt64(Self.together) {
                     latencies.record(nanoseconds: now &- min(now, first), count: count)
                     (first, count) = (tag, 0)

@@ -31,7 +31,7 @@ package struct Program: Equatable, Sendable {
     func read(_ event: RecoveryEvent) throws(StorageError) -> RecoveryEvent {
         switch event {
         case .item(let item) where !reads(item):
-            throw StorageError(.unsupported, "an item that this program does not know")
+            throw StorageError(.version, "an item that this program does not know")
         case .snapshot(var snapshot) where knows.level == 1:
             snapshot.cut.versions = .first
             return .snapshot(snapshot)

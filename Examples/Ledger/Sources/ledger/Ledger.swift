@@ -7,18 +7,14 @@ struct Ledger: StateMachine {
     private(set) var digest: UInt64 = 0
 
     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-        var commands = batch.commands
-        while let command = commands.next() {
-            guard command.byteCount == 16 else {
-                replies.finish()  // No such command: an empty reply, on every replica alike.
-                continue
-            }
+        batch.forEach(replies: &replies) { command, reply in
+            // No such command: an empty reply, on every replica alike.
+            guard command.byteCount == 16 else { return }
             let account = command.load(UInt64.self, at: 0)
             let amount = command.load(Int64.self, at: 8)
             balances[account, default: 0] &+= amount
             digest = (digest ^ account ^ UInt64(bitPattern: amount)) &* 0x9E37_79B9_7F4A_7C15
-            replies.append(balances[account]!)
-            replies.finish()
+            reply.append(balances[account]!)
         }
     }
     func snapshot(to writer: inout SnapshotWriter) throws {

@@ -1,6 +1,11 @@
 // The cluster's one JSON file. The same file lies at every replica.
-import FoundationEssentials
-import Trireme
+
+extension Configuration {
+    /// Reads the JSON file that `trireme serve --config` takes, and checks it.
+    ///
+    /// - Throws: `invalidConfiguration`, with one sentence that begins with the file's path.
+    public init(file path: String) throws(TriremeError) { self = try ClusterFile.load(path) }
+}
 
 /// Loads cluster files.
 package enum ClusterFile {
@@ -20,7 +25,9 @@ package enum ClusterFile {
     }
 
     /// Reads and checks a file's contents.
-    package static func parse(_ data: Data) throws(TriremeError) -> Configuration { try read(Array(data)) }
+    package static func parse(_ data: some Sequence<UInt8>) throws(TriremeError) -> Configuration {
+        try read(Array(data))
+    }
 
     private static func read(_ bytes: [UInt8]) throws(TriremeError) -> Configuration {
         let tree = try SettingsParser.parse(SettingsEncoding.utf8(bytes))

@@ -1,6 +1,5 @@
 // The quorums of a cluster file where they are more than three sizes: an object, and within it rules. docs/QUORUMS.md has
 // the forms with examples.
-import Trireme
 
 enum QuorumSettings {
     private typealias System = Configuration.QuorumSystem

@@ -1,5 +1,4 @@
 // What people type or paste into JSON files by mistake, in words: the cause of a syntax error instead of its symptom.
-import Trireme
 
 extension SettingsParser {
     /// What was to come where something else stands.

@@ -1,6 +1,5 @@
 // JSON text into settings. Beyond strict JSON it takes what people write into such files: comments, and a comma behind the last
 // item.
-import Trireme
 
 /// Reads one JSON value in one pass. A refusal names the line and the column, the slip, and what to write instead.
 struct SettingsParser {

@@ -1,6 +1,5 @@
 // Reads a file that a person wrote: whole, and never more than a person writes.
 import Glibc
-import Trireme
 
 enum SmallFile {
     static let bytesMaximum = 1 << 20

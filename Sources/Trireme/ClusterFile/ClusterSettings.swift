@@ -1,5 +1,4 @@
 // The settings of a cluster's file by name. ClusterSchema has seen that each is of its kind, and that those that must be there are.
-import Trireme
 
 struct ClusterSettings {
     private let values: [String: Setting]

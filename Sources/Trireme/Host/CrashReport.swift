@@ -1,0 +1,13 @@
+// What a start says when the process before ended inside the state machine.
+import TriremeRuntime
+
+package enum CrashReport {
+    package static func sentence(_ call: MachineCall, directory: String) -> String {
+        let found = "state machine: the last process ended in \(call.text)"
+        guard call.kind == .apply else { return "\(found); if it trapped there, fix the state machine" }
+        let quoted = "'" + directory.replacing("'", with: "'\\''") + "'"
+        return
+            "\(found). If a command made it trap, every start traps again until the state machine is fixed. To see the commands, run: trireme log "
+            + "inspect \(quoted) --lane \(call.lane) --batch \(call.batch). To go on without them, use trireme recover --before-slot \(call.slot)"
+    }
+}

@@ -1,0 +1,64 @@
+// What a replica does about replies that cannot be right. The threads that execute share it.
+import CTrireme
+import Synchronization
+import TriremeRuntime
+
+/// What was wrong with the replies to one batch.
+package enum ReplyMistake: Equatable {
+    case tooMany(replies: Int, commands: Int)
+    case tooFew(replies: Int, commands: Int)
+    case tooLarge(limitBytes: Int)
+}
+
+package final class ReplyRules: Sendable {
+    private static let repeatNanoseconds: UInt64 = 60_000_000_000
+    let maximumBytes: Int
+    /// Too few replies fail the batch's commands.
+    let isStrict: Bool
+    private let tell: @Sendable (LogLine) -> Void
+    /// For each kind of mistake, when the next line may come.
+    private let quietUntil = Mutex(InlineArray<3, UInt64>(repeating: 0))
+
+    package init(
+        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = false,
+        tell: @escaping @Sendable (LogLine) -> Void = { _ in }
+    ) {
+        self.maximumBytes = maximumBytes
+        self.isStrict = isStrict
+        self.tell = tell
+    }
+
+    /// Logs a mistake. A state machine repeats it, so each kind gets one line a minute.
+    func report(_ mistake: ReplyMistake, slot: UInt64) {
+        let kind =
+            switch mistake {
+            case .tooMany: 0
+            case .tooFew: 1
+            case .tooLarge: 2
+            }
+        let now = trm_monotonic_nanoseconds()
+        let isDue = quietUntil.withLock { until in
+            guard now >= until[kind] else { return false }
+            until[kind] = now + Self.repeatNanoseconds
+            return true
+        }
+        if isDue { tell(.warning("state machine: in slot \(slot), apply \(sentence(mistake))")) }
+    }
+
+    private func sentence(_ mistake: ReplyMistake) -> String {
+        let advice = "use batch.forEach(replies:), which finishes each reply itself"
+        let failed = "their clients get outcomeUnknown"
+        return switch mistake {
+        case .tooMany(let replies, let commands):
+            "finished \(replies) replies for \(commands) commands, so \(failed); it probably calls finish() twice, or after write(): \(advice)"
+        case .tooFew(let replies, let commands):
+            "finished \(replies) replies for \(commands) commands, so "
+                + (isStrict
+                    ? failed
+                    : "clients may have got each other's replies (Configuration.strictReplies fails them instead)")
+                + "; it probably skips finish() for some command: \(advice)"
+        case .tooLarge(let limit):
+            "wrote a reply of more than \(limit) bytes (Configuration.maximumReplyBytes), so its client gets outcomeUnknown: reply in parts"
+        }
+    }
+}

@@ -1,0 +1,63 @@
+// Finds a call into the state machine that does not return. It runs beside the reactor, which may be the thread in that call.
+
+/// Sees the same call at one look after another, so the threads that execute read no clock for it. One thread at a time.
+public struct CallWatch {
+    /// Shorter than ``Readiness/hungNanoseconds``, so that the better reason comes first.
+    static let stuckNanoseconds: UInt64 = 1_500_000_000
+    /// A longer gap between two looks is a pause of the whole process.
+    private static let gapNanoseconds: UInt64 = 500_000_000
+    /// A crash that repeats comes before the replica has served for so long.
+    private static let provenNanoseconds: UInt64 = 5_000_000_000
+    private static let repeatNanoseconds: UInt64 = 30_000_000_000
+
+    private let notes: CallNotes
+    private var seen = [(number: UInt64, nanoseconds: UInt64)](repeating: (0, 0), count: CallNotes.threads)
+    private var lookedAt: UInt64?
+    private var readyNanoseconds: UInt64 = 0
+    private var toldAt: UInt64?
+    public private(set) var stuck: StuckCall?
+    /// The longest that a call in progress was seen.
+    public private(set) var longestNanoseconds: UInt64 = 0
+
+    public init(_ notes: CallNotes) { self.notes = notes }
+
+    public mutating func look(now: UInt64) {
+        let passed = min(now - (lookedAt ?? now), Self.gapNanoseconds)
+        lookedAt = now
+        (stuck, longestNanoseconds) = (nil, 0)
+        for thread in seen.indices {
+            let present = notes.record(ofThread: thread).present
+            let isSame = present?.number == seen[thread].number
+            seen[thread] = (present?.number ?? 0, isSame ? seen[thread].nanoseconds + passed : 0)
+            guard let present, seen[thread].nanoseconds > longestNanoseconds else { continue }
+            longestNanoseconds = seen[thread].nanoseconds
+            if longestNanoseconds >= Self.stuckNanoseconds {
+                stuck = StuckCall(call: present.call, nanoseconds: longestNanoseconds)
+            }
+        }
+    }
+
+    /// Looks, and leaves the result for `trireme status`. Returns a line for the log, if one is due.
+    public mutating func review(now: UInt64, isReady: Bool) -> LogLine? {
+        let former = stuck
+        if isReady { readyNanoseconds += min(now - (lookedAt ?? now), Self.gapNanoseconds) }
+        if readyNanoseconds >= Self.provenNanoseconds { notes.stopCopying() }
+        look(now: now)
+        guard stuck != nil || former != nil else { return nil }
+        for (thread, call) in seen.enumerated() {
+            notes.record(ofThread: thread).stuckNanoseconds =
+                call.nanoseconds >= Self.stuckNanoseconds ? call.nanoseconds : 0
+        }
+        guard let stuck else {
+            toldAt = nil
+            return former.map {
+                .info("state machine: it has returned from \($0.call.text), after \(Chronicle.time($0.nanoseconds))")
+            }
+        }
+        if let toldAt, now - toldAt < Self.repeatNanoseconds { return nil }
+        toldAt = now
+        return .warning(
+            "state machine: this replica is not ready, since \(stuck.sentence); look for an endless loop, a lock or I/O in it"
+        )
+    }
+}

@@ -1,0 +1,45 @@
+// A call into the embedder's state machine, as a crash or a stall is reported.
+import TriremeCore
+
+public struct MachineCall: Sendable, Hashable {
+    public enum Kind: UInt64, Sendable {
+        case apply = 1
+        case snapshot, restore, digest
+    }
+    public var kind: Kind
+    /// The batch of an `apply`.
+    public var slot: UInt64 = 0
+    public var lane: UInt64 = 0
+    public var generation = Generation.zero
+    public var sequence: UInt64 = 0
+
+    public init(_ kind: Kind) { self.kind = kind }
+    public init(applying batch: BatchDescriptor, slot: UInt64) {
+        kind = .apply
+        self.slot = slot
+        lane = UInt64(batch.lane.index)
+        generation = batch.generation
+        sequence = batch.sequence
+    }
+
+    /// As `trireme log inspect` names it.
+    public var batch: String { "\(generation):\(sequence)" }
+    public var text: String {
+        switch kind {
+        case .apply: "apply (slot \(slot), lane \(lane), batch \(batch))"
+        case .snapshot: "snapshot"
+        case .restore: "restore"
+        case .digest: "digest"
+        }
+    }
+}
+
+/// A call that has not returned for a long time.
+public struct StuckCall: Sendable, Equatable {
+    public var call: MachineCall
+    public var nanoseconds: UInt64
+
+    public var sentence: String {
+        "its state machine has not returned from \(call.text) for \(Chronicle.time(nanoseconds))"
+    }
+}
