@@ -46,7 +46,7 @@ install_files() {
         sed -i "s|^ExecStart=/usr/bin/trireme |ExecStart=${PREFIX%/}/bin/trireme |" "$TO/lib/systemd/system/$file"
     done
     while read -r file; do install -D -m 644 "$TUNING/$file" "$SHARE/$file"; done < <(shared)
-    say "trireme is in $TO/bin, settings for the host in $SHARE; docs/OPERATIONS.md, Beginning, says how to go on"
+    say "trireme is in $TO/bin, settings for the host in $SHARE; docs/INSTALLING.md, Beginning, says how to go on"
     case ${PREFIX%/} in
         /usr | /usr/local) ;;
         ~ | ~/*) say "start replicas by hand: the unit trireme@.service cannot see home directories" ;;

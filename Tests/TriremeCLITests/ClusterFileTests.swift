@@ -66,10 +66,10 @@ import TriremeService
         #expect(refusal(Self.file("\"timeouts\": {\"electionMaxMilliseconds\": 30}")).contains("1000 ... 600000"))
     }
 
-    /// The file of docs/OPERATIONS.md names the settings with their defaults.
+    /// The file of docs/CLUSTER_FILE.md names the settings with their defaults.
     @Test func theManualsFileHasTheDefaults() throws {
         let manual = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent().appendingPathComponent("docs/OPERATIONS.md")
+            .deletingLastPathComponent().appendingPathComponent("docs/CLUSTER_FILE.md")
         let text = try String(contentsOf: manual, encoding: .utf8).components(separatedBy: "```json\n")
         var configuration = try parse(try #require(text.dropFirst().first?.components(separatedBy: "```")[0]))
         #expect(configuration.windowBatches == Configuration.defaultWindowBatches(.disk))
