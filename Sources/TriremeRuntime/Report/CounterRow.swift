@@ -49,28 +49,37 @@ public struct CounterRow: Sendable {
     private static let ordering: [CounterRow] = [
         CounterRow("commitIndex", "Last slot that this replica knows to be decided.", .gauge) { $0.commitIndex },
         CounterRow("executedSlot", "Last slot whose commands were executed here.", .gauge) { $0.executedSlot },
-        CounterRow("executedCommands", "Commands executed since the start, those of all replicas.") {
+        CounterRow("executedCommands", "Commands of all replicas that this replica has executed since it started.") {
             $0.engine.executedCommands
         },
-        CounterRow("executedBatches", "Batches executed since the start.") { $0.engine.executedBatches },
+        CounterRow("executedBatches", "Batches that this replica has executed since it started.") {
+            $0.engine.executedBatches
+        },
     ]
     private static let execution: [CounterRow] = [
         CounterRow("partitions", "Parts of the state that can execute side by side.", .gauge) {
             UInt64($0.execution.partitions)
         },
-        CounterRow("executionThreads", "Threads beside the reactor that execute; 0 while the reactor does.", .gauge) {
+        CounterRow(
+            "executionThreads", "Threads beside the reactor that execute commands; 0 while the reactor executes them.",
+            .gauge
+        ) {
             UInt64($0.execution.threads)
         },
-        CounterRow("executionWakeUps", "Times that such a thread was woken.") { $0.execution.wakeUps },
-        CounterRow("executionNanoseconds", "Time that timed commands took, summed over the threads that execute.") {
+        CounterRow("executionWakeUps", "Times that an execution thread was woken.") { $0.execution.wakeUps },
+        CounterRow("executionNanoseconds", "Execution time of the commands that were timed, summed over all threads.") {
             $0.execution.busyNanoseconds
         },
-        CounterRow("timedCommands", "Commands that were timed for that.") { $0.execution.timedCommands },
+        CounterRow("timedCommands", "Commands whose execution was timed.") { $0.execution.timedCommands },
     ]
     private static let clients: [CounterRow] = [
         CounterRow("ownCommands", "Commands of this replica's own clients.") { $0.engine.ownCommands },
-        CounterRow("ownBatches", "Batches that this replica made of them.") { $0.engine.ownBatches },
-        CounterRow("ownPayloadBytes", "Bytes of these batches without their headers.") { $0.engine.ownPayloadBytes },
+        CounterRow("ownBatches", "Batches that this replica made of its own clients' commands.") {
+            $0.engine.ownBatches
+        },
+        CounterRow("ownPayloadBytes", "Bytes of this replica's own batches, without their headers.") {
+            $0.engine.ownPayloadBytes
+        },
         CounterRow("ownBatchesInFlight", "Own batches that are not executed yet.", .gauge) { $0.ownInFlight },
         CounterRow("batchesAwaitingCopies", "Executed batches whose replies wait until more members hold them.", .gauge)
         {
@@ -80,39 +89,43 @@ public struct CounterRow: Sendable {
             "stateHash",
             "Newest digest of the state; equal on all replicas at one executedSlot while they are idle.", .gauge
         ) { $0.stateDigest },
-        CounterRow("isSequencer", "1 while this replica orders.", .gauge) { $0.isSequencer ? 1 : 0 },
+        CounterRow("isSequencer", "1 while this replica is the sequencer.", .gauge) { $0.isSequencer ? 1 : 0 },
         CounterRow("ballotRound", "Number of the present round of ordering.", .gauge) { UInt64($0.ballot.round) },
-        CounterRow("ballotOwner", "Member that opened this round.", .gauge) { UInt64($0.ballot.owner.rawValue) },
-        CounterRow("level", "Level of messages and stored data that is in force.", .gauge) {
+        CounterRow("ballotOwner", "Member that opened the present round of ordering.", .gauge) {
+            UInt64($0.ballot.owner.rawValue)
+        },
+        CounterRow("level", "Cluster version in force: the version of messages and stored data.", .gauge) {
             UInt64($0.versions.level)
         },
         CounterRow("stateMachineVersion", "Version of the state machine that is in force.", .gauge) {
             UInt64($0.versions.machine)
         },
-        CounterRow("epoch", "1 with the members of the cluster's file; each change of them begins another one.", .gauge)
-        {
+        CounterRow(
+            "epoch", "Epoch of the membership: 1 for the members of the cluster file, and one more with each change.",
+            .gauge
+        ) {
             UInt64($0.epoch)
         },
     ]
     private static let damage: [CounterRow] = [
         CounterRow(
-            "isForgetful", "1 when this replica may have lost a vote: it follows, and its votes do not count.", .gauge
+            "isForgetful", "1 while this replica is non-voting, because it may have lost a promise or a vote.", .gauge
         ) {
             $0.isForgetful ? 1 : 0
         },
-        CounterRow("readmissions", "How often this replica's votes counted again after it had forgotten something.") {
+        CounterRow("readmissions", "Times that this replica began to vote again after a loss of data.") {
             $0.engine.readmissions
         },
         CounterRow(
             "readmissionSlot",
-            "Slot that a forgetful replica has to reach before its votes count again; 0 while the others have not told it.",
+            "Slot that a non-voting replica has to reach before it votes again; 0 until the others have told it.",
             .gauge
         ) {
             $0.readmissionSlot
         },
         CounterRow(
             "isProven",
-            "1 once enough members have told this replica what they remember of it; until then it casts no vote.",
+            "1 once enough members have answered this replica's recovery request; until then it casts no vote.",
             .gauge
         ) {
             $0.isProven ? 1 : 0
@@ -124,12 +137,14 @@ public struct CounterRow: Sendable {
         CounterRow("damagedSnapshots", "Snapshots that could not be read whole any more.") {
             $0.engine.damagedSnapshots
         },
-        CounterRow("damagedSegments", "Log segments in which the next start would have found a loss.") {
+        CounterRow("damagedSegments", "Log segments with damage that the next start would have found as a loss.") {
             $0.engine.damagedSegments
         },
-        CounterRow("scrubbedBytes", "Bytes read again to find damage early.") { $0.engine.scrubbedBytes },
+        CounterRow("scrubbedBytes", "Bytes of the log and the snapshot that were read again to find damage early.") {
+            $0.engine.scrubbedBytes
+        },
         CounterRow(
-            "isStranded", "1 while no log has the entries that this replica needs: it fetches a snapshot.", .gauge
+            "isStranded", "1 while this replica needs a snapshot, because no log has the entries that it lacks.", .gauge
         ) {
             $0.isStranded ? 1 : 0
         },
@@ -141,7 +156,7 @@ public struct CounterRow: Sendable {
             $0.engine.snapshotsInstalled
         },
         CounterRow("snapshotPiecesSent", "Pieces of snapshots sent to others.") { $0.engine.snapshotPiecesSent },
-        CounterRow("snapshotBytesSent", "Bytes of these pieces.") { $0.engine.snapshotBytesSent },
+        CounterRow("snapshotBytesSent", "Bytes of snapshots sent to other members.") { $0.engine.snapshotBytesSent },
         CounterRow("snapshotPiecesReceived", "Pieces of snapshots received.") { $0.engine.snapshotPiecesReceived },
         CounterRow("snapshotPauseNanoseconds", "Longest time that execution has waited for a snapshot.", .peak) {
             $0.snapshotPause
@@ -154,19 +169,23 @@ public struct CounterRow: Sendable {
         CounterRow("enterCalls", "System calls for I/O: io_uring_enter, or those of epoll and threads.") {
             $0.ring.enter_calls
         },
-        CounterRow("submissions", "Operations handed to the kernel.") { $0.ring.submitted },
+        CounterRow("submissions", "I/O operations handed to the kernel.") { $0.ring.submitted },
         CounterRow("statusesSent", "Status messages sent.") { $0.engine.statusesSent },
         CounterRow("proposalsSent", "Proposals sent as the sequencer, or as the origin in a fast round.") {
             $0.engine.proposalsSent
         },
     ]
     private static let repair: [CounterRow] = [
-        CounterRow("repairsAsked", "Requests for batches that did not arrive.") { $0.engine.repairsAsked },
-        CounterRow("repairsSent", "Batches sent again for others.") { $0.engine.repairsSent },
+        CounterRow("repairsAsked", "Requests that this replica sent for batches that did not arrive.") {
+            $0.engine.repairsAsked
+        },
+        CounterRow("repairsSent", "Batches sent again to members that asked for them.") { $0.engine.repairsSent },
         CounterRow("batchesPassedOn", "Batches of others that this replica passed on along the ring.") {
             $0.engine.batchesPassedOn
         },
-        CounterRow("repairedBytes", "Bytes of these batches.") { $0.engine.repairedBytes },
+        CounterRow("repairedBytes", "Payload bytes of the batches sent again to members that asked for them.") {
+            $0.engine.repairedBytes
+        },
         CounterRow(
             "repairsPutOff",
             "Requests for lost batches that were cut short, because `catchUpPercent` of the link was used."
@@ -174,7 +193,7 @@ public struct CounterRow: Sendable {
             $0.engine.repairsPutOff
         },
         CounterRow("duplicates", "Batches that arrived more than once.") { $0.engine.duplicates },
-        CounterRow("earlyBatches", "Batches that arrived before the one that comes before them.") { $0.engine.early },
+        CounterRow("earlyBatches", "Batches that arrived before their predecessor in the lane.") { $0.engine.early },
         CounterRow("refusedBatches", "Batches that were not taken, since they fit no lane or there was no room.") {
             $0.engine.refusedBatches
         },
@@ -186,15 +205,15 @@ public struct CounterRow: Sendable {
         },
     ]
     private static let log: [CounterRow] = [
-        CounterRow("logAppendedIndex", "Last record appended to the log.", .gauge) { $0.appendedIndex },
-        CounterRow("logDurableIndex", "Last record that is durable.", .gauge) { $0.durableIndex },
+        CounterRow("logAppendedIndex", "Index of the last record appended to the log.", .gauge) { $0.appendedIndex },
+        CounterRow("logDurableIndex", "Index of the last durable record of the log.", .gauge) { $0.durableIndex },
         CounterRow("logEndOffset", "Bytes written to the log since the directory was formatted.", .gauge) { $0.logEnd },
         CounterRow("logFreeBytes", "Room in the log until a snapshot frees more.", .gauge) { $0.logFree },
     ]
     private static let process: [CounterRow] = [
-        CounterRow("residentBytes", "Memory that the process has.", .gauge) { $0.residentBytes },
-        CounterRow("configuredBytes", "Memory of the buffers, as the settings want it.", .gauge) { $0.configuredBytes },
-        CounterRow("cpuNanoseconds", "Processor time of the process.") { $0.cpuNanoseconds },
+        CounterRow("residentBytes", "Resident memory of the process.", .gauge) { $0.residentBytes },
+        CounterRow("configuredBytes", "Memory that the settings ask for as buffers.", .gauge) { $0.configuredBytes },
+        CounterRow("cpuNanoseconds", "CPU time of the process.") { $0.cpuNanoseconds },
     ]
     private static let network: [CounterRow] = [
         CounterRow("datagramsSent", "Datagrams sent.") {
@@ -209,7 +228,7 @@ public struct CounterRow: Sendable {
         CounterRow("bytesReceived", "Bytes of the datagrams received.") {
             $0.network.batchBytesReceived &+ $0.network.controlBytesReceived
         },
-        CounterRow("droppedDatagrams", "Datagrams refused here, for any of the reasons below.") { $0.network.refused },
+        CounterRow("droppedDatagrams", "Datagrams that this replica refused, for any reason.") { $0.network.refused },
         CounterRow("kernelDrops", "Datagrams that the kernel dropped, since a socket's buffer was full.") {
             $0.network.kernelDrops
         },
@@ -233,7 +252,10 @@ public struct CounterRow: Sendable {
         CounterRow("paceBytesPerSecond", "Rate at which this replica sends; 0: no limit.", .gauge) {
             $0.paceBytesPerSecond
         },
-        CounterRow("controlKernelDrops", "Those of kernelDrops that were control messages.") {
+        CounterRow(
+            "controlKernelDrops",
+            "Control datagrams that the kernel dropped, since a socket's buffer was full; part of kernelDrops."
+        ) {
             $0.network.controlKernelDrops
         },
         CounterRow(
@@ -250,29 +272,41 @@ public struct CounterRow: Sendable {
     ]
     private static let system: [CounterRow] = [
         CounterRow("systemCalls", "System calls of the reactor's thread.") { $0.ring.enter_calls &+ $0.systemCalls },
-        CounterRow("sparedCalls", "System calls that a look into shared memory has spared.") { $0.ring.spared_calls },
-        CounterRow("completions", "Operations that the kernel has ended.") { $0.ring.completed },
-        CounterRow("fixedWrites", "Writes from memory that the kernel knows already.") { $0.ring.fixed_writes },
-        CounterRow("plainWrites", "Writes for which the kernel had to look the memory up.") { $0.ring.plain_writes },
+        CounterRow(
+            "sparedCalls", "System calls that the reactor avoided by reading memory that it shares with the kernel."
+        ) { $0.ring.spared_calls },
+        CounterRow("completions", "I/O operations that the kernel has completed.") { $0.ring.completed },
+        CounterRow("fixedWrites", "Writes from memory that is registered with the kernel.") { $0.ring.fixed_writes },
+        CounterRow("plainWrites", "Writes from memory that is not registered with the kernel.") {
+            $0.ring.plain_writes
+        },
         CounterRow("logWrites", "Writes to the log.") { $0.log.writes },
-        CounterRow("logBytesWritten", "Bytes of these writes.") { $0.log.bytes },
-        CounterRow("logBatchesWritten", "Batches in these writes.") { $0.log.batches },
-        CounterRow("timedTurns", "Turns in which the stages were timed: one of 32.") { $0.stages.timedTurns },
-        CounterRow("completionsPeak", "Most completions found at once.", .peak) { $0.stages.completionsPeak },
-        CounterRow("submissionsPeak", "Most operations handed over at once.", .peak) { $0.stages.submissionsPeak },
-        CounterRow("windowSum", "Own batches under way, summed over all turns.") { $0.stages.windowSum },
-        CounterRow("logQueueSum", "Records that wait for the log, summed over all turns.") { $0.stages.logQueueSum },
+        CounterRow("logBytesWritten", "Bytes written to the log.") { $0.log.bytes },
+        CounterRow("logBatchesWritten", "Batches written to the log.") { $0.log.batches },
+        CounterRow("timedTurns", "Turns of the reactor in which its stages were timed: one of 32.") {
+            $0.stages.timedTurns
+        },
+        CounterRow("completionsPeak", "Most I/O completions that the reactor found at once.", .peak) {
+            $0.stages.completionsPeak
+        },
+        CounterRow("submissionsPeak", "Most I/O operations that the reactor handed to the kernel at once.", .peak) {
+            $0.stages.submissionsPeak
+        },
+        CounterRow("windowSum", "Own batches in flight, summed over all turns of the reactor.") { $0.stages.windowSum },
+        CounterRow("logQueueSum", "Records that wait for the log, summed over all turns of the reactor.") {
+            $0.stages.logQueueSum
+        },
     ]
     private static let fastRounds: [CounterRow] = [
-        CounterRow("isFast", "1 in a round in which every origin proposes its own batches.", .gauge) {
+        CounterRow("isFast", "1 during a fast round, in which every origin proposes its own batches.", .gauge) {
             $0.ballot.kind == .fast ? 1 : 0
         },
-        CounterRow("fastDecided", "Slots decided at the first attempt of a fast round.") { $0.fast.decided },
-        CounterRow("fastDecidedInHalf1", "Slots of fast rounds that the sequencer had to settle.") {
+        CounterRow("fastDecided", "Slots of fast rounds that were decided on the fast path.") { $0.fast.decided },
+        CounterRow("fastDecidedInHalf1", "Slots of fast rounds that were decided on the slow path.") {
             $0.fast.decidedInHalf1
         },
         CounterRow("fastJoins", "Collisions of origins that this sequencer joined into one entry.") { $0.fast.joins },
-        CounterRow("fastCloses", "Slots that this sequencer asked to close, since they stayed open.") {
+        CounterRow("fastCloses", "Slots whose fast path this sequencer asked to close, since they stayed undecided.") {
             $0.fast.closes
         },
         CounterRow("roundChanges", "Rounds that this sequencer opened to change between classic and fast.") {
@@ -284,7 +318,10 @@ public struct CounterRow: Sendable {
             $0.isStoppedByDamage ? 1 : 0
         },
         CounterRow("skippedBatches", "Lost batches that were passed over, as --skip-lost says.") { $0.skippedBatches },
-        CounterRow("skippedCommands", "Commands in these batches, as far as their number is known.") {
+        CounterRow(
+            "skippedCommands",
+            "Commands in the lost batches that --skip-lost passed over, as far as their number is known."
+        ) {
             $0.skippedCommands
         },
     ]
@@ -297,11 +334,15 @@ public struct CounterRow: Sendable {
     private static let stages: [CounterRow] =
         Stage.allCases.flatMap { stage in
             [
-                CounterRow("\(stage)Runs", "Turns in which the stage \"\(stage)\" had work.") {
+                CounterRow("\(stage)Runs", "Turns in which the reactor's stage \"\(stage)\" had work.") {
                     $0.stages.runs[stage.rawValue]
                 },
-                CounterRow("\(stage)Work", "Its work: \(stage.unit).") { $0.stages.work[stage.rawValue] },
-                CounterRow("\(stage)TimedNanoseconds", "Its time in the turns that were timed.") {
+                CounterRow("\(stage)Work", "Work of the reactor's stage \"\(stage)\": \(stage.unit).") {
+                    $0.stages.work[stage.rawValue]
+                },
+                CounterRow(
+                    "\(stage)TimedNanoseconds", "Time of the reactor's stage \"\(stage)\" in the turns that were timed."
+                ) {
                     $0.stages.timedNanoseconds[stage.rawValue]
                 },
             ]
@@ -309,12 +350,16 @@ public struct CounterRow: Sendable {
     private static let strangers: [CounterRow] = [
         CounterRow(
             "strangerAddress",
-            "IPv4 address, as a number, of the last sender that named a member at another address.", .gauge
+            "IPv4 address, as a number, of the last unknown sender: one that used a member's ID at another address.",
+            .gauge
         ) {
             $0.strangerAddress
         },
-        CounterRow("strangerMember", "The member that it named.", .gauge) { $0.strangerMember },
-        CounterRow("strangerHeardNanoseconds", "When that was, in nanoseconds since 1970; 0: never.", .gauge) {
+        CounterRow("strangerMember", "Member whose ID the last unknown sender used.", .gauge) { $0.strangerMember },
+        CounterRow(
+            "strangerHeardNanoseconds", "When the last unknown sender was heard, in nanoseconds since 1970; 0: never.",
+            .gauge
+        ) {
             $0.strangerHeard
         },
     ]
@@ -328,6 +373,8 @@ public struct CounterRow: Sendable {
         CounterRow("multicastLosses", "Times that a member stopped hearing this replica's multicast.") {
             $0.network.multicastLosses
         },
-        CounterRow("groupsRejoined", "Times that the multicast groups were joined anew.") { $0.network.groupsRejoined },
+        CounterRow("groupsRejoined", "Times that this replica joined the multicast groups again.") {
+            $0.network.groupsRejoined
+        },
     ]
 }

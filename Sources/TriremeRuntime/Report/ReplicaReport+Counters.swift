@@ -17,49 +17,58 @@ extension ReplicaReport {
     }
     /// What these counters mean, for ``CounterRow``'s readers.
     public static let explanations: [(name: String, sentence: String)] = [
-        ("readiness", "Whether commands of this replica's clients are executed: 0, or why not."),
-        ("sequencer", "The member that orders, plus 1; 0: none is known."),
+        ("readiness", "0 while this replica is ready; otherwise a code for the reason, which trireme status prints."),
+        ("sequencer", "ID of the sequencer, plus 1; 0: none is known."),
         ("progressBytes", "While a replica starts or catches up: bytes read so far."),
-        ("progressTotalBytes", "How many there are; 0: not known."),
+        ("progressTotalBytes", "While a replica starts or catches up: bytes to read in all; 0: not known."),
         (
             "way",
             "How batches reach the others: 0 by multicast, 1 by unicast, 2 along a ring, 3 along a ring since multicast does not work."
         ),
-        ("electionObstacle", "While no sequencer is known: what is in the election's way; 0: nothing that is known."),
+        (
+            "electionObstacle",
+            "While no sequencer is known: a code for what blocks the election; 0: nothing that is known."
+        ),
         ("suspicionTimeoutNanoseconds", "How long the sequencer may leave a question unanswered at present."),
-        ("electionTimeoutNanoseconds", "How long a candidate may take at present."),
+        ("electionTimeoutNanoseconds", "How long a candidate for sequencer may take at present."),
         ("timeLeadNanoseconds", "How far the agreed time is ahead of the members' clocks; 0 while it follows them."),
         ("areClocksInDoubt", "1 while only two members' clocks are known, and they disagree."),
         ("hasDiverged", "1 while this replica's state differs from that of a majority which agrees."),
         (
             "member0SilentNanoseconds",
-            "How long member 0 has not been heard; 0 for this replica. Each member has these fourteen."
+            "How long the member has not been heard; 0 for this replica. Each member has its own set of member counters."
         ),
-        ("member0SlotsBehind", "Decided slots that it has not executed."),
-        ("member0DiskNanoseconds", "How long its disk takes for a batch."),
-        ("member0IsByUnicast", "1 while it gets copies of its own instead of multicast."),
-        ("member0Level", "Highest level that it offers."),
-        ("member0StateMachineVersion", "Newest version of the state machine that it has; 1 while level 1 is in force."),
-        ("member0RoundTripNanoseconds", "The shortest recent round trip to it; 0: not measured."),
-        ("member0IsSlow", "1 while it pauses all the time, or its disk is far slower than the others'."),
-        ("member0IsDeaf", "1 while it is heard here and does not hear this replica."),
+        ("member0SlotsBehind", "Decided slots that the member has not executed."),
+        ("member0DiskNanoseconds", "How long the member's disk takes for a batch."),
+        ("member0IsByUnicast", "1 while the member gets unicast copies instead of multicast."),
+        ("member0Level", "Highest cluster version that the member offers."),
+        (
+            "member0StateMachineVersion",
+            "Newest version of the state machine that the member has; 1 while cluster version 1 is in force."
+        ),
+        ("member0RoundTripNanoseconds", "Shortest recent round trip to the member; 0: not measured."),
+        ("member0IsSlow", "1 while the member pauses all the time, or its disk is far slower than the others'."),
+        ("member0IsDeaf", "1 while this replica hears the member, and the member does not hear this replica."),
         (
             "member0ClockOffsetNanoseconds",
-            "How far its clock is ahead of the members' median: a signed number, whose least value stands for not known."
+            "How far the member's clock is ahead of the members' median; signed, and the least value means not known."
         ),
         (
             "member0LastEqualSlot",
-            "The last slot after which its state was equal to this replica's; for this replica itself, to a majority's."
+            "Last slot after which the member's state equalled this replica's; for this replica, a majority's."
         ),
         (
             "member0FirstUnequalSlot",
-            "The first slot after which it was found to differ from that state; 0: it does not."
+            "First slot after which the member's state differed from this replica's; for this replica, from a majority's. 0: none."
         ),
         (
             "member0IsVoting",
-            "1 while its votes count: it is heard and hears, has forgotten nothing, and its disk works."
+            "1 while the member's votes count: it is heard and hears, has lost no data, and its disk works."
         ),
-        ("member0IsOfOtherCluster", "1 while it is silent, and datagrams from its address have another clusterID."),
+        (
+            "member0IsOfOtherCluster",
+            "1 while the member is silent, and datagrams from its address have another clusterID."
+        ),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
