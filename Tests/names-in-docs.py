@@ -1,66 +1,200 @@
 #!/usr/bin/env python3
-"""Whether everything that the documents name exists: linked files and headings, make targets, commands of trireme and their options,
-counters, settings and symbols. Needs the binary (make build). Prints each name that does not, and ends with 1 if there is one.
+"""Checks that everything the documents name exists: links and headings, make targets, commands of trireme and their options, files,
+counters, settings and symbols. Prints each name that does not, and exits with 1 if there is one.
+
+    Tests/names-in-docs.py [BINARY]      default: .build/release/trireme (make build)
+
+A name in backticks has to be declared in the code, and `Type.member` has to be declared in that type. Comments, local variables and
+words within strings declare nothing. Settings and JSON keys are found as strings that consist of one name. A name of other
+software belongs in FOREIGN.
 """
-import json, pathlib, re, subprocess, sys
+import collections, functools, json, pathlib, re, subprocess, sys
+from typing import Any, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-TRIREME = ROOT / ".build/release/trireme"
-found = []
+# Names of Swift and its library, of systemd, and of Linux and its programs, which this tree does not declare.
+FOREIGN = set("""
+    Bool Dictionary Double Hasher Sendable Set String hashValue public
+    CPUAffinity LimitNOFILE
+    defer dmesg docker eth0 eth1 irqbalance podman smartctl tc uuidgen
+""".split())
+
+SYMBOL = re.compile(r"\.?([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:\(.*\))?")
+SOURCE_FILE = re.compile(r"[\w+./-]+\.(?:swift|c|h|py|sh|md|mk)")
+SWIFT_TOKEN = re.compile(r"`?(\w+)`?|\S|\n")
+SWIFT_TEXT = re.compile(r'//[^\n]*|/\*.*?\*/|(#+)(?:".*?"|/.*?/)\1|"""|"|[()]', re.S)
+TYPE_KEYWORDS = {"struct", "class", "enum", "actor", "protocol", "extension"}
 
 
-def tracked(*patterns):
+def tracked(*patterns: str) -> list[str]:
     done = subprocess.run(["git", "ls-files", *patterns], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
     return [path for path in done.stdout.splitlines() if (ROOT / path).is_file()]
 
 
-def anchor(heading):
+def read(path: str) -> str:
+    return (ROOT / path).read_text(errors="replace")
+
+
+def split_swift(source: str, strings: list[str], at: int = 0) -> tuple[str, int]:
+    """Returns the code from `at` on without comments and strings, and where it ends: at the end of the source, or after the parenthesis
+    that closes an interpolation. Appends the strings to `strings`."""
+    code, depth = "", 0
+    while match := SWIFT_TEXT.search(source, at):
+        code, at, token = code + source[at:match.start()], match.end(), match[0]
+        if token in ("(", ")"):
+            depth += 1 if token == "(" else -1
+            if depth < 0:
+                return code, at
+            code += token
+        elif token in ('"', '"""'):
+            first = at
+            while at < len(source) and not source.startswith(token, at):
+                if source.startswith("\\(", at):
+                    at = split_swift(source, strings, at + 2)[1]
+                else:
+                    at += 2 if source[at] == "\\" else 1
+            strings.append(source[first:at])
+            code, at = code + '""', at + len(token)
+    return code + source[at:], len(source)
+
+
+class Declarations:
+    """The names that the tree declares. Types are known by their last name, so two nested types of one name share their members."""
+
+    def __init__(self) -> None:
+        self.names: set[str] = set(FOREIGN)
+        self.members: dict[str, set[str]] = collections.defaultdict(set)
+        self.supertypes: dict[str, set[str]] = collections.defaultdict(set)
+        self.files = tracked()
+        for path in self.files:
+            for part in pathlib.PurePath(path).parts:
+                self.names.update((part, part.partition(".")[0]))
+        for path in tracked("*.swift"):
+            strings: list[str] = []
+            self.add_swift(split_swift(read(path), strings)[0])
+            # Tests spell wrong names on purpose. The core's test cluster holds the commands of transcripts.
+            if not path.startswith("Tests/") or path.startswith("Tests/TriremeCoreTests/Cluster/"):
+                self.names.update(string for string in strings if SYMBOL.fullmatch(string))
+        for path in tracked("*.c", "*.h"):
+            # Every identifier counts: C declares what it uses, if only in a header of the system.
+            self.names.update(re.findall(r"\w+", re.sub(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', " ", read(path), flags=re.S)))
+        for path in tracked("*.rules.yml"):
+            self.names.update(re.findall(r"- alert: (\w+)", read(path)))
+        # Another test keeps this page equal to the list of counters.
+        self.names.update(re.findall(r"^\| `(\w+)`", read("docs/COUNTERS.md"), re.M))
+
+    def add_swift(self, code: str) -> None:
+        tokens = [match[1] or match[0] for match in SWIFT_TOKEN.finditer(code)] + ["\n"]
+        # For each open bracket: the type whose body it is, "(" for parameters or a tuple, and None for other code. The file is "".
+        scopes: list[str | None] = [""]
+        opening: str | None = None  # The type whose body begins with the next brace.
+        listing: dict[int, bool] = {}  # By depth: whether a comma continues a declaration, as in `case a, b`.
+        for before, token, after in zip(["\n", *tokens], tokens, tokens[1:]):
+            scope, depth = scopes[-1], len(scopes)
+            if token == "{":
+                scopes.append(opening)
+                opening = None
+            elif token in ("(", "["):
+                scopes.append("(" if scope is not None and token == "(" else None)
+            elif token in ("}", ")", "]"):
+                if depth > 1:
+                    scopes.pop()
+            elif token == "\n":
+                listing[depth] = listing.get(depth, False) and before == ","
+            elif not token.isidentifier() or scope is None:
+                continue
+            elif scope == "(":
+                if before in ("(", ",", "\n") and (after == ":" or after.isidentifier()):
+                    self.names.add(token)
+            elif before in TYPE_KEYWORDS and token not in ("func", "var"):
+                opening = token
+                self.members.setdefault(token, set())
+                if before != "extension":
+                    self.declare(token, scope)
+            elif opening is not None:
+                if before == "." and not self.supertypes[opening]:
+                    opening = token  # extension Outer.Inner
+                elif before in (":", ","):
+                    self.supertypes[opening].add(token)
+            elif before in ("func", "var", "let", "case", "typealias", "associatedtype") or token in ("init", "subscript"):
+                self.declare(token, scope)
+                listing[depth] = before in ("var", "let", "case")
+            elif before in (",", "\n") and listing.get(depth) and token[0].islower():
+                self.declare(token, scope)
+
+    def declare(self, name: str, scope: str) -> None:
+        self.names.add(name)
+        self.members[scope].add(name)
+
+    def has_member(self, owner: str, member: str) -> bool:
+        return any(member in self.members.get(name, ()) for name in (owner, *self.supertypes.get(owner, ())))
+
+    def problem(self, code: str) -> str | None:
+        """What is wrong with a text in backticks, if it is the name of a file or a symbol."""
+        if code in self.names:
+            return None
+        if SOURCE_FILE.fullmatch(code) and not code.startswith(("/", ".")):
+            return None if any(f"/{path}".endswith(f"/{code}") for path in self.files) else f"there is no file {code}"
+        if not (match := SYMBOL.fullmatch(code)) or match[1] in self.names:
+            return None
+        parts = match[1].split(".")
+        # CONSTANTS, snake_case and words.with.dots are mostly names of the system: variables, sysctls, files.
+        is_word = re.fullmatch(r"[a-z][a-z0-9]*", match[1])
+        if not is_word and not any(re.fullmatch(r"[a-z0-9]+[A-Z]\w*|[A-Z][A-Z0-9]*[a-z]\w*", part) for part in parts):
+            return None
+        for owner, name in zip(["", *parts], parts):
+            if owner[:1].isupper() and owner in self.members:
+                if not self.has_member(owner, name):
+                    return f"{owner} has no member {name}"
+            elif name not in self.names:
+                return f"nothing is called {name}" + (f" (in {code})" if name != code else "")
+        return None
+
+
+def anchor(heading: str) -> str:
     """As a page of the repository has it."""
     text = re.sub(r"[`*]|\[([^\]]*)\]\([^)]*\)", r"\1", heading).strip().lower()
     return re.sub(r"[^\w\- ]", "", text).replace(" ", "-")
 
 
-def commands(command, path=()):
+@functools.cache
+def headings(path: pathlib.Path) -> set[str]:
+    return {anchor(line.lstrip("#")) for line in path.read_text().splitlines() if line.startswith("#")}
+
+
+Options = dict[tuple[str, ...], set[str]]
+
+
+def commands(command: dict[str, Any], path: tuple[str, ...] = ()) -> Options:
     """Each command's words, and its options."""
-    names = {f"--{name['name']}" for argument in command.get("arguments", []) for name in argument.get("names", []) if name["kind"] == "long"}
-    yield path, names
+    arguments = command.get("arguments", [])
+    options = {path: {f"--{name['name']}" for argument in arguments for name in argument.get("names", []) if name["kind"] == "long"}}
     for sub in command.get("subcommands", []):
-        yield from commands(sub, (*path, sub["commandName"]))
+        options.update(commands(sub, (*path, sub["commandName"])))
+    return options
 
 
-help_text = subprocess.run([TRIREME, "--experimental-dump-help"], stdout=subprocess.PIPE, text=True, check=True).stdout
-options = dict(commands(json.loads(help_text)["command"]))
-targets = set()
-for path in ["Makefile", *tracked("*.mk")]:
-    for line in (ROOT / path).read_text().splitlines():
-        if match := re.match(r"([\w .-]+?)\s*:(?!=)", line):
-            targets.update(match[1].split())
-words = set()
-for path in tracked("*.swift", "*.c", "*.h", "*.sh", "*.py", "Tests/*/run", "Benchmarks/*", "Tuning/*", "Makefile", "run"):
-    words.update(re.findall(r"\w+", (ROOT / path).read_text(errors="replace")))
-# Another test keeps this page equal to the counters that there are.
-words.update(re.findall(r"^\| `(\w+)`", (ROOT / "docs/COUNTERS.md").read_text(), re.M))
+def make_targets() -> set[str]:
+    lines = [line for path in ["Makefile", *tracked("*.mk")] for line in read(path).splitlines()]
+    return {target for line in lines if (match := re.match(r"([\w .-]+?)\s*:(?!=)", line)) for target in match[1].split()}
 
 
-def check(page, number, line, headings):
-    def wrong(what):
-        found.append(f"{page}:{number}: {what}")
-
+def problems(page: str, line: str, options: Options, targets: set[str], declarations: Declarations) -> Iterator[str]:
     for link in re.findall(r"\]\(([^)\s]+)\)", line):
         if re.match(r"\w+:", link):
             continue
         file, _, place = link.partition("#")
-        target = (ROOT / page).parent / file if file else ROOT / page
-        if not target.exists():
-            wrong(f"there is no {file}")
-        elif place and target.suffix == ".md" and place not in headings(target):
-            wrong(f"{file or page} has no heading #{place}")
-    for target in re.findall(r"\bmake ([a-z][a-z-]+)", " ".join(re.findall(r"`([^`]+)`", line))):
-        if target not in targets:
-            wrong(f"there is no make {target}")
+        linked = (ROOT / page).parent / file if file else ROOT / page
+        if not linked.exists():
+            yield f"there is no {file}"
+        elif place and linked.suffix == ".md" and place not in headings(linked):
+            yield f"{file or page} has no heading #{place}"
     for code in re.findall(r"`([^`]+)`", line):
+        for target in re.findall(r"\bmake ([a-z][a-z-]+)", code):
+            if target not in targets:
+                yield f"there is no make {target}"
         if match := re.match(r"trireme((?: [a-z-]+)*)(.*)", code):
-            path = ()
+            path: tuple[str, ...] = ()
             for word in match[1].split():
                 if (*path, word) not in options:
                     break
@@ -68,21 +202,24 @@ def check(page, number, line, headings):
             # A command passes what it does not know to no other, so each option must be its own.
             for option in re.findall(r"(?<![\w-])(--[a-z][\w-]*)", match[2] + match[1]):
                 if path and option not in options[path]:
-                    wrong(f"trireme {' '.join(path)} has no {option}")
-        elif re.fullmatch(r"[a-z]+[A-Z]\w*", code) and code not in words:
-            wrong(f"nothing is called {code}")
+                    yield f"trireme {' '.join(path)} has no {option}"
+        elif problem := declarations.problem(code):
+            yield problem
 
 
-def headings(path, known={}):
-    if path not in known:
-        known[path] = {anchor(line.lstrip("#")) for line in path.read_text().splitlines() if line.startswith("#")}
-    return known[path]
+def main() -> int:
+    binary = sys.argv[1] if len(sys.argv) > 1 else str(ROOT / ".build/release/trireme")
+    help_text = subprocess.run([binary, "--experimental-dump-help"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    options, targets, declarations = commands(json.loads(help_text)["command"]), make_targets(), Declarations()
+    pages = tracked("*.md")
+    found = [
+        f"{page}:{number}: {problem}"
+        for page in pages
+        for number, line in enumerate(read(page).splitlines(), 1)
+        for problem in problems(page, line, options, targets, declarations)]
+    print(*found, f"{len(pages)} pages, {len(found)} names of what does not exist", sep="\n")
+    return 1 if found else 0
 
 
-pages = tracked("*.md")
-for page in pages:
-    for number, line in enumerate((ROOT / page).read_text().splitlines(), 1):
-        check(page, number, line, headings)
-print(*found, sep="\n", end="\n" if found else "")
-print(f"{len(pages)} pages, {len(found)} names of what does not exist")
-sys.exit(bool(found))
+if __name__ == "__main__":
+    sys.exit(main())
