@@ -33,7 +33,7 @@ extension ReplicaHost {
     package func beginResync(from donor: Int?) throws(TriremeError) -> Resync.Counts {
         let report = board.report
         if let refusal = Self.refusalOfResync(from: donor, report) { throw TriremeError(.invalidArgument, refusal) }
-        reactor.beginResync(from: donor.map { ReplicaID($0) })
+        reactor.send(.resync(from: donor.map { ReplicaID($0) }))
         return report.resyncs
     }
     package func hasResynced(since before: Resync.Counts) throws(TriremeError) -> Bool {

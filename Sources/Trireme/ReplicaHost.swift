@@ -210,9 +210,9 @@ package final class ReplicaHost: Sendable {
         }
     }
     package var members: Int { quorums.members }
-    package func handOver(to member: Int) { reactor.handOver(to: ReplicaID(member)) }
-    package func askForSnapshot() -> UInt64 { reactor.askForSnapshot() }
-    package func allowReadmission() { reactor.allowReadmission() }
+    package func handOver(to member: Int) { reactor.send(.handOver(to: ReplicaID(member))) }
+    package func askForSnapshot() -> UInt64 { reactor.requests.askForSnapshot() }
+    package func allowReadmission() { reactor.send(.readmit) }
     package var failure: String? { reactor.failure }
     /// Hands the order to another member if this replica is the sequencer: the others then need not find out that it is gone. Returns when
     /// another member orders, or after so long.
@@ -223,14 +223,14 @@ package final class ReplicaHost: Sendable {
             try? await Task.sleep(for: .milliseconds(1))
         }
     }
-    package func retire() { reactor.retire() }
+    package func retire() { reactor.send(.retire) }
     /// Whether this replica orders, and hears a member that might take over.
     package var hasToHandOver: Bool {
         let report = reactor.board.report
         let hasOthers = report.members.indices.contains { $0 != report.me && report.members[$0].isHeard }
         return (report.role == .sequencer || report.sequencer == report.me) && hasOthers && !hasEnded
     }
-    package func slowDisk(by factor: UInt64) { reactor.slowDisk(by: factor) }
+    package func slowDisk(by factor: UInt64) { reactor.send(.slowDisk(factor: factor)) }
     /// The time that a command would see now, in microseconds since 1970; `nil` while the replica does not know it.
     package var agreedTime: UInt64? {
         board.report.timeOffsetMicroseconds.map { UInt64(clamping: Int64(trm_monotonic_nanoseconds() / 1_000) + $0) }

@@ -201,6 +201,14 @@ private final class Asking: @unchecked Sendable {
         #expect(try CountersReader(path: path)["commitIndex"] == 19)
     }
 
+    @Test func aPageIsAsLargeAsItsList() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/trireme-counters-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let page = try CountersPage(path: path, names: (0..<2_000).map { "counter\($0)" })
+        page.set(1_999, 7)
+        #expect(try CountersReader(path: path)["counter1999"] == 7)
+    }
+
     @Test func aPageHasItsRoomBeforeItIsUsed() throws {
         let path = FileManager.default.temporaryDirectory.path + "/trireme-counters-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }

@@ -55,7 +55,8 @@ import TriremeRuntime
     }
 
     @Test func theCountersOfFifteenMembersFitThePage() {
-        #expect(CounterRow.all.count + ReplicaReport.names(members: 15).count <= CountersLayout.entriesMaximum)
+        let entries = CounterRow.all.count + ReplicaReport.names(members: 15).count
+        #expect(CountersLayout.headerBytes + entries * CountersLayout.entryBytes <= CountersLayout.fileBytes)
     }
 
     /// A name that two families shared would be refused by the collector.

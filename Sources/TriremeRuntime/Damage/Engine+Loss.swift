@@ -60,8 +60,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             loss.isQuorumLossTold = true
             return true
         }
-        // Asked for often enough, of all that are heard.
-        return damage.attempts >= Self.attemptsUntilNotice && !core.isStranded && cursorIsAtLoss
+        return damage.isHopeless && !core.isStranded && cursorIsAtLoss
     }
 
     // MARK: one replica alone
@@ -74,44 +73,41 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         if log.isForgetful { return true }
         if cursorIsAtLoss {
-            if loss.tells(cursor.generation, cursor.next) { note("log: \(lossAtCursor); \(Self.adviceAlone)") }
+            if loss.tells(execution.cursor.generation, execution.cursor.next) {
+                note("log: \(lossAtCursor); \(DamageRepair.adviceAlone)")
+            }
             return true
         }
-        guard damage.count > 0 else { return false }
-        let executed = core.executor.cut
-        return damage.contains { $0.position > executed[$0.lane.index] }
+        return damage.count > 0 && damage.hasLost(after: core.executor.cut)
     }
 
     /// Whether the next batch to be executed is to be had from nowhere.
     private var cursorIsAtLoss: Bool {
-        guard cursor.isActive, cursor.next <= cursor.last else { return false }
-        guard let cell = store.cell(cursor.lane, cursor.generation, cursor.next) else { return isAlone }
+        guard execution.cursor.isActive, execution.cursor.next <= execution.cursor.last else { return false }
+        guard let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
+        else { return isAlone }
         return cell.pointee.isDamaged && cell.pointee.buffer == nil
     }
     private var lossAtCursor: String {
-        let cell = store.cell(cursor.lane, cursor.generation, cursor.next)
+        let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
         let count = cell?.pointee.batch.count ?? 0
         let place = cell.map { " (stream offset \($0.pointee.offset))" } ?? ""
         return
-            "batch \(cursor.next) of start \(cursor.generation)\(place) is lost, with \(count == 0 ? "its" : "\(count)") commands, which "
-            + "were ordered at \(utcText(microseconds: cursor.timestamp))"
-    }
-    static var adviceAlone: String {
-        "nobody else has them. What came before is executed and safe; nothing that follows is executed, and clients are refused. Copy the "
-            + "data directory first; then 'trireme serve --skip-lost' goes on without what is lost"
+            "batch \(execution.cursor.next) of start \(execution.cursor.generation)\(place) is lost, with \(count == 0 ? "its" : "\(count)") commands, which "
+            + "were ordered at \(utcText(microseconds: execution.cursor.timestamp))"
     }
 
     /// The operator's word that the state machine goes on without what is lost. A snapshot makes it last.
     private mutating func skipLost() {
         while cursorIsAtLoss {
-            if loss.tells(cursor.generation, cursor.next) {
+            if loss.tells(execution.cursor.generation, execution.cursor.next) {
                 note("log: \(lossAtCursor); it is passed over, as --skip-lost says")
             }
-            let cell = store.cell(cursor.lane, cursor.generation, cursor.next)
+            let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
             loss.skippedBatches += 1
             loss.skippedCommands += UInt64(cell?.pointee.batch.count ?? 0)
-            cursor.next += 1
-            snapshots.isWantedByDamage = true
+            execution.cursor.next += 1
+            snapshots.wantForDamage()
         }
     }
 
@@ -124,13 +120,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             loss.readSucceeded()
             return readBack(buffer, result)
         }
-        guard let read = reads.remove(buffer: buffer) else { preconditionFailure("a read ended that never began") }
+        guard let read = batches.reads.remove(buffer: buffer) else {
+            preconditionFailure("a read ended that never began")
+        }
         // Another place tells whether the disk reads at all.
         scrubber.hurry(now: now)
         let verdict = loss.readFailed(at: read.offset)
         // Whoever wants it begins anew.
         guard verdict != .readAgain else { return drop(buffer, .filling) }
-        reads.add(read)
+        batches.reads.add(read)
         readBack(buffer, verdict == .lost ? .lost : .failed)
     }
     /// The same of a read that looked for rot.
@@ -142,13 +140,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                     "log: no part of it can be read any more; the disk has failed: check it (dmesg, smartctl) before you start this replica again"
                 )
                 return
-            case .readAgain: return scrubber.readAgain(now: now, log: log, counters: &counters)
+            case .readAgain: return scrubber.readAgain(now: now, log: log, counters: &tally.counters)
             case .lost: break
             }
         } else {
             loss.readSucceeded()
         }
-        scrubber.logRead(isWhole: result == .whole, now: now, log: log, counters: &counters)
+        scrubber.logRead(isWhole: result == .whole, now: now, log: log, counters: &tally.counters)
         while let finding = scrubber.nextFinding() { found(finding) }
     }
 }

@@ -8,11 +8,30 @@ struct ReadmissionPolicy {
     var isAsked = false
     var isWritten = false
     var isToldToWait = false
+    var handledExposure: Exposure?
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The operator's word that this replica may take part again although its disk has forgotten something twice.
     public mutating func allowReadmission() { readmission.isAsked = true }
+
+    /// The others remember more than this replica has: it is made durable that it observes, and told.
+    mutating func takeExposure() {
+        guard let exposure = core.recalling.exposure, exposure != readmission.handledExposure else { return }
+        readmission.handledExposure = exposure
+        note(exposure.sentence)
+        if let used = exposure.usedGeneration, log.isForgetful, used <= log.generation {
+            // The superblock says all of it already.
+            failure = EngineFailure(exposure.sentence)
+            return
+        }
+        log.becomeForgetful(above: exposure.usedGeneration ?? .zero)
+    }
+    /// The superblock says it. A start whose number was used before ends; the next one has a new number, and observes.
+    mutating func forgetfulBecameDurable() {
+        guard let exposure = readmission.handledExposure, exposure.usedGeneration != nil else { return }
+        failure = EngineFailure(exposure.sentence)
+    }
 
     mutating func considerReadmission() {
         guard core.recalling.mayHaveLostVows, let time = core.clock.time else { return }
@@ -26,7 +45,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
         // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
-        guard core.versions.level >= Versions.readmissionLevel, snapshots.damagedBefore == nil else { return false }
+        guard core.versions.level >= Versions.readmissionLevel, retention.damagedBefore == nil else { return false }
         if readmission.isAsked { return true }
         // A note from far in the future was made by a wrong clock.
         let since = UInt64(log.readmittedAt)
@@ -47,8 +66,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func becameWhole() {
         readmission = ReadmissionPolicy()
         step(.readmitted)
-        counters.readmissions += 1
-        handledExposure = nil
+        tally.counters.readmissions += 1
         note(
             "this replica had forgotten what it promised or voted for; the others have told it, and its votes count again"
         )

@@ -18,30 +18,28 @@ private struct BatchName: Hashable {
 public struct RecoveredState: ~Copyable {
     var core: ReplicaCore
     let store: BatchStore
-    let slotOffsets: SlotRing<UInt64>
-    var snapshots: Snapshots
+    var retention: LogRetention
     /// A place at or before the next item's record.
     private var lastOffset: UInt64 = 0
     /// Batches whose predecessors were carried forward, which come later in the stream.
     private var ahead: [BatchName: StoredBatch] = [:]
     /// Batches whose record is damaged, and of which no other copy was read.
-    var damage = Damage()
+    var damage = LostBatches()
     var notices = Notices()
     let restoreCheck: RestoreCheck
 
     public init(_ settings: EngineSettings) {
         restoreCheck = RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
         core = ReplicaCore(settings.core, isForgetful: settings.isForgetful, seed: settings.seed)
-        snapshots = Snapshots(members: settings.core.members)
         store = BatchStore(members: settings.core.members, capacity: settings.batchIndexCapacity)
-        slotOffsets = SlotRing(capacity: settings.core.entryHistorySlots, repeating: 0)
+        retention = LogRetention(slots: settings.core.entryHistorySlots)
     }
 
     public mutating func take(_ event: RecoveryEvent) throws(StorageError) {
         switch event {
         case .snapshot(let snapshot):
             core.recover(snapshotSlot: snapshot.slot, cut: snapshot.cut)
-            snapshots.highestMentioned = snapshot.slot
+            retention.note(snapshotSlot: snapshot.slot)
         case .batch(let batch, let offset, _): take(batch, offset, isDamaged: false)
         case .item(let item): take(item)
         case .damagedBatch(let batch, let offset): take(batch, offset, isDamaged: true)
@@ -57,7 +55,7 @@ public struct RecoveredState: ~Copyable {
     ///
     /// - Parameter advanced: told after each piece how many bytes it had; may end the start.
     /// - Returns: what is wrong with the snapshot, if anything is.
-    public mutating func restoreSnapshot<Device: StorageDevice & ~Copyable>(
+    mutating func restoreSnapshot<Device: StorageDevice & ~Copyable>(
         of log: inout Log<Device>, into application: any Application,
         advanced: (Int) throws(StorageError) -> Void = { _ in }
     ) throws(StorageError) -> StorageError? {
@@ -140,7 +138,7 @@ public struct RecoveredState: ~Copyable {
         case .vote(let slot, _, _, _) where slot > core.snapshot.slot,
             .decidedEntry(let slot, _) where slot > core.snapshot.slot,
             .closed(let slot, _) where slot > core.snapshot.slot:
-            snapshots.note(slot, at: lastOffset, in: slotOffsets)
+            retention.note(slot, at: lastOffset)
         default: break
         }
         core.recover(item)

@@ -15,6 +15,8 @@ struct Reporting {
     var target: UInt64 = 0
     var targetMetAt: UInt64 = 0
     var sequencerKnownAt: UInt64 = 0
+    /// How long the own disk took, for other threads.
+    var diskTimes: TimeBuckets?
 }
 
 /// Spans of more than 292 years are cut off.
@@ -36,7 +38,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.commitIndex = core.learner.commitIndex
         report.executedSlot = executedSlot
         report.role = core.isForgetful ? .observer : core.election.role == .sequencer ? .sequencer : .follower
-        report.way = ringChoice.isRing ? .ringForRoom : settings.way
+        report.way = ring.presentWay
         report.versions = core.versions
         report.epoch = core.epochs.current.epoch
         report.round = core.election.currentBallot.round
@@ -74,9 +76,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             reporting.targetMetAt = now
         }
         report.snapshotSlot = core.snapshot.slot
-        if !isSnapshotAskedFor { report.snapshotRequest = snapshots.asked.request }
-        report.snapshotFailures = snapshots.failures.report
-        report.isSnapshotRefused = snapshots.refused != nil
+        snapshots.fill(&report, core: core)
         // One in memory is no news.
         report.snapshotBytes = log.device.isDurable ? log.snapshotDescription?.lengthBytes ?? 0 : 0
         (report.progressBytes, report.progressTotalBytes) = fetcher.progress(log)
@@ -97,7 +97,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             told.slotsBehind = decided - min(decided, executedSlot)
             told.diskNanoseconds = reporting.disks[member].nanoseconds(now: now)
             told.isVoting =
-                core.recalling.isProven && !core.isForgetful && !core.isStranded && !told.isDiskStill && !diskIsFull
+                core.recalling.isProven && !core.isForgetful && !core.isStranded && !told.isDiskStill
+                && !progress.diskIsFull
             return told
         }
         let id = ReplicaID(member)
@@ -140,7 +141,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if states.isRefusing { return resync.donors == nil ? .diverged : .needsSnapshot }
         if let standstill { return Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
-        if diskIsFull { return .diskFull }
+        if progress.diskIsFull { return .diskFull }
         if core.isStranded || fetcher.isActive { return .needsSnapshot }
         if !knowsSequencer { return .noSequencer }
         if now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
@@ -188,7 +189,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if reporting.disks[i].since != nil {
             guard core.durable >= reporting.ownIndex else { return }
             let took = reporting.disks[i].end(now: now)
-            diskTimes?.count(nanoseconds: took)
+            reporting.diskTimes?.count(nanoseconds: took)
         } else if core.durable < core.appended {
             reporting.ownIndex = core.appended
             reporting.disks[i].begin(now: now)

@@ -18,6 +18,8 @@ struct Rounds {
     var isUnderWay = false
     /// When it wants a turn.
     var turnDueAt = UInt64.max
+    /// When the log is vouched for, if it stays idle.
+    var vouchDueAt: UInt64?
 
     mutating func begin(now: UInt64) {
         isByClock = now >= dueAt
@@ -33,7 +35,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if rounds.isByClock { noteDisks() }
         considerLoss()
         considerStandstill()
-        considerRing()
+        ring.review(isByClock: rounds.isByClock, now: now, counters: tally.counters, network: network, core: &core)
     }
 
     /// After what was decided has been executed.
@@ -42,8 +44,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         catchUp()
         serveSnapshot()
         discardSnapshots()
-        mend()
-        giveUpDamagedSegments()
+        repairDamage()
         scrubber.turn(now: now, hasSnapshot: !core.snapshot.isLost, log: &log)
         takeExposure()
         considerReadmission()
@@ -57,17 +58,19 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         vouch()
         rounds.turnDueAt = roundDue
         let hasSnapshotWork =
-            snapshots.isWanted || snapshots.isTaking || log.isWritingSnapshot || snapshots.carryingBefore != nil
+            snapshots.isWanted || snapshots.isTaking || log.isWritingSnapshot || retention.isCarrying
             || fetcher.phase != .idle || server.isActive
         let hasLostSomething =
-            damage.count > 0 || !damage.isTold || loss.isStopped || core.snapshot.isLost
+            damage.hasWork || loss.isStopped || core.snapshot.isLost
             || core.recalling.mayHaveLostVows
         rounds.isUnderWay = hasSnapshotWork || hasLostSomething || progress.standstill != nil
     }
 
     private var roundDue: UInt64 {
         var due = min(snapshotDue, scrubber.nextDue(log))
-        if let vouchDueAt { due = min(due, max(vouchDueAt, now + settings.vouchAfterNanoseconds / 16)) }
+        if let vouchDueAt = rounds.vouchDueAt {
+            due = min(due, max(vouchDueAt, now + settings.vouchAfterNanoseconds / 16))
+        }
         if damage.count > 0 { due = min(due, max(damage.dueAt, now + settings.core.timing.retryNanoseconds / 2)) }
         return due
     }
@@ -75,11 +78,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// A log that fell idle gets an empty record, so that no rot in its last records passes for a torn end (PROTOCOL §1).
     private mutating func vouch() {
         guard log.wantsVouching else {
-            vouchDueAt = nil
+            rounds.vouchDueAt = nil
             return
         }
-        let due = vouchDueAt ?? now + settings.vouchAfterNanoseconds
-        vouchDueAt = due
+        let due = rounds.vouchDueAt ?? now + settings.vouchAfterNanoseconds
+        rounds.vouchDueAt = due
         if due <= now, log.canCarry(Limits.pageBytes) { log.vouch() }
     }
 }

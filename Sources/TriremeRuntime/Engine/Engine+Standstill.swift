@@ -26,6 +26,8 @@ struct ClientProgress {
     var since: UInt64?
     var turnAt: UInt64 = 0
     var standstill: Standstill?
+    /// Clients know that the disk is full.
+    var diskIsFull = false
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
@@ -82,10 +84,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private var standstillReason: Standstill {
-        if snapshots.isRefusalTold { return .diskFull }
+        if snapshots.isDiskFull { return .diskFull }
         if !hearsQuorum { return .noQuorum }
         if core.isStranded { return .catchingUp }
-        return snapshots.failures.isFailing && log.device.isDurable && isSnapshotDue ? .snapshotFails : .undecided
+        return snapshots.failures.isFailing && log.device.isDurable
+            && snapshots.isDue(snapshotDemand, core: core, store: batches.store, log: log) ? .snapshotFails : .undecided
     }
 
     /// After so long without a status a member counts as unreachable for what is decided now.

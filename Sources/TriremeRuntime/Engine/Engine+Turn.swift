@@ -3,6 +3,31 @@ import TriremeCore
 import TriremeStorage
 import TriremeTransport
 
+/// What one turn leaves for the next.
+struct TurnState {
+    /// ``Gateway/isFedByThreads``, read once: every turn needs it.
+    let isFedByThreads: Bool
+    /// When the last turn wanted the next one.
+    var dueAt = UInt64.max
+    /// The gateway had something that was due and could not give it (its buffers wait for the disk): completions change that,
+    /// not the clock.
+    var sealIsBlocked = false
+    /// A turn's share of batches was sealed and the window is still open: the next turn follows at once.
+    var hasMoreToSeal = false
+    /// A turn's share of batches was executed, and more are decided.
+    var hasMoreToExecute = false
+    /// Own batches in flight when the clients were last asked for more.
+    var ownWhenSealing: UInt64 = 0
+    /// When batches were executed last.
+    var executedAt: UInt64 = 0
+    /// What executing a command has taken of late, in turns that were timed.
+    var commandNanoseconds: UInt64 = 1_000
+    /// How much longer this turn may execute before what it has to send leaves.
+    var quickNanosecondsLeft: UInt64 = 0
+    /// Slots that the meter has seen decided: most become so while messages are received.
+    var countedSlots: UInt64 = 0
+}
+
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Takes everything that has arrived, lets the core act on it, carries that out. Never waits.
     ///
@@ -13,17 +38,17 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard failure == nil else { return .max }
         core.advanceClock(now: now, wallClock: wallClock, paused: pause(before: now))
         self.now = now
-        counters.turns += 1
+        tally.counters.turns += 1
         network.level = min(core.versions.level, Versions.newestLevel)
         core.logHasRoom = log.canAppendItems
-        core.fullLinkWait = fullLinkWait
-        followMembers()
+        core.fullLinkWait = ring.fullLinkWait(network: network, core: core, now: now)
+        outbox.followMembers(core: core, network: &network)
         stages.end(.tick, work: 0)
         var arrivals = 0
         while let arrival = network.next() {
             take(arrival)
             arrivals += 1
-            if network.wantsBuffers { relieve() }
+            if network.wantsBuffers { batches.relieve(isDurable: log.device.isDurable, core: &core, network: &network) }
         }
         stages.end(.receive, work: arrivals)
         if log.device.isDurable { takeCompletions() }
@@ -40,9 +65,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if !couldSeal, maySealPartial, gateway.pendingSince != nil { sealAndOrder() }
         sendStatus()
         stages.end(.order, work: 0)
-        quickNanosecondsLeft = Self.quickNanoseconds
+        turnState.quickNanosecondsLeft = Self.quickNanoseconds
         executeInStage()
-        askForBatches()
+        repair.askForMissing(
+            now: now, cursor: execution.cursor, ring: ring, batches: batches, log: log, core: &core, network: &network,
+            tally: &tally)
         if rounds.isNow { endRound() }
         stages.end(.order, work: 0)
         beginWrites()
@@ -52,21 +79,21 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         gateway.turnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
-        turnDueAt = nextDue()
-        return turnDueAt
+        turnState.dueAt = nextDue()
+        return turnState.dueAt
     }
 
     /// How long this replica did not run before a turn that comes late. The pause may have begun while it slept, so the sleep counts, too.
     private func pause(before next: UInt64) -> UInt64 {
         let slack = settings.core.timing.heartbeatNanoseconds / 5
-        return next - min(next, max(turnDueAt, now)) > slack ? next - now - slack : 0
+        return next - min(next, max(turnState.dueAt, now)) > slack ? next - now - slack : 0
     }
 
     private mutating func sealAndOrder() {
-        let sealed = counters.ownBatches
+        let sealed = tally.counters.ownBatches
         seal()
-        ownWhenSealing = own.inFlight
-        stages.end(.seal, work: Int(counters.ownBatches - sealed))
+        turnState.ownWhenSealing = own.inFlight
+        stages.end(.seal, work: Int(tally.counters.ownBatches - sealed))
         // Without a disk all that has come is durable now, and so are the votes for it as soon as they are cast.
         if !log.device.isDurable { settle() }
         order()
@@ -115,41 +142,47 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func order() {
         core.endTurn(into: &effects, isLogBusy: log.isBusy)
         carryOut()
-        stages.end(.order, work: Int(core.learner.commitIndex - countedSlots))
-        countedSlots = core.learner.commitIndex
+        stages.end(.order, work: Int(core.learner.commitIndex - turnState.countedSlots))
+        turnState.countedSlots = core.learner.commitIndex
     }
 
     /// With so many batches under way at most, nobody waits for the room of a few.
     private static var calmWindow: Int { 16 }
 
     private mutating func executeInStage() {
-        let (executed, commands) = (counters.executedBatches, counters.executedCommands)
+        let (executed, commands) = (tally.counters.executedBatches, tally.counters.executedCommands)
         let timed = stages.counters.timedNanoseconds[Stage.execute.rawValue]
         execute()
-        if counters.executedBatches > executed {
+        if tally.counters.executedBatches > executed {
             let isRare =
-                counters.executedBatches - executed <= UInt64(settings.core.members)
-                && now - executedAt > settings.core.timing.coalesceNanoseconds
+                tally.counters.executedBatches - executed <= UInt64(settings.core.members)
+                && now - turnState.executedAt > settings.core.timing.coalesceNanoseconds
             core.noteReleased(isCalm: isRare && settings.unacknowledgedBatches >= Self.calmWindow)
-            executedAt = now
+            turnState.executedAt = now
         }
-        stages.end(.execute, work: Int(counters.executedBatches - executed))
+        stages.end(.execute, work: Int(tally.counters.executedBatches - executed))
         let took = stages.counters.timedNanoseconds[Stage.execute.rawValue] - timed
-        if took > 0, counters.executedCommands > commands {
-            commandNanoseconds = (3 * commandNanoseconds + took / (counters.executedCommands - commands)) / 4
+        if took > 0, tally.counters.executedCommands > commands {
+            turnState.commandNanoseconds =
+                (3 * turnState.commandNanoseconds + took / (tally.counters.executedCommands - commands)) / 4
         }
     }
 
     private func nextDue() -> UInt64 {
-        guard !hasMoreToSeal, !hasMoreToExecute, !snapshots.hasMoreToCarry, !rounds.isWanted else { return now }
+        guard !turnState.hasMoreToSeal, !turnState.hasMoreToExecute, !retention.hasMoreToCarry, !rounds.isWanted else {
+            return now
+        }
         // What a partial batch waited for was executed since: it leaves at once (ARCHITECTURE, principle 5).
-        if ownWhenSealing > 0, own.inFlight == 0, gateway.pendingSince != nil, !isPacking, maySeal { return now }
+        if turnState.ownWhenSealing > 0, own.inFlight == 0, gateway.pendingSince != nil,
+            !snapshots.pace.isPacking(now: now), maySeal
+        {
+            return now
+        }
         var due = min(core.nextDue, gateway.nextDue(now: now), rounds.turnDueAt)
-        if let since = gateway.pendingSince, maySeal, !sealIsBlocked {
+        if let since = gateway.pendingSince, maySeal, !turnState.sealIsBlocked {
             due = min(due, sealDueAt(pendingSince: since))
         }
-        if paceHolds { due = min(due, snapshots.pace.opensAt) }
-        for lane in 0..<settings.core.members { due = min(due, asks[lane].dueAt ?? .max) }
-        return due
+        if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
+        return min(due, repair.dueAt)
     }
 }

@@ -1,5 +1,5 @@
-// What surrounds the core in a turn: the log writer, the gate for *after durable*, batching, windows, repair, execution
-// (ARCHITECTURE, principle 1). The reactor and the simulator both run it, over real and simulated devices.
+// What surrounds the core in a turn (ARCHITECTURE, principle 1). The engine keeps the order of the turn; its parts keep their own state, and are
+// handed what they need. The reactor and the simulator both run it, over real and simulated devices.
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
@@ -12,103 +12,67 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     public let pool: BufferPool
     let application: any Application
     public let gateway: any Gateway
-    public internal(set) var counters = EngineCounters()
     public var stages = StageMeter()
-    /// What executing a command has taken of late, in turns that were timed.
-    var commandNanoseconds: UInt64 = 1_000
-    /// How much longer this turn may execute before what it has to send leaves.
-    var quickNanosecondsLeft: UInt64 = 0
-    /// Slots that the meter has seen decided: most become so while messages are received.
-    var countedSlots: UInt64 = 0
-    /// Set once; a failed engine does nothing any more.
-    public internal(set) var failure: EngineFailure?
+    var tally = Tally()
 
-    var effects = Effects()
-    var gate = Gate()
-    let message: UnsafeMutableRawBufferPointer
+    // The turn.
     var now: UInt64 = 0
-    /// When the last turn wanted the next one.
-    var turnDueAt = UInt64.max
-
-    // Lanes (Engine+Batches.swift).
-    let store: BatchStore
-    let early: EarlyBatches
-    var earlyWaits = false
-    var own = OwnLane()
-    /// ``Gateway/isFedByThreads``, read once: every turn needs it.
-    let isFedByThreads: Bool
-    var laggards: Laggards
-    /// The gateway had something that was due and could not give it (its buffers wait for the disk): completions change that,
-    /// not the clock.
-    var sealIsBlocked = false
+    var turnState: TurnState
+    var rounds = Rounds()
+    var effects = Effects()
+    var outbox: Outbox
+    var execution = Execution()
     var progress = ClientProgress()
     var reporting = Reporting()
-    /// How long the own disk took, for other threads.
-    var diskTimes: TimeBuckets?
-    /// Why clients are refused at present, if they are.
-    public var standstill: Standstill? { progress.standstill }
-    /// Clients know that the disk is full.
-    var diskIsFull = false
-    /// A turn's share of batches was sealed and the window is still open: the next turn follows at once.
-    var hasMoreToSeal = false
-    /// A turn's share of batches was executed, and more are decided.
-    var hasMoreToExecute = false
-    /// Own batches under way when the clients were last asked for more.
-    var ownWhenSealing: UInt64 = 0
-    /// When batches were executed last.
-    var executedAt: UInt64 = 0
-    /// Per lane, received batches that wait for execution in a buffer.
-    var waiting = InlineArray<16, Int>(repeating: 0)
-    var retained: Retained
 
-    // Execution (Engine+Execution.swift).
-    /// Per lane, the generation that was executed last.
-    var executedGenerations = InlineArray<16, Generation>(repeating: .zero)
-    var cursor = ExecutionCursor()
-    /// Handed to threads that execute beside the reactor.
-    var handed = HandedBatches()
-    /// What is executed as these say.
-    var followed = Versions.first
+    // Batches.
+    var own: OwnLane
+    var batches: BatchCache
+    var repair: BatchRepair
+    var ring: Ring
 
-    /// The members of this epoch are reached at their addresses (Engine+Members.swift).
-    var addressed = Membership(epoch: 0)
-
-    // Repair (Engine+Repair.swift).
-    var asks: InlineArray<16, BatchAsk> = InlineArray(repeating: BatchAsk())
-    var reads: PendingReads
-    var repairShare: LinkShare
-    /// When the last batch came, of whichever lane.
-    var batchArrivedAt: UInt64 = 0
-    var ringChoice = RingChoice()
-    var ringLinks = RingLinks()
-
-    // Damage (Engine+Damage.swift).
-    var damage: Damage
-    /// The snapshot that the damage was last held against.
-    var damageSnapshot: UInt64 = 0
-    var handledExposure: Exposure?
+    // Damage.
+    var damage: DamageRepair
     public internal(set) var loss = Loss()
     var readmission = ReadmissionPolicy()
     var scrubber: DiskScrubber
-
     var states: StateWatch
     var resync = Resync()
 
-    /// What an operator should know.
-    public var notices = Notices()
-
-    var rounds = Rounds()
-    /// When the log is vouched for, if it stays idle.
-    var vouchDueAt: UInt64?
-
-    // Snapshots (Engine+Snapshot.swift, Engine+CatchUp.swift).
-    var snapshots: Snapshots
+    // Snapshots.
+    var snapshots: SnapshotTaker
+    var retention: LogRetention
     var fetcher: SnapshotFetcher
     var server: SnapshotServer
-    let slotOffsets: SlotRing<UInt64>
 
-    /// Makes an engine over an opened log, from what the log held. Nothing is sent before ``start()``.
-    public init(
+    /// Opens an engine: reads its log, and restores the state machine from the snapshot. Nothing is sent before ``start()``.
+    ///
+    /// - Parameters:
+    ///   - openLog: opens the log, and hands each record that it finds to the recovered state.
+    ///   - restored: told how many bytes each piece of the snapshot had, and how many all have; may end the start.
+    public static func open(
+        _ settings: EngineSettings, network: consuming Wire, pool: BufferPool, application: any Application,
+        gateway: any Gateway, restored: (Int, _ of: UInt64) throws(StorageError) -> Void = { _, _ in },
+        openLog: (inout RecoveredState) throws -> Log<Device>
+    ) throws -> Engine {
+        var settings = settings
+        var recovered = RecoveredState(settings)
+        var log = try openLog(&recovered)
+        settings.generation = log.generation
+        let total = log.snapshotDescription?.lengthBytes ?? 0
+        let damage = try recovered.restoreSnapshot(of: &log, into: application) { (bytes) throws(StorageError) in
+            try restored(bytes, total)
+        }
+        if let damage {
+            recovered.notices.add(
+                "\(damage.message). This replica fetches that snapshot first, and casts no vote until it has it")
+        }
+        return Engine(
+            settings: settings, recovered: recovered, log: log, network: network, pool: pool, application: application,
+            gateway: gateway)
+    }
+
+    private init(
         settings: EngineSettings, recovered: consuming RecoveredState, log: consuming Log<Device>,
         network: consuming Wire, pool: BufferPool, application: any Application, gateway: any Gateway
     ) {
@@ -120,49 +84,58 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         fetcher = SnapshotFetcher(settings: settings, blockBytes: log.snapshotBlockBytes)
         server = SnapshotServer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
-        laggards = Laggards(settings, isDurable: log.device.isDurable)
+        own = OwnLane(settings, isDurable: log.device.isDurable)
         states = StateWatch(application, settings: settings, divergedSlot: log.divergedSlot)
-        notices = recovered.notices
+        tally.notices = recovered.notices
         self.log = log
         self.network = network
         self.pool = pool
         self.application = application
         self.gateway = gateway
-        isFedByThreads = gateway.isFedByThreads
-        message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
-        store = recovered.store
-        slotOffsets = recovered.slotOffsets
-        snapshots = recovered.snapshots
-        damage = recovered.damage
-        early = EarlyBatches(members: settings.core.members)
-        retained = Retained(own: settings.retainedOwn, received: settings.retainedReceived)
-        reads = PendingReads()
-        repairShare = LinkShare(settings, burstBytes: Self.batchesPerRequest * UInt64(settings.batchBytes))
+        turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
+        outbox = Outbox(members: settings.core.members)
+        damage = DamageRepair(settings, lost: recovered.damage)
+        batches = BatchCache(settings, store: recovered.store, pool: pool)
+        retention = recovered.retention
+        repair = BatchRepair(settings)
+        ring = Ring(settings)
+        snapshots = SnapshotTaker(settings, application: application)
     }
-    deinit { message.deallocate() }
 
     /// Opens for business: from here on things are sent. Everything recovered must be durable.
     public mutating func start() {
         core.finishRecovery(generation: settings.generation)
         tellStart()
-        countedSlots = core.learner.commitIndex
+        turnState.countedSlots = core.learner.commitIndex
         _ = follow(core.executor.cut.versions)
         states.start(at: core.executor.cut.timestamp)
         if core.snapshot.slot > 0 {
-            let boundary = boundary(of: core.snapshot.slot, cut: core.snapshot.cut, from: log.endOffset)
-            snapshots.previous = (core.snapshot.slot, boundary)
-            snapshots.takenAt = boundary
+            snapshots.adopt(
+                at: retention.keep(
+                    after: core.snapshot.slot, cut: core.snapshot.cut, from: log.endOffset, store: batches.store))
         }
-        while let buffer = pool.take(.receive) { provide(buffer) }
+        while let buffer = pool.take(.receive) { network.provide(buffer: buffer, at: pool.frame(buffer)) }
     }
 
+    public var counters: EngineCounters { tally.counters }
+    /// Set once; a failed engine does nothing any more.
+    public internal(set) var failure: EngineFailure? {
+        get { tally.failure }
+        set { tally.failure = newValue }
+    }
+    mutating func note(_ sentence: String) { tally.note(sentence) }
+    public var hasNotice: Bool { !tally.notices.isEmpty }
+    public mutating func takeNotice() -> String? { tally.notices.take() }
+    /// Why clients are refused at present, if they are.
+    public var standstill: Standstill? { progress.standstill }
     /// Own batches sealed and not executed yet.
     public var ownInFlight: UInt64 { own.inFlight }
 
     // MARK: The state
 
+    var isBetweenSlots: Bool { core.executor.isBetweenSlots && !execution.cursor.isActive }
     /// The last slot that was executed, if the state machine has or will have exactly the state after it.
-    var wholeSlot: UInt64? { core.executor.isBetweenSlots && !cursor.isActive ? restoredSlot : nil }
+    var wholeSlot: UInt64? { isBetweenSlots ? restoredSlot : nil }
 
     /// The newest digest of the state. It is that of this moment where a digest costs little.
     public mutating func freshDigest() -> UInt64 {
@@ -192,126 +165,17 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     mutating func carryOut() {
         for i in 0..<effects.count {
             switch effects[i] {
-            case .append(let item): append(item)
-            case .immediate(let message, let destination): send(message, to: destination)
+            case .append(let item): retention.append(item, core: core, log: &log)
+            case .immediate(let message, let destination):
+                outbox.send(message, to: destination, core: &core, network: &network, counters: &tally.counters)
             case .afterDurable(let index, let message, let destination):
-                gate.hold(message, to: destination, until: index)
+                outbox.hold(message, to: destination, until: index)
             }
         }
         effects.removeAll()
-        if gate.isWaiting { openGate() }
+        if outbox.isHolding { outbox.release(core: &core, network: &network, counters: &tally.counters) }
     }
-
-    private mutating func append(_ item: LogItem) {
-        let index = log.append(item)
-        precondition(index <= core.appended, "the log and the core count differently")
-        switch item {
-        case .vote(let slot, _, _, _), .decidedEntry(let slot, _), .closed(let slot, _):
-            snapshots.note(slot, at: log.lastOffset, in: slotOffsets)
-        case .promise, .decided, .outstanding, .versions, .closedStarts, .members: break
-        }
-    }
-
-    /// Lets messages go whose records are durable.
-    private mutating func openGate() {
-        while let (message, destination) = gate.release(durable: core.durable) { send(message, to: destination) }
-    }
-
-    private mutating func send(_ free: FreeMessage, to destination: Destination) {
-        let members = settings.core.members
-        var writer = WireWriter(message, level: network.level)
-        let kind: DatagramKind
-        switch free {
-        case .propose(let proposal):
-            proposal.encode(into: &writer, members: members)
-            kind = .propose
-            counters.proposalsSent += 1
-        case .reject(let reject):
-            reject.encode(into: &writer)
-            kind = .reject
-        case .close(let close):
-            close.encode(into: &writer)
-            kind = .close
-        case .entryRequest(let request):
-            request.encode(into: &writer)
-            kind = .entryRequest
-        case .entries(let first, let count):
-            core.encodeEntries(first: first, count: count, into: &writer)
-            kind = .entries
-        case .handOver(let handOver):
-            handOver.encode(into: &writer)
-            kind = .handOver
-        case .members:
-            core.encodeMembers(into: &writer)
-            kind = .members
-        case .measurements:
-            core.encodeMeasurements(into: &writer)
-            kind = .measurements
-        case .clock(let reading):
-            reading.encode(into: &writer)
-            kind = .clock
-        case .recall(let recall):
-            recall.encode(into: &writer)
-            kind = .recall
-        case .memory(let member, let asked):
-            core.encodeMemory(of: member, asked: asked, into: &writer)
-            kind = .memory
-        case .readmit(let question):
-            question.encode(into: &writer)
-            kind = .readmit
-        case .readmitAnswer(let question): return answer(question, to: destination)
-        }
-        transmit(kind, writer, to: destination)
-    }
-
-    private mutating func send(_ binding: BindingMessage, to destination: Destination) {
-        switch binding {
-        case .prepare(let prepare):
-            // It may have become forgetful while its promise was on the way to the disk (PROTOCOL §9 ◆).
-            guard !core.isForgetful else { return }
-            var writer = WireWriter(message, level: network.level)
-            prepare.encode(into: &writer)
-            counters.elections = core.election.candidacies
-            transmit(.prepare, writer, to: destination)
-        case .promise(let ballot, let from):
-            let parts = core.promiseParts(ballot: ballot, from: from)
-            for part in 0..<parts {
-                var writer = WireWriter(message, level: network.level)
-                core.encodePromise(ballot: ballot, from: from, part: part, parts: parts, into: &writer)
-                transmit(.promise, writer, to: destination)
-            }
-        case .readmitAnswer(let question): answer(question, to: destination)
-        }
-    }
-
-    private mutating func answer(_ question: Readmit, to destination: Destination) {
-        guard case .one(let asker) = destination else { return }
-        var writer = WireWriter(message, level: network.level)
-        core.readmitAnswer(to: asker, question).encode(into: &writer, members: settings.core.members)
-        transmit(.readmitAnswer, writer, to: destination)
-    }
-
-    mutating func transmit(_ kind: DatagramKind, _ message: borrowing WireWriter, to destination: Destination) {
-        // The entry that raises the level goes out before the level is in force.
-        let level = network.level
-        network.level = message.level
-        defer { network.level = level }
-        switch destination {
-        case .all: if settings.core.members > 1 { network.multicast(kind, message.bytes) }
-        case .one(let member): network.send(kind, message.bytes, to: member)
-        }
-    }
-
-    mutating func sendStatus() {
-        let isForAll = core.isStatusDue
-        guard isForAll || core.waitsForStatus != nil else { return }
-        let destination = isForAll ? Destination.all : .one(core.waitsForStatus!)
-        // The level may have risen in this turn. A status that tells of that slot tells the state machine's version, too.
-        var writer = WireWriter(message, level: min(core.versions.level, Versions.newestLevel))
-        core.writeStatus(isForAll: isForAll, into: &writer)
-        counters.statusesSent += 1
-        transmit(.status, writer, to: destination)
-    }
+    mutating func sendStatus() { outbox.sendStatus(core: &core, network: &network, counters: &tally.counters) }
 
     // MARK: What arrives
 
@@ -320,7 +184,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .control(let kind, let from, let body):
             switch kind {
             case .repair:
-                if let request = BatchRequest.decode(body, members: settings.core.members) { serve(request, to: from) }
+                guard let request = BatchRequest.decode(body, members: settings.core.members) else { return }
+                repair.serve(
+                    request, to: from, now: now, batches: &batches, log: &log, network: &network, tally: &tally)
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
                 rounds.isWanted = true
                 takeSnapshotMessage(kind, from: from, body)
@@ -340,11 +206,11 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 receive(batch, buffer: buffer, frame: frame)
             }
         case .sent(let token):
-            if token >= SnapshotServer.firstToken {
+            switch SendToken(token) {
+            case .buffer(let buffer): if pool.sent(buffer) { batches.reclaimed(buffer, network: &network) }
+            case .snapshotBlock(let block):
                 rounds.isWanted = true
-                server.sent(token)
-            } else if pool.sent(token) {
-                reclaimed(token)
+                server.sent(block: block)
             }
         }
     }

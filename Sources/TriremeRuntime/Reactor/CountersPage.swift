@@ -8,6 +8,8 @@
 // Little-endian. A reader sees each value whole, but not all of one moment.
 import CTrireme
 import Glibc
+import TriremeCore
+import TriremeStorage
 
 /// Shape of the file, the same for all.
 public enum CountersLayout {
@@ -17,11 +19,14 @@ public enum CountersLayout {
     public static let entryBytes = 64
     public static let nameBytes = 48
     static let valueOffset = 56
-    /// Entries at most: the file has one size, so that a reader may map it before the writer has filled it.
-    public static let entriesMaximum = 511
-    public static let fileBytes = headerBytes + entriesMaximum * entryBytes
-    /// The size of the first releases' files.
-    static let formerFileBytes = 16_384
+    /// The first releases read only files of at least this size.
+    private static let leastFileBytes = 16_384
+    static func fileBytes(entries: Int) -> Int {
+        max(leastFileBytes, roundedToPages(headerBytes + entries * entryBytes))
+    }
+    /// Of a replica's page with any number of members, so that a reader may map it before the writer has filled it.
+    public static let fileBytes = fileBytes(
+        entries: CounterRow.all.count + ReplicaReport.names(members: Limits.members).count)
 }
 
 /// Why a counters page cannot be made or read, in one sentence.
@@ -40,14 +45,16 @@ public final class CountersPage {
     /// Shows readers that the writer lives; negative where the file system has no such locks.
     private var mark: Int32 = -1
     public let count: Int
+    private let fileBytes: Int
     private var usedBytes: Int { CountersLayout.headerBytes + count * CountersLayout.entryBytes }
 
     /// Makes the file, or takes over the one of a process that has ended.
     public init(path: String, names: [String]) throws(CountersPageError) {
-        precondition(names.count <= CountersLayout.entriesMaximum, "more counters than the page holds")
+        let fileBytes = max(CountersLayout.fileBytes, CountersLayout.fileBytes(entries: names.count))
+        self.fileBytes = fileBytes
         precondition(names.allSatisfy { $0.utf8.count < CountersLayout.nameBytes }, "a counter's name is too long")
         var error: Int32 = 0
-        guard let page = trm_shared_page_map(path, CountersLayout.fileBytes, true, &error) else {
+        guard let page = trm_shared_page_map(path, fileBytes, true, &error) else {
             let mend =
                 error == -ENOSPC
                 ? "the disk is full. The replica runs without it, and `trireme status` shows nothing of it until it is started again"
@@ -56,8 +63,8 @@ public final class CountersPage {
                 description: "the counters page \(path) cannot be made (\(String(cString: strerror(-error)))): \(mend)")
         }
         var file: Int32 = 0
-        guard let memory = trm_memory_file(CountersLayout.fileBytes, &file) else {
-            trm_shared_page_unmap(page, CountersLayout.fileBytes)
+        guard let memory = trm_memory_file(fileBytes, &file) else {
+            trm_shared_page_unmap(page, fileBytes)
             throw CountersPageError(
                 description: "there is no memory for the counters page \(path) (\(String(cString: strerror(-file))))")
         }
@@ -73,7 +80,7 @@ public final class CountersPage {
         }
         // No entries until all of them stand: a reader of this moment finds an empty page.
         fill(0, CountersLayout.headerBytes)
-        fill(CountersLayout.headerBytes, CountersLayout.fileBytes - CountersLayout.headerBytes)
+        fill(CountersLayout.headerBytes, fileBytes - CountersLayout.headerBytes)
         // Not before the former writer's values are gone: they would pass for this one's.
         mark = trm_file_mark(path)
         let words = memory.assumingMemoryBound(to: UInt64.self)
@@ -85,8 +92,8 @@ public final class CountersPage {
         fill(0, CountersLayout.headerBytes)
     }
     deinit {
-        trm_shared_page_unmap(memory, CountersLayout.fileBytes)
-        trm_shared_page_unmap(page, CountersLayout.fileBytes)
+        trm_shared_page_unmap(memory, fileBytes)
+        trm_shared_page_unmap(page, fileBytes)
         close(memoryFile)
         if mark >= 0 { close(mark) }
     }
@@ -116,9 +123,10 @@ public final class CountersReader {
 
     public init(path: String) throws(CountersPageError) {
         var error: Int32 = 0
-        let whole = trm_shared_page_map(path, CountersLayout.fileBytes, false, &error)
-        let bytes = whole == nil ? CountersLayout.formerFileBytes : CountersLayout.fileBytes
-        guard let page = whole ?? trm_shared_page_map(path, bytes, false, &error) else {
+        // Another release may have more counters, or fewer.
+        var status = stat()
+        let bytes = max(stat(path, &status) == 0 ? Int(status.st_size) : 0, CountersLayout.fileBytes(entries: 0))
+        guard let page = trm_shared_page_map(path, bytes, false, &error) else {
             throw CountersPageError(
                 description: "there is no counters page at \(path) (\(String(cString: strerror(-error)))); a replica "
                     + "makes it in its data directory when it starts")

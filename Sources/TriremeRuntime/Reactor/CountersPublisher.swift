@@ -40,7 +40,7 @@ struct CountersPublisher {
     mutating func publish(_ reached: StartProgress) {
         let now = trm_monotonic_nanoseconds()
         guard let page, now >= dueAt else { return }
-        dueAt = now + Lookout.everyNanoseconds
+        dueAt = now + Reporter.everyNanoseconds
         var report = ReplicaReport(members: options.engine.core.members)
         report.me = options.engine.core.me.index
         report.members[report.me].silentNanoseconds = 0

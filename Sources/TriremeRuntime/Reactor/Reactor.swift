@@ -33,14 +33,8 @@ public final class Reactor: @unchecked Sendable {
     private let words: UnsafeMutablePointer<UInt64>
     private var state: UnsafeMutablePointer<UInt64> { words }
     private var stopping: UnsafeMutablePointer<UInt64> { words + 16 }
-    private var successor: UnsafeMutablePointer<UInt64> { words + 32 }
-    private var snapshotRequests: UnsafeMutablePointer<UInt64> { words + 33 }
-    private var readmission: UnsafeMutablePointer<UInt64> { words + 34 }
-    private var retirement: UnsafeMutablePointer<UInt64> { words + 36 }
-    private var diskSlowdown: UnsafeMutablePointer<UInt64> { words + 37 }
-    private var resync: UnsafeMutablePointer<UInt64> { words + 38 }
     /// Bytes read by the start, and those of the snapshot.
-    private var progress: UnsafeMutablePointer<UInt64> { words + 48 }
+    private var progress: UnsafeMutablePointer<UInt64> { words + 32 }
     /// Written before `state` becomes `ended`.
     private var error: RuntimeError?
     /// Written by ``start(whileTrue:)``.
@@ -49,6 +43,7 @@ public final class Reactor: @unchecked Sendable {
     /// What other threads see of this replica.
     public let board: ReportBoard
     public let addresses: AddressDesk
+    public let requests = ShardRequests()
     let errands = Mutex(Errands())
 
     public init(
@@ -60,8 +55,8 @@ public final class Reactor: @unchecked Sendable {
         waker = try Waker()
         makeNeighbours = neighbours
         self.onEnd = onEnd
-        words = .allocate(capacity: 64)
-        words.initialize(repeating: 0, count: 64)
+        words = .allocate(capacity: 48)
+        words.initialize(repeating: 0, count: 48)
         board = ReportBoard(members: options.engine.core.members, me: options.engine.core.me.index)
     }
     deinit {
@@ -127,36 +122,9 @@ public final class Reactor: @unchecked Sendable {
     /// Why the replica ended by itself; nil while it runs and after ``stop()``.
     public var failure: String? { hasEnded ? error?.description : nil }
 
-    /// Asks the sequencer to hand over to a member.
-    public func handOver(to member: ReplicaID) {
-        trm_store_release_u64(successor, UInt64(member.rawValue) + 1)
-        waker.wake()
-    }
-
-    /// This replica will end soon. It hands over if it is the sequencer, and avoids the next term.
-    public func retire() {
-        trm_store_release_u64(retirement, 1)
-        waker.wake()
-    }
-    /// For benchmarks: each operation of the disk takes `factor` times as long from now on.
-    package func slowDisk(by factor: UInt64) { trm_store_release_u64(diskSlowdown, factor) }
-
-    /// Asks for a snapshot of what has been executed now. Returns the request's number: ``ReplicaReport/snapshotRequest`` says when it is durable.
-    public func askForSnapshot() -> UInt64 {
-        let request = trm_fetch_add_u64(snapshotRequests, 1) + 1
-        waker.wake()
-        return request
-    }
-
-    /// The operator's word that this replica may take part again although its disk has forgotten something lately.
-    public func allowReadmission() {
-        trm_store_release_u64(readmission, 1)
-        waker.wake()
-    }
-
-    /// The operator's word that this replica takes the state of `donor`, or else that of the majority which has outvoted it.
-    public func beginResync(from donor: ReplicaID?) {
-        trm_store_release_u64(resync, donor.map { UInt64($0.rawValue) + 2 } ?? 1)
+    /// Any thread. The shard takes it within a hundredth of a second.
+    public func send(_ request: ShardRequest) {
+        requests.add(request)
         waker.wake()
     }
 
@@ -203,21 +171,4 @@ public final class Reactor: @unchecked Sendable {
         trm_store_relaxed_u64(progress + 1, reached.snapshotBytes)
     }
     func announceRunning() { trm_store_release_u64(state, State.running.rawValue) }
-    var snapshotRequest: UInt64 { trm_load_relaxed_u64(snapshotRequests) }
-    var isReadmissionAsked: Bool {
-        trm_load_relaxed_u64(readmission) != 0 && trm_exchange_u64(readmission, 0) != 0
-    }
-    var isRetirementAsked: Bool { trm_load_relaxed_u64(retirement) != 0 && trm_exchange_u64(retirement, 0) != 0 }
-    var diskSlowdownFactor: UInt64 { trm_load_relaxed_u64(diskSlowdown) }
-    func takeHandOver() -> ReplicaID? {
-        guard trm_load_relaxed_u64(successor) != 0 else { return nil }
-        let value = trm_exchange_u64(successor, 0)
-        return value == 0 ? nil : ReplicaID(Int(value) - 1)
-    }
-    /// The donor of a resync that was asked for, which may name none.
-    func takeResync() -> ReplicaID?? {
-        guard trm_load_relaxed_u64(resync) != 0 else { return .none }
-        let value = trm_exchange_u64(resync, 0)
-        return .some(value == 1 ? nil : ReplicaID(Int(value) - 2))
-    }
 }

@@ -4,6 +4,8 @@ import TriremeStorage
 import TriremeTransport
 
 struct Reporter {
+    /// How fresh reports are.
+    static let everyNanoseconds: UInt64 = 10_000_000
     /// Longer than the pause between two probes.
     private static let otherClusterNanoseconds: UInt64 = 3_000_000_000
     private let tell: @Sendable (LogLine) -> Void

@@ -14,6 +14,6 @@ public enum ThreadsAdvice {
         var ring: OpaquePointer?
         _ = trm_ring_create(&ring, &options, &message, message.count)
         trm_ring_destroy(ring)
-        return message[0] == 0 ? nil : sentence(Reactor.text(message))
+        return message[0] == 0 ? nil : sentence(ReactorRing.text(message))
     }
 }

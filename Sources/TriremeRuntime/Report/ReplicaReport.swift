@@ -94,7 +94,7 @@ public struct ReplicaReport: Sendable, Equatable {
     public var epoch: UInt32 = 1
     public var snapshotSlot: UInt64 = 0
     public var snapshotBytes: UInt64 = 0
-    /// The last request for a snapshot whose state is durable (``Reactor/askForSnapshot()``).
+    /// The last request for a snapshot whose state is durable (``ShardRequests/askForSnapshot()``).
     public var snapshotRequest: UInt64 = 0
     /// The disk has no room for the next one.
     public var isSnapshotRefused = false

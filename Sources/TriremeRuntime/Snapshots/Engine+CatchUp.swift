@@ -26,7 +26,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Nothing is executed while another state is on its way in, or while the snapshot has to keep up with what it changes.
     var executionWaits: Bool {
         fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
-            || (snapshots.isTaking && application.snapshotBacklogBytes > Self.backlogBytesMaximum)
+            || snapshots.holdsExecution
     }
     /// The last slot whose state the application has whole.
     public var restoredSlot: UInt64? { fetcher.phase == .restoring || core.snapshot.isLost ? nil : core.executor.slot }
@@ -43,23 +43,19 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             failure = error
         }
     }
-    mutating func serveSnapshot() { server.turn(now: now, log: &log, network: &network, counters: &counters) }
+    mutating func serveSnapshot() { server.turn(now: now, log: &log, network: &network, counters: &tally.counters) }
 
     /// A replica without a disk keeps a snapshot only while another one may fetch it.
     mutating func discardSnapshots() {
-        guard !log.device.isDurable, log.currentSnapshot != nil || snapshots.hasAbandonedBlocks, !log.isWritingSnapshot,
-            !log.isReadingSnapshot,
-            !fetcher.isActive, server.isAtRest(now: now), now >= snapshots.keptUntil
-        else { return }
-        log.discardSnapshots()
-        snapshots.hasAbandonedBlocks = false
+        guard !log.device.isDurable, !fetcher.isActive, server.isAtRest(now: now) else { return }
+        snapshots.discard(now: now, log: &log)
     }
 
     /// When snapshots want the next turn.
     var snapshotDue: UInt64 {
-        let due = min(server.dueAt, fetcher.nextDue(now: now, log: log))
-        let wantsPiece = snapshots.isTaking && log.snapshotRoom != nil && !application.awaitsSnapshot
-        return wantsPiece ? min(due, nextPieceAt) : due
+        min(
+            server.dueAt, fetcher.nextDue(now: now, log: log),
+            snapshots.nextDue(now: now, core: core, store: batches.store, log: log))
     }
 
     // MARK: What arrives
@@ -79,25 +75,26 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             guard core.hasNoted(offer.cut.versions) else { return }
             let mayBegin = mayBeginSnapshot
             let refusal = fetcher.receive(
-                offer, from: from, now: now, mayBegin: mayBegin, core: &core, log: &log, notices: &notices)
-            if let refusal { refuse(offer.lengthBytes, refusal) }
+                offer, from: from, now: now, mayBegin: mayBegin, core: &core, log: &log, notices: &tally.notices)
+            if let refusal { snapshots.refuse(offer.lengthBytes, refusal, now: now, tally: &tally) }
         }
     }
     private mutating func serve(_ request: SnapshotRequest, to member: ReplicaID) {
         // One that is nearly written lasts longer than one that the next will soon replace.
-        guard !core.snapshot.isLost, !(snapshots.inFlight != nil && logIsSmall),
+        guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log)),
             !server.offer(above: request.above, to: member, log: log, network: &network)
         else { return }
         // No log still has the batches that the member needs, so a new snapshot is taken.
         let isNewer = core.executor.slot > core.snapshot.slot || !log.device.isDurable
         if core.executor.slot > request.above, isNewer, mayBeginSnapshot, !fetcher.isActive, server.mayTake(now: now) {
-            snapshots.isWanted = true
-            snapshots.isForOthers = true
+            snapshots.wantForOthers()
         }
     }
     mutating func receive(_ piece: SnapshotPiece, bytes: Int, frame: UnsafeRawPointer) {
         let payload = UnsafeRawBufferPointer(start: frame + Limits.headerBytes, count: bytes)
-        if fetcher.receive(piece, payload, now: now, core: &core, log: &log) { counters.snapshotPiecesReceived += 1 }
+        if fetcher.receive(piece, payload, now: now, core: &core, log: &log) {
+            tally.counters.snapshotPiecesReceived += 1
+        }
     }
 
     // MARK: Reads
@@ -112,12 +109,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 failure = error
             }
         case .server(let place):
-            let free = log.freeBytes - min(log.freeBytes, bytesForNextSnapshot)
-            let left = snapshots.pace.nanosecondsUntilFull(free: free)
+            let free = log.freeBytes - min(log.freeBytes, snapshots.bytesDuringNext(log))
+            let left = snapshots.pace.writes.nanosecondsUntilFull(free: free)
             let damaged = server.readEnded(place: place, ok: ok, now: now, untilReplaced: left, log: log)
             if let damaged { foundDamaged(damaged) }
         case .scrubber:
-            found(scrubber.snapshotRead(ok: ok, now: now, log: log, counters: &counters))
+            found(scrubber.snapshotRead(ok: ok, now: now, log: log, counters: &tally.counters))
         case .batch: preconditionFailure("a batch lies in the log, not in a snapshot")
         }
     }

@@ -21,15 +21,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let end = log.lastOffset
         step(.snapshotInstalled(slot: slot, cut: cut))
         forgetCovered(by: cut)
-        snapshots.highestMentioned = max(snapshots.highestMentioned, slot)
-        snapshots.isWanted = false
-        snapshots.isDamaged = false
-        snapshots.isWantedByDamage = false
-        snapshots.takenAt = log.endOffset
-        let boundary = boundary(of: slot, cut: cut, from: end)
-        snapshots.previous = (slot, boundary)
+        retention.note(snapshotSlot: slot)
+        snapshots.forgetWishes()
+        snapshots.adopt(at: log.endOffset)
+        let boundary = retention.keep(after: slot, cut: cut, from: end, store: batches.store)
         log.release(before: boundary, after: core.appended)
-        counters.snapshotsInstalled += 1
+        tally.counters.snapshotsInstalled += 1
         fetcher.beginRestore()
         guard follow(cut.versions) else { return }
         do throws(EngineFailure) {
@@ -42,24 +39,20 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// What execution was about to do, and the buffers that it held, is void.
     private mutating func forgetCovered(by cut: Cut) {
-        cursor = ExecutionCursor()
+        execution.cursor = ExecutionCursor()
         var covered: [UnsafeMutablePointer<StoredBatch>] = []
-        store.forEachBuffered(coveredBy: cut) { covered.append($0) }
+        batches.store.forEachBuffered(coveredBy: cut) { covered.append($0) }
         for cell in covered {
             guard let buffer = cell.pointee.buffer, pool.holds(buffer).contains(.execution) else { continue }
-            if pool.kind(buffer) == .receive { waiting[cell.pointee.batch.lane.index] -= 1 }
-            cell.pointee.buffer = nil
-            drop(buffer, .execution)
+            batches.discard(cell, buffer, network: &network)
         }
-        while let buffer = early.takeCovered(by: cut) { giveBack(buffer) }
-        earlyWaits = true
+        while let buffer = batches.early.takeCovered(by: cut) { giveBack(buffer) }
+        batches.earlyWaits = true
         for lane in 0..<settings.core.members {
-            executedGenerations[lane] = max(executedGenerations[lane], cut[lane].generation)
-            asks[lane].stop()
+            execution.generations[lane] = max(execution.generations[lane], cut[lane].generation)
+            repair.restart(ReplicaID(lane))
         }
-        let mine = cut[settings.core.me.index]
-        guard mine.generation == settings.generation, mine.sequence > own.executed else { return }
-        application.skipOwn(batches: Int(mine.sequence - own.executed))
-        own.executed = mine.sequence
+        let skipped = own.skip(to: cut[settings.core.me.index])
+        if skipped > 0 { application.skipOwn(batches: skipped) }
     }
 }

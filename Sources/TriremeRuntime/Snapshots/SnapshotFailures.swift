@@ -4,7 +4,7 @@ public struct SnapshotFailures {
     /// What those who wait for a snapshot need to know.
     public struct Report: Sendable, Equatable {
         public var count: UInt64 = 0
-        /// Requests up to this one (``Reactor/askForSnapshot()``) are over, and the last of them have failed.
+        /// Requests up to this one (``ShardRequests/askForSnapshot()``) are over, and the last of them have failed.
         public var lastRequest: UInt64 = 0
         public var sentence = ""
     }

@@ -168,7 +168,7 @@ struct SnapshotFetcher: ~Copyable {
     /// The disk has no room for the snapshot: another attempt follows a while later.
     mutating func refused<Device: StorageDevice & ~Copyable>(now: UInt64, log: inout Log<Device>) {
         end(&log)
-        since = now + Snapshots.retryNanoseconds
+        since = now + SnapshotTaker.retryNanoseconds
     }
     private mutating func askAnother<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>

@@ -6,8 +6,6 @@ import TriremeStorage
 import TriremeTransport
 
 struct SnapshotServer: ~Copyable {
-    /// Tokens of pieces under way, above those of all buffers.
-    static let firstToken: UInt32 = 1 << 31
     /// How long after the last pull the former file is kept, and how long in all.
     /// Pulls come a round trip and a write apart. If they take longer, the fetcher starts again with the next snapshot.
     private static let keepNanoseconds: UInt64 = 2_000_000_000
@@ -194,12 +192,12 @@ struct SnapshotServer: ~Copyable {
             counters.snapshotBytesSent += UInt64(bytes)
             network.send(
                 piece.frame(payloadBytes: bytes, checksum: trm_crc32c(0, payload, bytes)), payload: payload,
-                to: ReplicaID(member), token: Self.firstToken + UInt32(i))
+                to: ReplicaID(member), token: SendToken.snapshotBlock(i).word)
         }
         end(member)
     }
     /// A piece has left.
-    mutating func sent(_ token: UInt32) { blocks[Int(token - Self.firstToken)].sends -= 1 }
+    mutating func sent(block: Int) { blocks[block].sends -= 1 }
 
     /// The share yields where the log would have to let the snapshot go before all of it was given: giving it again costs more.
     private func longestPause(_ took: UInt64, untilReplaced left: UInt64) -> UInt64 {

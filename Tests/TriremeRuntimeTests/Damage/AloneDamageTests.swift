@@ -66,17 +66,15 @@ import TriremeStorage
             settings.core = CoreConfiguration(quorums: try .standard(members: 1), me: ReplicaID(0))
             settings.core.skipsLost = skipsLost
             settings.snapshotBytes = 1 << 20
-            var recovered = RecoveredState(settings)
-            var log = try Log<ScriptedDevice>.open(
-                ScriptedDevice(disk), identity: EngineAloneTests.identity, geometry: EngineAloneTests.geometry,
-                members: 1,
-                quorums: settings.core.quorums
-            ) { (event) throws(StorageError) in try recovered.take(event) }
-            settings.generation = log.generation
-            _ = try recovered.restoreSnapshot(of: &log, into: service)
-            engine = Engine(
-                settings: settings, recovered: recovered, log: log, network: ScriptedNetwork(script: Scripted()),
-                pool: base.pool(settings), application: service, gateway: service)
+            engine = try Engine.open(
+                settings, network: ScriptedNetwork(script: Scripted()), pool: base.pool(settings), application: service,
+                gateway: service,
+                openLog: { recovered in
+                    try Log.open(
+                        ScriptedDevice(disk), identity: EngineAloneTests.identity, geometry: EngineAloneTests.geometry,
+                        members: 1, quorums: settings.core.quorums
+                    ) { (event) throws(StorageError) in try recovered.take(event) }
+                })
             engine.start()
         }
         func turns(_ count: Int = 20) {

@@ -137,17 +137,16 @@ final class Sevens: Nothing {
         service: any Application & Gateway = Nothing(), geometry: LogGeometry = geometry,
         remembered: (inout Memory) -> Void = { _ in }
     ) throws -> Engine<ScriptedDevice, ScriptedNetwork> {
-        var settings = try wanted ?? settings()
-        var recovered = RecoveredState(settings)
+        let settings = try wanted ?? settings()
         let members = settings.core.members
-        let log = try Log<ScriptedDevice>.open(
-            ScriptedDevice(disk), identity: Self.identity, geometry: geometry, members: members
-        ) { (event) throws(StorageError) in try recovered.take(event) }
-        settings.generation = log.generation
-        let generation = log.generation
-        var engine = Engine(
-            settings: settings, recovered: recovered, log: log, network: ScriptedNetwork(script: script), pool: pool,
-            application: service, gateway: service)
+        var engine = try Engine.open(
+            settings, network: ScriptedNetwork(script: script), pool: pool, application: service, gateway: service,
+            openLog: { recovered in
+                try Log.open(ScriptedDevice(disk), identity: Self.identity, geometry: geometry, members: members) {
+                    (event) throws(StorageError) in try recovered.take(event)
+                }
+            })
+        let generation = engine.settings.generation
         engine.start()
         // The others remember nothing of it, so that it may speak.
         for member in 1..<members { answerRecall(script, from: member, generation: generation, remembered) }

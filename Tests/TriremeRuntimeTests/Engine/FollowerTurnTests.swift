@@ -55,11 +55,14 @@ import TriremeTransport
         var settings = try base.settings()
         settings.windowBatches = 16
         settings.generation = EngineAloneTests.generation
-        let log = Log(
-            volatile: MemoryDevice(), identity: EngineAloneTests.identity, generation: settings.generation, members: 3)
-        var engine = Engine(
-            settings: settings, recovered: RecoveredState(settings), log: log, network: ScriptedNetwork(script: script),
-            pool: base.pool(settings), application: clients, gateway: clients)
+        var engine = try Engine.open(
+            settings, network: ScriptedNetwork(script: script), pool: base.pool(settings), application: clients,
+            gateway: clients,
+            openLog: { _ in
+                Log(
+                    volatile: MemoryDevice(), identity: EngineAloneTests.identity, generation: settings.generation,
+                    members: 3)
+            })
         engine.start()
         for member in 1...2 { base.answerRecall(script, from: member, generation: settings.generation) { _ in } }
         for now in 1...4 as ClosedRange<UInt64> where engine.ownInFlight == 0 {

@@ -18,19 +18,20 @@ package final class EngineParticipant: Participant {
         settings.core.offers = birth.program.offers
         settings.executesApart = birth.execution != nil
         let application: any Application = birth.execution ?? birth.application
-        var recovered = RecoveredState(settings)
-        var log = try Self.openLog(birth, into: &recovered)
-        let hidesVersions = !birth.program.knows.covers(log.snapshotDescription?.cut.versions ?? .first)
-        settings.generation = log.generation
-        _ = try recovered.restoreSnapshot(of: &log, into: application)
         let pool = BufferPool(
             batchBytes: birth.scenario.largestBatchBytes, ownBatchBytes: settings.batchBytes, own: settings.ownBuffers,
             receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
         birth.endpoint.payloadRoom = pool.batchBytes - Limits.headerBytes
-        engine = Engine(
-            settings: settings, recovered: recovered, log: log, network: SimulatedNetwork(birth.endpoint), pool: pool,
-            application: application, gateway: birth.gateway)
+        var hidesVersions = false
+        engine = try Engine.open(
+            settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: application,
+            gateway: birth.gateway,
+            openLog: { recovered in
+                let log = try Self.openLog(birth, into: &recovered)
+                hidesVersions = !birth.program.knows.covers(log.snapshotDescription?.cut.versions ?? .first)
+                return log
+            })
         engine.start()
         birth.endpoint.wire.demand(
             !hidesVersions || birth.scenario.frail.contains(birth.replica),

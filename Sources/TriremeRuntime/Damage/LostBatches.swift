@@ -2,7 +2,7 @@
 // the others (PROTOCOL §9, ARCHITECTURE, storage rule 6). Empty on a good disk; it allocates only when damage is found.
 import TriremeCore
 
-struct Damage {
+struct LostBatches {
     struct Track: Hashable {
         var lane: ReplicaID
         var generation: Generation
@@ -16,13 +16,9 @@ struct Damage {
     private var tracks: [Track: [Lost]] = [:]
     /// Lost and not yet durable again.
     private(set) var count = 0
-    private(set) var copiesUnderWay = 0
+    private(set) var copiesInFlight = 0
     /// The core was told of what it then was.
     var isTold = true
-    var dueAt: UInt64 = 0
-    var attempts: UInt32 = 0
-    /// One of them was executed here, so a new snapshot makes it dispensable.
-    var wantsSnapshot = false
 
     private static func track(_ batch: BatchDescriptor) -> Track {
         Track(lane: batch.lane, generation: batch.generation)
@@ -38,14 +34,15 @@ struct Damage {
         return (low, low < all.count && all[low].batch.sequence == sequence)
     }
 
-    mutating func add(_ batch: BatchDescriptor) {
+    /// Returns whether that is news.
+    @discardableResult mutating func add(_ batch: BatchDescriptor) -> Bool {
         let track = Self.track(batch)
         let (index, isThere) = place(track, batch.sequence)
-        guard !isThere else { return }
+        guard !isThere else { return false }
         tracks[track, default: []].insert(Lost(batch: batch, copy: nil), at: index)
         count += 1
         isTold = false
-        dueAt = 0
+        return true
     }
     mutating func remove(_ batch: BatchDescriptor) { removeAll(in: Self.track(batch)) { $0.batch == batch } }
 
@@ -61,8 +58,7 @@ struct Damage {
         let (place, isThere) = place(track, batch.sequence)
         precondition(isThere, "a repaired batch was not lost")
         tracks[track]![place].copy = (index, offset)
-        copiesUnderWay += 1
-        attempts = 0
+        copiesInFlight += 1
     }
 
     /// Removes those whose copies are durable, and hands them out.
@@ -90,7 +86,7 @@ struct Damage {
         let before = all.count
         all.removeAll {
             guard isMeant($0) else { return false }
-            if $0.copy != nil { copiesUnderWay -= 1 }
+            if $0.copy != nil { copiesInFlight -= 1 }
             return true
         }
         guard all.count < before else { return }

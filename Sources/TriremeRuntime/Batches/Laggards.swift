@@ -14,7 +14,6 @@ struct Laggards {
     private var releasedByAll: UInt64 = 0
     /// The moving mean of the own batches' payload.
     private var payloadBytes = 0
-    private var sealedAt: UInt64 = 0
     private let limit: UInt64
     private let window: UInt64
     private let batchBytes: Int
@@ -35,9 +34,8 @@ struct Laggards {
         waitsForSlowMembers = settings.waitsForSlowMembers
     }
 
-    mutating func noteSealed(payloadBytes bytes: Int, now: UInt64) {
+    mutating func noteSealed(payloadBytes bytes: Int) {
         payloadBytes += (bytes - payloadBytes) / 64
-        sealedAt = now
     }
 
     /// Once per turn. A member whose disk stalls is heard, and follows what is decided, and releases nothing.
@@ -54,8 +52,9 @@ struct Laggards {
         }
     }
 
-    func allowNext(after sealed: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64) -> Bool
-    {
+    func allowNext(
+        after sealed: UInt64, sealedAt: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64
+    ) -> Bool {
         guard sealed - min(sealed, releasedByAll) >= limit else { return true }
         // Batches that left less than a round trip ago cannot have been reported, so they are no lag.
         func lags(_ member: ReplicaID, by batches: UInt64, at time: UInt64) -> Bool {

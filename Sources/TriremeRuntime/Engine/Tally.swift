@@ -1,5 +1,14 @@
-// What an operator should know. The reactor says each sentence once.
+// What the engine and its parts have to tell: counts, sentences for the log, and the failure that ends them.
 
+struct Tally {
+    var counters = EngineCounters()
+    var notices = Notices()
+    var failure: EngineFailure?
+
+    mutating func note(_ sentence: String) { notices.add(sentence) }
+}
+
+/// What an operator should know. The reactor says each sentence once.
 public struct Notices {
     private var sentences: [String] = []
     public init() {}
@@ -8,10 +17,4 @@ public struct Notices {
     /// The first of many of a kind tells enough.
     mutating func add(_ sentence: String) { if sentences.count < 8 { sentences.append(sentence) } }
     public mutating func take() -> String? { sentences.isEmpty ? nil : sentences.removeFirst() }
-}
-
-extension Engine where Device: ~Copyable, Wire: ~Copyable {
-    mutating func note(_ sentence: String) { notices.add(sentence) }
-    public var hasNotice: Bool { !notices.isEmpty }
-    public mutating func takeNotice() -> String? { notices.take() }
 }

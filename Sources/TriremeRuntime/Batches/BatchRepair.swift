@@ -1,0 +1,253 @@
+// Asking for lost batches, and giving them again (PROTOCOL §3.4). The repair is the same bytes.
+import TriremeCore
+import TriremeStorage
+import TriremeTransport
+
+/// When to ask for what a lane lacks: after a short random wait, since most gaps close by themselves, then ever more rarely.
+private struct BatchAsk {
+    private(set) var dueAt: UInt64?
+    private(set) var attempts: UInt32 = 0
+    private(set) var startedAt: UInt64 = 0
+
+    mutating func start(now: UInt64, after wait: UInt64) {
+        guard dueAt == nil else { return }
+        startedAt = now
+        dueAt = now + wait
+    }
+    mutating func putOff(until time: UInt64) { dueAt = time }
+    /// - Parameter most: what the wait grows to, if it is not longer than that at first: what is missing may hold up the whole order.
+    mutating func asked(now: UInt64, wait: UInt64, most: UInt64, roundTrip: UInt64 = 0) {
+        dueAt = now + roundTrip + max(wait, min(wait << UInt64(min(attempts, 7)), most))
+        attempts += 1
+    }
+    mutating func stop() {
+        dueAt = nil
+        attempts = 0
+    }
+}
+
+struct BatchRepair {
+    /// Batches asked for at a time, and given for one request.
+    private static var batchesPerRequest: UInt64 { 32 }
+    /// Generations of a lane that are asked about at a time.
+    private static var requestsPerLane: Int { 4 }
+    /// A gap shows only once news of the batch has arrived, so this wait covers reordering and not distance.
+    private static var firstWaitNanoseconds: UInt64 { 400_000 }
+
+    private let me: ReplicaID
+    private let members: Int
+    private let generation: Generation
+    private let retryNanoseconds: UInt64
+    private var asks = InlineArray<16, BatchAsk>(repeating: BatchAsk())
+    private var share: LinkShare
+
+    init(_ settings: EngineSettings) {
+        (me, members, generation) = (settings.core.me, settings.core.members, settings.generation)
+        retryNanoseconds = settings.core.timing.retryNanoseconds
+        share = LinkShare(settings, burstBytes: Self.batchesPerRequest * UInt64(settings.batchBytes))
+    }
+
+    // MARK: Asking
+
+    var dueAt: UInt64 { (0..<members).reduce(.max) { min($0, asks[$1].dueAt ?? .max) } }
+    /// What a lane lacks is asked for again after the first, short wait.
+    mutating func restart(_ lane: ReplicaID) { asks[lane.index].stop() }
+    /// The rest of an answer may be on its way, so the clock starts again. Only the oldest gap counts: what the owner sends in a later generation is no answer, and would put off the next question.
+    mutating func noteArrival(_ batch: BatchDescriptor, core: borrowing ReplicaCore) {
+        if asks[batch.lane.index].dueAt != nil, batch.generation == oldestGap(batch.lane, core) { restart(batch.lane) }
+    }
+
+    mutating func askForMissing<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+        now: UInt64, cursor: ExecutionCursor, ring: borrowing Ring, batches: borrowing BatchCache,
+        log: borrowing Log<Device>,
+        core: inout ReplicaCore, network: inout Wire, tally: inout Tally
+    ) {
+        for index in 0..<members {
+            let lane = ReplicaID(index)
+            guard core.lanes.isMissingSome(lane), let gap = oldestGap(lane, core) else {
+                if asks[index].dueAt != nil { restart(lane) }
+                continue
+            }
+            asks[index].start(
+                now: now,
+                after: Self.firstWaitNanoseconds + core.randomWait(Self.firstWaitNanoseconds)
+                    + network.patienceNanoseconds)
+            guard let due = asks[index].dueAt, due <= now else { continue }
+            let (attempt, isAlongRing) = (asks[index].attempts, ring.carries(lane, core: core, now: now))
+            if attempt == 0, isAlongRing,
+                ring.isOnItsWay(lane, gap, since: asks[index].startedAt, early: batches.early, core: core, now: now)
+            {
+                asks[index].putOff(until: now + retryNanoseconds)
+                continue
+            }
+            let requests = requests(
+                lane, attempt: attempt, cursor: cursor, wantsBuffers: network.wantsBuffers, batches, core, log)
+            var roundTrip: UInt64 = 0
+            for i in requests.indices {
+                guard let request = requests[i] else { break }
+                roundTrip = max(
+                    roundTrip,
+                    ask(
+                        request, attempt: attempt, now: now, cursor: cursor, ring: ring, core: core, network: &network,
+                        tally: &tally))
+            }
+            let wait = max(retryNanoseconds, network.patienceNanoseconds, isAlongRing ? Ring.answerNanoseconds : 0)
+            asks[index].asked(
+                now: now, wait: core.randomWait(about: wait), most: 128 * retryNanoseconds, roundTrip: roundTrip)
+        }
+    }
+
+    /// The lowest generation of a lane in which something is missing that is needed.
+    private func oldestGap(_ lane: ReplicaID, _ core: borrowing ReplicaCore) -> Generation? {
+        var oldest: Generation?
+        let executed = core.executor.cut[lane.index].generation
+        core.lanes.forEach(lane) { track in
+            if isNeeded(lane, track, executed: executed) { oldest = min(oldest ?? track.generation, track.generation) }
+        }
+        return oldest
+    }
+    /// A generation that execution has passed needs nothing more; what is only decided is still to be executed.
+    private func isNeeded(_ lane: ReplicaID, _ track: LaneTrack, executed: Generation) -> Bool {
+        track.isMissing && track.generation >= executed && !(lane == me && track.generation == generation)
+    }
+
+    /// Each attempt begins at other generations: what nobody has any more must not stand in the way of what somebody has.
+    private func requests<Device: StorageDevice & ~Copyable>(
+        _ lane: ReplicaID, attempt: UInt32, cursor: ExecutionCursor, wantsBuffers: Bool,
+        _ batches: borrowing BatchCache,
+        _ core: borrowing ReplicaCore, _ log: borrowing Log<Device>
+    ) -> InlineArray<4, BatchRequest?> {
+        let executed = core.executor.cut[lane.index].generation
+        // The first stretch that is missing: up to what came early.
+        func request(_ track: LaneTrack) -> BatchRequest? {
+            let first = track.appended + 1
+            guard isNeeded(lane, track, executed: executed), !batches.early.holds(lane, track.generation, first),
+                batches.admission(
+                    lane, track.generation, first, cursor: cursor, wantsBuffers: wantsBuffers, core: core, log: log)
+                    != .refused
+            else { return nil }
+            // No more than there is room for, and than all lanes' answers together find buffers for.
+            let share = min(Int(Self.batchesPerRequest), max(1, EngineSettings.repairBuffers / members))
+            let isUrgent =
+                cursor.awaits(lane, track.generation, first) || core.awaitsForVote(lane, track.generation, first)
+            let room = max(isUrgent ? 8 : 1, batches.freePlaces(lane, wantsBuffers: wantsBuffers))
+            var last = first
+            while last < track.wanted, last - first + 1 < UInt64(min(share, room)),
+                !batches.early.holds(lane, track.generation, last + 1)
+            {
+                last += 1
+            }
+            return BatchRequest(lane: lane, generation: track.generation, first: first, last: last)
+        }
+        var possible = 0
+        core.lanes.forEach(lane) { if request($0) != nil { possible += 1 } }
+        let first = possible > 0 ? Int(attempt) * Self.requestsPerLane % possible : 0
+        var requests = InlineArray<4, BatchRequest?>(repeating: nil)
+        var (place, count) = (0, 0)
+        core.lanes.forEach(lane) { track in
+            guard let request = request(track) else { return }
+            defer { place += 1 }
+            guard (place + possible - first) % possible < Self.requestsPerLane else { return }
+            requests[count] = request
+            count += 1
+        }
+        return requests
+    }
+
+    /// Returns the round trip to the member that it asked.
+    func ask<Wire: Network & ~Copyable>(
+        _ request: BatchRequest, attempt: UInt32, now: UInt64, cursor: ExecutionCursor, ring: borrowing Ring,
+        core: borrowing ReplicaCore, network: inout Wire, tally: inout Tally
+    ) -> UInt64 {
+        guard members > 1 else { return 0 }
+        let target = holder(of: request, attempt: attempt, cursor: cursor, ring, core, now)
+        tally.counters.repairsAsked += 1
+        network.send(.repair, to: target) { request.encode(into: &$0) }
+        return core.timeouts.roundTrip(to: target)
+    }
+
+    /// Who executed the slot that waits for the batch, and keeps batches that old. Else first the owner, if it lives in that
+    /// generation; then whoever reports that it has received the batch. Every third time, and where nobody that is heard is one of
+    /// these, anybody in turn: a status tells what its sender has, not whether it hears, nor all the generations that it holds.
+    private func holder(
+        of request: BatchRequest, attempt: UInt32, cursor: ExecutionCursor, _ ring: borrowing Ring,
+        _ core: borrowing ReplicaCore, _ now: UInt64
+    ) -> ReplicaID {
+        let first = Int(attempt)
+        let others = first..<first + members - 1
+        guard attempt % 3 != 2 else { return other(first / 3) }
+        let owner = request.lane
+        if cursor.awaits(owner, request.generation, request.first) {
+            for i in others where isHeard(other(i), core, now) {
+                let status = core.status(of: other(i))
+                if status.pointee.executedSlot >= cursor.slot, status.pointee.oldestEntry <= cursor.slot {
+                    return other(i)
+                }
+            }
+        }
+        // The owner's link carries each batch once along a ring: whoever is nearer has it, too.
+        if attempt == 0, ring.carries(owner, core: core, now: now), owner != me,
+            let nearest = ring.nearestHolder(owner, request.generation, request.first, core: core, now: now),
+            isHeard(nearest, core, now)
+        {
+            return nearest
+        }
+        if attempt % 3 == 0, owner != me, isHeard(owner, core, now),
+            core.status(of: owner).pointee.number.generation == request.generation
+        {
+            return owner
+        }
+        for i in others where isHeard(other(i), core, now) {
+            let held = core.status(of: other(i)).received(owner.index)
+            if held.generation == request.generation, held.sequence >= request.first { return other(i) }
+        }
+        return other(first)
+    }
+    /// The n-th of the other members, beginning after this one, in turn.
+    private func other(_ n: Int) -> ReplicaID { ReplicaID((me.index + 1 + n % (members - 1)) % members) }
+    /// Whether a member is worth asking: it speaks on time, and hears this replica.
+    private func isHeard(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
+        core.timeouts.isOnTime(member, now: now) && core.isHeard(by: member, within: core.timeouts.absence)
+    }
+
+    // MARK: Answering
+
+    /// Somebody lacks batches: those still in memory go at once, others are read back first. What goes beyond this replica's share of the
+    /// link is not sent: whoever lacks it asks again, and another member.
+    mutating func serve<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+        _ request: BatchRequest, to member: ReplicaID, now: UInt64, batches: inout BatchCache, log: inout Log<Device>,
+        network: inout Wire, tally: inout Tally
+    ) {
+        share.refill(now: now, network, tally.counters)
+        let last = request.first + min(request.last - request.first, Self.batchesPerRequest - 1)
+        for sequence in request.first...last {
+            guard let stored = batches.store.cell(request.lane, request.generation, sequence)?.pointee else { return }
+            if let buffer = stored.buffer {
+                // Changed bytes would be refused there, again and again, while the log has the right ones. Whether they have changed costs a
+                // checksum, so the share is asked first.
+                guard mayGive(stored.batch, &tally), batches.isStillWhole(stored.batch, in: buffer, tally: &tally)
+                else { return }
+                send(stored.batch, buffer: buffer, to: member, pool: batches.pool, network: &network, tally: &tally)
+            } else if !stored.isDamaged {
+                guard batches.isReadable(stored, log: log), batches.pool.freeCount(.reserve) > 0,
+                    mayGive(stored.batch, &tally)
+                else { return }
+                batches.startRead(stored, for: .repair(member), log: &log, tally: &tally)
+            }
+        }
+    }
+    private mutating func mayGive(_ batch: BatchDescriptor, _ tally: inout Tally) -> Bool {
+        let may = share.take(Limits.headerBytes + Int(batch.payloadBytes))
+        if !may { tally.counters.repairsPutOff += 1 }
+        return may
+    }
+    func send<Wire: Network & ~Copyable>(
+        _ batch: BatchDescriptor, buffer: UInt32, to member: ReplicaID, pool: BufferPool, network: inout Wire,
+        tally: inout Tally
+    ) {
+        pool.holdForSend(buffer)
+        tally.counters.repairsSent += 1
+        tally.counters.repairedBytes += UInt64(batch.payloadBytes)
+        network.send(batch, payload: pool.payload(buffer), to: member, token: SendToken.buffer(buffer).word)
+    }
+}

@@ -1,0 +1,191 @@
+// Batches along a ring, for networks without multicast: each member sends a batch once, to the next one, which passes it on (PROTOCOL §3.10).
+import TriremeCore
+import TriremeTransport
+
+struct Ring {
+    /// How long a lane may stall, beside the time round the ring, before its next batch is asked for although other lanes' batches come: on a
+    /// full link its turn may be that late. Whoever asks for what is only late makes the link fuller.
+    private static var timeoutNanoseconds: UInt64 { 100_000_000 }
+    /// A member that has lacked a batch for longer than this and a round trip is slow itself: a full link alone delays by less.
+    private static var delayNanoseconds: UInt64 { 50_000_000 }
+    /// How long an answer may take beyond its round trip: it waits for the same links.
+    static var answerNanoseconds: UInt64 { 25_000_000 }
+    /// Without a batch for so long the link from the member before this one is idle. Distance shifts batches, and does not space them.
+    private static var idleLinkNanoseconds: UInt64 { 5_000_000 }
+
+    private let me: ReplicaID
+    private let members: Int
+    private let way: ReplicaReport.Way
+    private let heartbeatNanoseconds: UInt64
+    /// Statuses come every 5 ms at any distance. To leave out a member that only speaks late costs a batch that arrives twice; to wait for a
+    /// dead one holds up all after it.
+    private let silenceNanoseconds: UInt64
+    private var choice = RingChoice()
+    private var links = RingLinks()
+    /// When the last batch came, of whichever lane.
+    private var arrivedAt: UInt64 = 0
+
+    init(_ settings: EngineSettings) {
+        (me, members, way) = (settings.core.me, settings.core.members, settings.way)
+        heartbeatNanoseconds = settings.core.timing.heartbeatNanoseconds
+        silenceNanoseconds = settings.core.timing.suspicionNanoseconds / 2
+    }
+
+    /// How own batches reach the others.
+    var presentWay: ReplicaReport.Way { choice.isRing ? .ringForRoom : way }
+    mutating func noteArrival(now: UInt64) { arrivedAt = now }
+
+    /// Whether a lane's batches go along the ring. Their owner's status says so; below `ringLevel` all members have the same setting.
+    func carries(_ lane: ReplicaID, core: borrowing ReplicaCore, now: UInt64) -> Bool {
+        guard lane != me else { return way == .ring || choice.isInForce(now: now) }
+        return core.versions.level >= Versions.ringLevel ? core.status(of: lane).pointee.usesRing : way == .ring
+    }
+    private func carriesAny(core: borrowing ReplicaCore, now: UInt64) -> Bool {
+        for lane in 0..<members where carries(ReplicaID(lane), core: core, now: now) { return true }
+        return false
+    }
+
+    /// Whether own batches have to take the ring, since multicast does not reach the others and this link has no room for copies.
+    mutating func review<Wire: Network & ~Copyable>(
+        isByClock: Bool, now: UInt64, counters: borrowing EngineCounters, network: borrowing Wire,
+        core: inout ReplicaCore
+    ) {
+        guard members > 2 else { return }
+        if isByClock, carriesAny(core: core, now: now) { links.review(core, every: silenceNanoseconds, now: now) }
+        guard core.versions.level >= Versions.ringLevel else { return }
+        if way == .multicast {
+            choice.look(
+                now: now, copies: network.unicastMembers.nonzeroBitCount, isFull: network.linkBytesPerSecond > 0,
+                ownBytes: counters.ownPayloadBytes, receivedBytes: counters.receivedPayloadBytes)
+        }
+        core.reports.usesRing = way == .ring || choice.isRing
+    }
+
+    /// How far apart votes, positions and cuts are kept: three batches' time on a full link into this replica or out of it. If they left as soon as
+    /// there are new ones, they would take 2 % of the link from the batches: `make bench-network ARGS="--replicas 5 --mtu 1500 --lanes one
+    /// --dissemination ring --durability memory"`. With multicast that gains as much, but doubles the median latency.
+    func fullLinkWait<Wire: Network & ~Copyable>(network: borrowing Wire, core: borrowing ReplicaCore, now: UInt64)
+        -> UInt64
+    {
+        let rate = network.linkBytesPerSecond
+        let twoBatches = max(
+            network.patienceNanoseconds, rate > 0 ? 2 * UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate : 0)
+        guard twoBatches > 0, carriesAny(core: core, now: now) else { return 0 }
+        return min(twoBatches * 3 / 2, heartbeatNanoseconds)
+    }
+
+    // MARK: Passing on
+
+    /// Who gets a batch from this replica, in the order of sending.
+    struct Receivers {
+        fileprivate(set) var members = InlineArray<16, ReplicaID>(repeating: ReplicaID(0))
+        fileprivate(set) var count = 0
+
+        /// Adds a member unless it reports the batch. Returns how far it holds the batch's generation.
+        @discardableResult
+        fileprivate mutating func add(_ member: ReplicaID, for batch: BatchDescriptor, _ core: borrowing ReplicaCore)
+            -> UInt64
+        {
+            let held = core.status(of: member).received(batch.lane.index)
+            let has = held.generation == batch.generation ? held.sequence : 0
+            guard has < batch.sequence, held.generation <= batch.generation else { return has }
+            members[count] = member
+            count += 1
+            return has
+        }
+    }
+
+    /// A batch goes to the next member that is heard and hears. The last one before its owner keeps it.
+    func nextMembers(
+        for batch: BatchDescriptor, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64
+    ) -> Receivers {
+        var receivers = Receivers()
+        if let skipped = skippedMember(core, now), skipped != batch.lane { receivers.add(skipped, for: batch, core) }
+        guard batch.lane == me || !isSkipped(core, now) else { return receivers }
+        // Where nobody is heard yet an own batch goes to the next member all the same.
+        var isAlone = batch.lane == me
+        for step in 1..<members where isAlone && isReached(member(step), core, now) { isAlone = false }
+        for step in 1..<members {
+            let next = member(step)
+            guard next != batch.lane else { break }
+            guard isReached(next, core, now) || isAlone else { continue }
+            let has = receivers.add(next, for: batch, core)
+            // One that has fallen behind gets its batches beside the ring: the next one does not wait for it.
+            guard let lacking = store.cell(batch.lane, batch.generation, has + 1),
+                now - min(now, lacking.pointee.sealedAt) > Self.delayNanoseconds + core.timeouts.roundTrip(to: next)
+            else { break }
+        }
+        return receivers
+    }
+
+    /// The member before this one, if the ring goes round it because its link with its own predecessor is broken. It gets its batches from here.
+    private func skippedMember(_ core: borrowing ReplicaCore, _ now: UInt64) -> ReplicaID? {
+        var nearest: ReplicaID?
+        for step in 1..<members where isInRing(member(members - step), core, now) {
+            let before = member(members - step)
+            guard let skipped = nearest else {
+                nearest = before
+                continue
+            }
+            let isCutOff = links.isBroken(from: before, to: skipped) || links.isBroken(from: skipped, to: before)
+            return isCutOff && isReached(skipped, core, now) ? skipped : nil
+        }
+        return nil
+    }
+    /// Whether the ring goes round this replica: the next member hears the one before, whose link with this replica is broken.
+    private func isSkipped(_ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
+        let (before, next) = (member(members - 1), member(1))
+        // The links are judged a little late, so a member that has just died still looks heard by the next one.
+        let isCutOff =
+            !isHeard(before, within: 4 * silenceNanoseconds, core, now)
+            || !core.isHeard(by: before, within: 4 * silenceNanoseconds)
+        return isCutOff && isInRing(next, core, now) && links.isWhole(from: before, to: next)
+    }
+
+    // MARK: Missing batches
+
+    /// Whether the next batch of a lane's oldest gap may still come by itself.
+    func isOnItsWay(
+        _ lane: ReplicaID, _ generation: Generation, since: UInt64, early: borrowing EarlyBatches,
+        core: borrowing ReplicaCore, now: UInt64
+    ) -> Bool {
+        var timeout = Self.timeoutNanoseconds
+        for member in 0..<members { timeout += core.timeouts.roundTrip(to: ReplicaID(member)) }
+        guard now - since < timeout, let track = core.lanes.track(lane, generation) else { return false }
+        // Batches come one after another: once a later one is here, this one was lost.
+        for ahead in 2...9 as ClosedRange<UInt64> where early.holds(lane, generation, track.appended + ahead) {
+            return false
+        }
+        // The member before this one asks for what it lacks itself, and then passes it on.
+        return nearestHolder(lane, generation, track.appended + 1, core: core, now: now) == nil
+            || now - arrivedAt < Self.idleLinkNanoseconds
+    }
+
+    /// The member before this one from which a lane's batches come, if it reports this batch.
+    func nearestHolder(
+        _ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64, core: borrowing ReplicaCore, now: UInt64
+    ) -> ReplicaID? {
+        for step in 1..<members {
+            let before = member(members - step)
+            guard before != lane else { break }
+            guard isInRing(before, core, now) else { continue }
+            let held = core.status(of: before).received(lane.index)
+            return held.generation > generation || (held.generation == generation && held.sequence >= sequence)
+                ? before : nil
+        }
+        return lane
+    }
+
+    private func isHeard(_ member: ReplicaID, within span: UInt64, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool
+    {
+        core.heardAt(member) > 0 && now - core.heardAt(member) <= span
+    }
+    private func isInRing(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
+        isHeard(member, within: silenceNanoseconds, core, now) && core.timeouts.isOnTime(member, now: now)
+    }
+    private func isReached(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
+        isInRing(member, core, now) && !links.isBroken(from: me, to: member)
+    }
+    /// So many places after this replica.
+    private func member(_ steps: Int) -> ReplicaID { ReplicaID((me.index + steps) % members) }
+}

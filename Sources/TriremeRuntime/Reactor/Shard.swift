@@ -1,0 +1,141 @@
+// What one replicated log owns on a reactor: its engine with sockets and files, its state machine and clients, and what it shows of itself.
+import CTrireme
+import TriremeCore
+import TriremeStorage
+import TriremeTransport
+
+struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
+    /// How often it takes other threads' requests and reports to them. No timeout depends on it.
+    private static var lookNanoseconds: UInt64 { Reporter.everyNanoseconds }
+    /// The same for what takes system calls.
+    private static var slowNanoseconds: UInt64 { 100_000_000 }
+
+    var engine: Engine<Device, UDPNetwork>
+    private let neighbours: Neighbours
+    private var pages: CountersPublisher
+    /// Holds the lock of a shard in memory.
+    private let directory: MemoryDirectory?
+    private let reactor: Reactor
+    private var reporter: Reporter
+    private var lookAt: UInt64 = 0
+    private var slowAt: UInt64 = 0
+    /// The engine takes a request for a snapshot only once the one before is over.
+    private var snapshotRequest: UInt64 = 0
+
+    init(
+        _ engine: consuming Engine<Device, UDPNetwork>, _ neighbours: Neighbours, pages: CountersPublisher,
+        directory: consuming MemoryDirectory?, _ reactor: Reactor
+    ) {
+        self.engine = engine
+        self.neighbours = neighbours
+        self.pages = pages
+        self.directory = directory
+        self.reactor = reactor
+        reporter = Reporter(reactor.options)
+    }
+
+    mutating func start() {
+        engine.reporting.diskTimes = reactor.board.diskTimes
+        for line in MembersAdvice.lines(engine.core.epochs.newest, reactor.options.network) {
+            reactor.options.tell(line)
+        }
+        engine.start()
+        // Whoever waits for the start reads the replica's real role.
+        reporter.report(&engine, board: reactor.board, now: trm_monotonic_nanoseconds())
+    }
+
+    /// Returns when the turn began, when the next one is due, and whether it has sealed anything.
+    mutating func turn(ring: OpaquePointer) throws(RuntimeError) -> (begin: UInt64, due: UInt64, hasSealed: Bool) {
+        let now = trm_monotonic_nanoseconds()
+        engine.stages.begin(turn: engine.tally.counters.turns, now: now)
+        if now >= lookAt { lookOut(ring: ring, now: now) }
+        engine.network.tick(now: now)
+        let sealed = engine.tally.counters.ownBatches
+        let due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
+        if let failure = engine.failure { throw RuntimeError(.ended, failure.description) }
+        if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }
+        engine.stages.note(submissions: trm_ring_pending(ring))
+        engine.stages.end(.tick, work: 0)
+        return (now, due, engine.tally.counters.ownBatches > sealed)
+    }
+
+    /// Takes the completion of a socket or a file. Returns whether that needs a turn.
+    mutating func complete(_ completion: trm_completion) -> Bool {
+        guard !TransportToken.isOurs(completion.token) else { return engine.network.complete(completion) }
+        engine.log.device.complete(token: completion.token, result: completion.result)
+        return true
+    }
+    mutating func count(systemCalls: UInt64) { pages.count(systemCalls: systemCalls) }
+
+    /// Whether another thread has left work. With a closed window commands wait for a completion, not for the CPU.
+    var hasWork: Bool {
+        (neighbours.gateway.hasWork && engine.maySeal) || neighbours.gateway.hasRepliesToMove
+            || neighbours.application.hasExecuted
+    }
+    /// Whether clients' threads are likely to submit more in a moment.
+    var mayGetMore: Bool { engine.turnState.isFedByThreads && engine.ownInFlight > 0 }
+
+    /// Leaves the last counters for `trireme status`.
+    mutating func publishLast(ring: OpaquePointer) {
+        pages.publish(reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: .max)
+    }
+    /// A stalled disk holds up no end: what it may yet write into is not freed then.
+    mutating func end() {
+        let timeout = min(1_000_000_000 + 2 * engine.core.timeouts.disk, 5_000_000_000)
+        engine.end { $0.drain(nanoseconds: timeout) }
+    }
+
+    // MARK: Beside the turns
+
+    private mutating func lookOut(ring: OpaquePointer, now: UInt64) {
+        let tell = reactor.options.tell
+        lookAt = now + Self.lookNanoseconds
+        if now >= slowAt {
+            slowAt = now + Self.slowNanoseconds
+            if let line = neighbours.application.reviewExecution(now: now) { tell(.info(line)) }
+            let mayTell = engine.network.level >= Versions.introductionLevel && engine.settings.core.members > 1
+            reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
+            engine.network.refreshKernelDrops()
+            pages.count(systemCalls: UDPNetwork.refreshCalls)
+        }
+        for request in reactor.requests.take() { take(request) }
+        engine.askForSnapshot(request: snapshotRequest)
+        pursueErrands(now: now)
+        if let stranger = engine.network.strangers.takeNotice(now: now) {
+            tell(.warning(StrangerAdvice.sentence(stranger, at: engine.network.options)))
+        }
+        if let change = engine.network.takePathChange(now: now) { tell(.warning(PathAdvice.sentence(change))) }
+        reporter.report(&engine, board: reactor.board, now: now)
+        pages.publish(reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: now)
+    }
+
+    private mutating func take(_ request: ShardRequest) {
+        switch request {
+        case .handOver(let successor): engine.step(.handOver(to: successor))
+        case .retire: engine.step(.retire)
+        case .snapshot(let number): snapshotRequest = number
+        case .readmit: engine.allowReadmission()
+        case .resync(let donor): engine.beginResync(from: donor)
+        case .slowDisk(let factor): engine.log.device.slowDown(by: factor)
+        }
+    }
+
+    private mutating func pursueErrands(now: UInt64) {
+        let open = reactor.errands.withLock { errands in
+            errands.dropFinished()
+            return errands
+        }
+        if let event = open.seat?.pursue(engine.core, now: now) { engine.step(event) }
+        for barrier in open.barriers {
+            barrier.pursue(engine.core, fetchedBytes: reporter.report.progressBytes, now: now)
+        }
+        for errand in open.images {
+            errand.note(
+                isWriting: engine.snapshots.inFlight != nil, failures: engine.snapshots.failures.report, now: now)
+            guard let file = engine.snapshotInMemory(from: errand.slot(executed: engine.core.executor.slot)),
+                let image = engine.log.device.image(of: file, reactor.options)
+            else { continue }
+            errand.finish(image)
+        }
+    }
+}

@@ -1,0 +1,199 @@
+// From a data directory and a share of the reactor's memory to a shard that is ready to start. The reactor's thread.
+import CTrireme
+import Glibc
+import TriremeCore
+import TriremeStorage
+import TriremeTransport
+
+final class ShardOpener {
+    /// The sockets have the first places in the ring's table of files, and the data directory's files follow.
+    private static let storageFiles = UDPNetwork.files
+    static func files(_ options: ReactorOptions) -> UInt32 {
+        storageFiles + UInt32(DataDirectory.ringFileCount(options.geometry))
+    }
+    /// Whatever this replica's own batches hold, others may send the largest that there are.
+    private static func bufferBytes(_ options: ReactorOptions) -> Int {
+        BufferPool.regionBytes(
+            batchBytes: Limits.batchBytesMaximum, own: options.engine.ownBuffers,
+            receive: options.engine.receiveBuffers, reserve: EngineSettings.reserveBuffers)
+    }
+    static func memoryBytes(_ options: ReactorOptions) -> Int {
+        bufferBytes(options) + Log<MemoryDevice>.memoryBytes(options.logOptions)
+    }
+
+    private let reactor: Reactor
+    private let options: ReactorOptions
+    private let ring: OpaquePointer
+    private let pool: BufferPool
+    private let logMemory: UnsafeMutableRawBufferPointer
+    let neighbours: Neighbours
+    // The shard takes these over.
+    private var directory: MemoryDirectory?
+    private var pages: CountersPublisher!
+
+    init(_ reactor: Reactor, on ground: borrowing ReactorRing) {
+        self.reactor = reactor
+        options = reactor.options
+        ring = ground.ring
+        let (region, bufferBytes) = (ground.region, Self.bufferBytes(options))
+        pool = BufferPool(
+            batchBytes: Limits.batchBytesMaximum, ownBatchBytes: options.engine.batchBytes,
+            own: options.engine.ownBuffers,
+            receive: options.engine.receiveBuffers, reserve: EngineSettings.reserveBuffers,
+            region: UnsafeMutableRawBufferPointer(start: region.base, count: bufferBytes),
+            release: { _ in extendLifetime(region) })
+        logMemory = UnsafeMutableRawBufferPointer(
+            start: region.base + bufferBytes, count: Self.memoryBytes(options) - bufferBytes)
+        neighbours = reactor.makeNeighbours(pool, reactor.waker)
+        pages = CountersPublisher(options, configuredBytes: UInt64(region.bytes))
+    }
+
+    func openOnDisk() throws(RuntimeError) -> Shard<RingDevice> {
+        let engine = try open { joiningEpoch, recovered in
+            try openLog(joiningAs: joiningEpoch, into: &recovered)
+        }
+        return Shard(engine, neighbours, pages: pages.take()!, directory: nil, reactor)
+    }
+
+    func openInMemory() throws(RuntimeError) -> Shard<MemoryDevice> {
+        let engine = try open { joiningEpoch, _ in
+            let opened = try MemoryDirectory(
+                at: options.dataDirectory, identity: options.identity, epoch: options.engine.core.epoch,
+                format: options.format, joiningAs: joiningEpoch)
+            let generation = opened.generation
+            directory = consume opened
+            pages.open()
+            options.onLocked()
+            return Log(
+                volatile: MemoryDevice(), identity: options.identity, generation: generation,
+                members: options.engine.core.members, geometry: options.geometry, options: options.logOptions,
+                memory: logMemory)
+        }
+        return Shard(engine, neighbours, pages: pages.take()!, directory: directory.take(), reactor)
+    }
+
+    private func open<Device: ReactorDevice & ~Copyable>(
+        _ openLog: (_ joiningEpoch: UInt32?, inout RecoveredState) throws -> Log<Device>
+    ) throws(RuntimeError) -> Engine<Device, UDPNetwork> {
+        let joiningEpoch = options.joins ? try chooseJoiningEpoch() : nil
+        let network = try openNetwork(pool: pool)
+        var settings = options.engine
+        // What all others together may have in flight must fit into this socket; members have equal ones (PROTOCOL §3.5).
+        settings.unacknowledgedBatches = min(
+            settings.unacknowledgedBatches, max(1, network.windowBatches(otherLanes: settings.core.members - 1)))
+        settings.windowBatches = min(settings.windowBatches, settings.unacknowledgedBatches)
+        var restoredBytes: UInt64 = 0
+        do {
+            return try Engine.open(
+                settings, network: network, pool: pool, application: neighbours.application,
+                gateway: neighbours.gateway,
+                restored: { (bytes, total) throws(StorageError) in
+                    restoredBytes += UInt64(bytes)
+                    try advance(StartProgress(readBytes: restoredBytes, snapshotBytes: total))
+                }, openLog: { try openLog(joiningEpoch, &$0) })
+        } catch let error as StorageError {
+            throw RuntimeError(error)
+        } catch {
+            throw error as? RuntimeError ?? RuntimeError(.ended, "\(error)")
+        }
+    }
+
+    private func openNetwork(pool: BufferPool) throws(RuntimeError) -> UDPNetwork {
+        var network = options.network
+        network.firstFile = 0
+        network.providedBuffers = pool.count
+        network.reservedBuffers = EngineSettings.repairBuffers
+        return try whenPortsAreFree { () throws(TransportError) in
+            try UDPNetwork(
+                ring: ring, options: network, boot: .random(in: 1 ... .max), now: trm_monotonic_nanoseconds())
+        }
+    }
+    private func whenPortsAreFree<Opened: ~Copyable>(
+        _ open: () throws(TransportError) -> Opened
+    ) throws(RuntimeError) -> Opened {
+        let begin = trm_monotonic_nanoseconds()
+        while true {
+            do {
+                return try open()
+            } catch {
+                // The ring of a process that has just ended keeps its ports until its last writes are over.
+                // Nothing is measured yet. A start that gives up says so, and can be repeated.
+                let timeout: UInt64 =
+                    switch error.code {
+                    case .portInUse: 5_000_000_000
+                    case .socket: 2_000_000_000
+                    default: 0
+                    }
+                guard trm_monotonic_nanoseconds() - begin < timeout else {
+                    if error.code == .portInUse, trm_lock_is_held(options.dataDirectory + "/lock") {
+                        throw RuntimeError(
+                            .storage(.locked),
+                            "data directory \(options.dataDirectory): a replica runs there already, and has this member's ports; stop that one first"
+                        )
+                    }
+                    throw RuntimeError(error.code == .ring ? .machine : .network, error.message)
+                }
+            }
+            if reactor.isStopping { throw RuntimeError(Reactor.interrupted) }
+            usleep(20_000)
+        }
+    }
+
+    private func chooseJoiningEpoch() throws(RuntimeError) -> UInt32 {
+        let core = options.engine.core
+        var choice = JoinEpoch(founding: core.epoch)
+        if core.members > 1 {
+            choice.ask(try whenPortsAreFree { () throws(TransportError) in try Inquiry(options.network) }, core)
+            if choice.answered.isEmpty {
+                options.tell(
+                    .warning(
+                        "join: no other member answers, so this machine's clock alone numbers its starts; if the others refuse it as replaced, "
+                            + "empty its directory, and join again while they are up"))
+            }
+        }
+        return choice.epoch(wallClock: trm_realtime_nanoseconds() / 1_000)
+    }
+
+    private func openLog(joiningAs joiningEpoch: UInt32?, into recovered: inout RecoveredState) throws -> Log<
+        RingDevice
+    > {
+        let isNew = options.format || options.joins
+        if isNew { try DataDirectory.create(at: options.dataDirectory, geometry: options.geometry) }
+        let owner = LogOwner(
+            identity: options.identity, quorums: options.engine.core.quorums, partitions: options.partitions)
+        var device = RingDevice(
+            try DataDirectory(
+                at: options.dataDirectory, geometry: options.geometry, owner: owner,
+                tell: { [options] in options.tell(.warning($0)) }), io: options.io)
+        if isNew {
+            try Log.format(
+                &device, identity: options.identity, geometry: options.geometry, epoch: options.engine.core.epoch,
+                joiningAs: joiningEpoch)
+        }
+        // The directory is locked, so nobody else writes the page.
+        pages.open()
+        options.onLocked()
+        var reached = StartProgress(readBytes: 0, snapshotBytes: 0)
+        for (index, descriptor) in device.directory.ringFiles.enumerated()
+        where trm_ring_update_file(ring, Self.storageFiles + UInt32(index), descriptor) != 0 {
+            throw RuntimeError(.machine, "a file of \(options.dataDirectory) was refused for I/O; raise ulimit -n")
+        }
+        device.attach(ring: ring, firstFile: Self.storageFiles)
+        return try Log.open(
+            device, identity: options.identity, geometry: options.geometry, members: options.engine.core.members,
+            quorums: options.engine.core.quorums, partitions: options.partitions, options: options.logOptions,
+            memory: logMemory, isNew: isNew
+        ) { (event) throws(StorageError) in
+            try recovered.take(event)
+            if case .batch(let batch, _, _) = event { reached.readBytes += UInt64(batch.payloadBytes) }
+            try advance(reached)
+        }
+    }
+
+    /// Tells others how far the start has got, and ends it where that is wanted.
+    private func advance(_ reached: StartProgress) throws(StorageError) {
+        reactor.announce(reached)
+        pages.publish(reached)
+        if reactor.isStopping { throw Reactor.interrupted }
+    }
+}

@@ -1,0 +1,72 @@
+// Keeps the log from running full behind a snapshot (WritePace), and says when it is too small for the load.
+import TriremeCore
+import TriremeStorage
+
+struct LogPace {
+    /// How long a partial batch waits where the log is small, and for how long that goes on after the load has fallen.
+    /// Both trade latency for room in the log, and wait for no answer.
+    private static var packedNanoseconds: UInt64 { 10_000_000 }
+    private static var packingNanoseconds: UInt64 { 60_000_000_000 }
+
+    var writes: WritePace
+    private let me: Int
+    private let members: Int
+    private var packsUntil: UInt64 = 0
+    /// The most segments that the operator was told to give the log.
+    private var segmentsTold: UInt64 = 0
+
+    init(_ settings: EngineSettings) {
+        (me, members) = (settings.core.me.index, settings.core.members)
+        writes = WritePace(members: members)
+    }
+
+    /// Where the log is small, batches are filled before they are sealed: a record takes whole pages, however little it holds, so the log
+    /// lasts several times as long.
+    func isPacking(now: UInt64) -> Bool { now < packsUntil }
+    mutating func pack(now: UInt64) { packsUntil = now + Self.packingNanoseconds }
+    func sealAfter(_ setting: UInt64, now: UInt64) -> UInt64 {
+        isPacking(now: now) ? max(setting, Self.packedNanoseconds) : setting
+    }
+
+    /// Each turn while a snapshot of about so many blocks is written.
+    mutating func turn<Device: StorageDevice & ~Copyable>(
+        blocks: UInt64, now: UInt64, store: borrowing BatchStore, log: borrowing Log<Device>, core: inout ReplicaCore,
+        tally: inout Tally
+    ) {
+        writes.turn(
+            now: now, free: log.freeBytes, blocksLeft: blocks - min(blocks, log.snapshotBlocks.durable),
+            end: log.endOffset)
+        if core.reports.limitsRelease { release(store: store, core: &core) }
+        guard writes.isBinding(now: now) else { return }
+        let segment = UInt64(log.geometry.segmentBytes)
+        let segments = max(
+            UInt64(log.geometry.segments) + 1, (writes.bytesWanted(blocks: blocks) + segment - 1) / segment + 1)
+        // The state grows, and so does what it wants; a little more is not worth a line.
+        guard segments > segmentsTold + segmentsTold / 2 else { return }
+        segmentsTold = segments
+        tally.note(
+            "log: clients wait a little for each command, since the log is small for a state of \(blocks * UInt64(log.snapshotBlockBytes) >> 20) MiB "
+                + "under this load; set log.segments to \(segments) at each replica (now \(log.geometry.segments))")
+    }
+
+    /// Tells the others of their executed batches as fast as the log may grow, each in turn.
+    private mutating func release(store: borrowing BatchStore, core: inout ReplicaCore) {
+        var isHeld = true
+        while isHeld {
+            isHeld = false
+            for lane in 0..<members where lane != me {
+                let executed = core.executor.cut[lane]
+                if core.reports.releaseLimit[lane].generation != executed.generation {
+                    core.reports.releaseLimit[lane] = executed
+                }
+                let told = core.reports.releaseLimit[lane].sequence
+                guard told < executed.sequence else { continue }
+                let cell = store.cell(ReplicaID(lane), executed.generation, told + 1)
+                let bytes = roundedToPages(Limits.headerBytes + Int(cell?.pointee.batch.payloadBytes ?? 0))
+                guard writes.mayRelease(bytes: bytes) else { return }
+                core.reports.releaseLimit[lane].sequence = told + 1
+                isHeld = true
+            }
+        }
+    }
+}

@@ -1,0 +1,344 @@
+// This replica's own snapshots (PROTOCOL §8): when one is due, and writing it in pieces beside the log while execution goes on.
+import TriremeCore
+import TriremeStorage
+import TriremeTransport
+
+struct SnapshotTaker {
+    /// How soon a full disk is tried again. That waits for an operator, and for no member or write.
+    static let retryNanoseconds: UInt64 = 1_000_000_000
+    /// What execution may have set aside before the snapshot pauses no more, and before execution waits for it.
+    private static var hurryBacklogBytes: Int { 8 << 20 }
+    private static var backlogBytesMaximum: Int { 64 << 20 }
+
+    private let settings: EngineSettings
+    private let application: any Application
+    var pace: LogPace
+
+    // Why one is wanted.
+    /// Execution stops at the end of the slot for it.
+    private(set) var isWanted = false
+    /// Another replica, or a backup, needs it. Without a disk none is written for any other reason.
+    private var isForOthers = false
+    /// The disk has lost something of the one that the superblock names.
+    private var isDamaged = false
+    /// Something was lost that a new one makes dispensable.
+    private var isWantedByDamage = false
+    /// Somebody wants the state of this slot, or a later one, on the disk; and the number of that request.
+    private var asked: (slot: UInt64, request: UInt64) = (0, 0)
+
+    // The one that is being written.
+    private(set) var inFlight: (slot: UInt64, cut: Cut)?
+    /// The state machine has more of it to give.
+    private(set) var isTaking = false
+    private var schedule = SnapshotSchedule()
+    /// When the next block may be filled, so that the log's writes have the disk.
+    private var resumeAt: UInt64 = 0
+    private var estimate = SnapshotEstimate()
+    private var times = BlockTimes()
+    /// The log's end when the last one was taken, and when the one before was, in case this one fails.
+    private(set) var takenAt: UInt64 = 0
+    private var takenBefore: UInt64 = 0
+
+    // What went wrong.
+    /// Bytes for which the disk had no room, and when to look again.
+    private var refused: (bytes: UInt64, until: UInt64)?
+    /// From a refusal until a snapshot is durable.
+    private(set) var isDiskFull = false
+    private(set) var failures = SnapshotFailures()
+
+    // In memory.
+    /// One stays until then, for a backup.
+    private var keptUntil: UInt64 = 0
+    /// What was written of a failed one takes memory.
+    private var hasAbandonedBlocks = false
+
+    init(_ settings: EngineSettings, application: any Application) {
+        self.settings = settings
+        self.application = application
+        pace = LogPace(settings)
+    }
+
+    // MARK: Requests
+
+    /// A snapshot of the state after this slot is wanted, as for a backup. Requests come one after the other, so that none waits for later ones.
+    mutating func ask(request: UInt64, slot: UInt64, core: borrowing ReplicaCore) {
+        failures.note(request: request)
+        if request != asked.request, !isAskedFor(core) { asked = (slot, request) }
+    }
+    private func isAskedFor(_ core: borrowing ReplicaCore) -> Bool { asked.slot > core.snapshot.slot || isDamaged }
+    mutating func wantForOthers() { (isWanted, isForOthers) = (true, true) }
+    mutating func keepInMemory(now: UInt64) { keptUntil = now + Self.retryNanoseconds }
+    mutating func wantForDamage() { isWantedByDamage = true }
+    /// Returns whether that is news. A new one takes its place as soon as there can be one, also of the same slot.
+    mutating func noteDamaged() -> Bool { !exchange(&isDamaged, with: true) }
+    /// Whether a snapshot is coming that leaves less of a damaged segment to carry forward.
+    func precedesCarrying(_ core: borrowing ReplicaCore) -> Bool {
+        inFlight != nil || isWantedByDamage && core.snapshot.slot != core.executor.slot
+    }
+
+    func fill(_ report: inout ReplicaReport, core: borrowing ReplicaCore) {
+        if !isAskedFor(core) { report.snapshotRequest = asked.request }
+        report.snapshotFailures = failures.report
+        report.isSnapshotRefused = refused != nil
+    }
+
+    // MARK: When
+
+    /// What the engine's other parts say about the next snapshot.
+    struct Demand {
+        /// Soon nothing could be appended any more.
+        var logRunsShort: Bool
+        /// An executed batch is lost from the log.
+        var coversDamage: Bool
+        /// Somebody fetches the former snapshot, whose place the next one takes.
+        var isServingFormer: Bool
+    }
+
+    /// The log has grown enough or runs short, or an index would forget what is still needed.
+    func isDue<Device: StorageDevice & ~Copyable>(
+        _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
+    ) -> Bool {
+        if demand.logRunsShort || demand.coversDamage || isDamaged || isWantedByDamage { return true }
+        // While somebody fetches the former, the next one waits as long as it may.
+        let isServing = demand.isServingFormer
+        let eighths: UInt64 = isServing ? 6 : 4
+        if asked.slot > core.snapshot.slot, !isServing { return true }
+        // This load would fill the log before the next one is durable, if that were not begun now.
+        if log.device.isDurable, log.freeBytes < bytesDuringNext(log) / (isServing ? 2 : 1) { return true }
+        return log.endOffset - takenAt >= settings.snapshotBytes && !isServing
+            || core.learner.commitIndex - core.snapshot.slot >= UInt64(settings.core.entryHistorySlots) / 8 * eighths
+            || store.mostGenerations(above: core.snapshot.cut) > Limits.generationsBeforeSnapshot
+            || store.mostUncovered(by: core.snapshot.cut) >= store.capacity / 8 * eighths
+    }
+
+    /// Decides whether one is wanted. Execution waits for that one, so there must be something new to take, or something to replace.
+    ///
+    /// - Returns: false where there is neither.
+    mutating func review<Device: StorageDevice & ~Copyable>(
+        _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
+    ) -> Bool {
+        guard core.executor.slot > core.snapshot.slot || isDamaged else { return false }
+        isWanted = isDue(demand, core: core, store: store, log: log) || failures.isFailing && log.device.isDurable
+        return true
+    }
+
+    /// Whether the one that is wanted can be written. If not, execution goes on, and the log keeps what it has.
+    mutating func isPossible<Device: StorageDevice & ~Copyable>(
+        now: UInt64, log: borrowing Log<Device>, tally: inout Tally
+    ) -> Bool {
+        if !failures.mayTry(now: now), log.device.isDurable || isForOthers {
+            (isWanted, isForOthers) = (false, false)
+        } else if log.device.isDurable, !hasRoomOnDisk(now: now, log: log, tally: &tally) {
+            isWanted = false
+        }
+        return isWanted
+    }
+    /// For the least that the snapshot is expected to need.
+    private mutating func hasRoomOnDisk<Device: StorageDevice & ~Copyable>(
+        now: UInt64, log: borrowing Log<Device>, tally: inout Tally
+    ) -> Bool {
+        guard now >= refused?.until ?? 0 else { return false }
+        let former = log.snapshotDescription?.lengthBytes ?? 0
+        let bytes = max(refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: former))
+        guard let refusal = log.snapshotRefusal(lengthBytes: bytes) else {
+            refused = nil
+            return true
+        }
+        refuse(bytes, refusal, now: now, tally: &tally)
+        return false
+    }
+    /// The disk has no room for so many bytes, of an own snapshot or of a fetched one. The operator is told once.
+    mutating func refuse(_ bytes: UInt64, _ refusal: StorageError, now: UInt64, tally: inout Tally) {
+        refused = (bytes, now + Self.retryNanoseconds)
+        if !isDiskFull { tally.note(refusal.message) }
+        isDiskFull = true
+    }
+
+    // MARK: Writing
+
+    /// Execution is between two slots.
+    ///
+    /// - Returns: false where nothing has to be written: nothing survives this process anyhow, and its state is the snapshot.
+    mutating func begin<Device: StorageDevice & ~Copyable>(
+        now: UInt64, store: borrowing BatchStore, states: inout StateWatch, core: inout ReplicaCore,
+        log: inout Log<Device>,
+        tally: inout Tally
+    ) -> Bool {
+        let (slot, cut) = (core.executor.slot, core.executor.cut)
+        isWanted = false
+        (takenBefore, takenAt) = (takenAt, log.endOffset)
+        inFlight = (slot, cut)
+        guard exchange(&isForOthers, with: false) || log.device.isDurable else { return false }
+        // Without a disk no pace goes on from there.
+        core.reports.limitsRelease = log.device.isDurable
+        core.reports.releaseLimit = cut
+        states.beginSnapshot(slot: slot, versions: cut.versions)
+        do {
+            try application.beginSnapshot()
+        } catch {
+            fail(error, now: now, core: &core, log: &log, tally: &tally)
+            return true
+        }
+        log.beginSnapshot(
+            name: SnapshotName(origin: settings.core.me, generation: settings.generation, slot: slot), cut: cut)
+        isTaking = true
+        resumeAt = now
+        times = BlockTimes()
+        schedule = SnapshotSchedule(
+            now: now, room: roomLeft(core, store, log), formerBytes: log.snapshotDescription?.lengthBytes ?? 0)
+        return true
+    }
+
+    /// Execution has to wait until the snapshot has taken what was set aside for it.
+    var holdsExecution: Bool { isTaking && application.snapshotBacklogBytes > Self.backlogBytesMaximum }
+    private var isUrgent: Bool { application.snapshotBacklogBytes > Self.hurryBacklogBytes }
+
+    /// What only a durable snapshot gives back, as far as it is free.
+    private func roomLeft<Device: StorageDevice & ~Copyable>(
+        _ core: borrowing ReplicaCore, _ store: borrowing BatchStore, _ log: borrowing Log<Device>
+    ) -> SnapshotRoom {
+        let slots = UInt64(settings.core.entryHistorySlots)
+        return SnapshotRoom(
+            bytes: log.freeBytes,
+            batches: store.capacity - min(store.capacity, store.mostUncovered(by: core.snapshot.cut)),
+            slots: slots - min(slots, core.learner.commitIndex - core.snapshot.slot))
+    }
+    /// When the next piece may be taken; `.max` while it waits for the disk or for another thread.
+    func nextDue<Device: StorageDevice & ~Copyable>(
+        now: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
+    ) -> UInt64 {
+        guard isTaking, log.snapshotRoom != nil, !application.awaitsSnapshot else { return .max }
+        if isUrgent { return now }
+        let isHurried = schedule.isHurried(roomLeft(core, store, log)) || pace.writes.isBinding(now: now)
+        return max(now, resumeAt, isHurried ? now : schedule.nextAt)
+    }
+
+    /// Takes as much as the schedule has for this turn, where a block is free and the disk has had its pause.
+    mutating func write<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+        now: UInt64, store: borrowing BatchStore, states: inout StateWatch, core: inout ReplicaCore,
+        log: inout Log<Device>,
+        network: inout Wire, stages: inout StageMeter, tally: inout Tally
+    ) {
+        noteBlocks(now, core, store, log)
+        let isPressed = isUrgent || pace.writes.isBinding(now: now)
+        let left = roomLeft(core, store, log)
+        schedule.note(left)
+        guard now >= resumeAt || isPressed || schedule.isHurried(left) else { return }
+        var bytesLeft = Int(schedule.turnBytes(now: now, left, isUrgent: isPressed))
+        while bytesLeft > 0, let room = log.snapshotRoom {
+            let piece = UnsafeMutableRawBufferPointer(rebasing: room[..<min(bytesLeft, room.count)])
+            let (bytes, isFinished): (Int, Bool)
+            // The state machine may take long, and the others wait for what this turn has to send.
+            network.flush()
+            stages.end(.kernel, work: 0)
+            do {
+                (bytes, isFinished) = try application.continueSnapshot(into: piece)
+            } catch {
+                return fail(error, now: now, core: &core, log: &log, tally: &tally)
+            }
+            log.fillSnapshot(bytes)
+            schedule.took(bytes)
+            bytesLeft -= bytes
+            if isFinished {
+                application.endSnapshot()
+                isTaking = false
+                if let line = failures.succeed(slot: inFlight?.slot ?? 0) { tally.note(line) }
+                estimate.took(
+                    length: schedule.takenBytes, former: log.snapshotDescription?.lengthBytes ?? 0,
+                    appended: takenAt - min(takenAt, takenBefore))
+                return log.finishSnapshot(digest: states.endSnapshot())
+            }
+            noteBlocks(now, core, store, log)
+            guard bytes > 0, now >= resumeAt else { return }
+        }
+    }
+    /// Each block makes a pause for the log: three times as long as the disk took for it; while the log is half full as long; none
+    /// where it runs short, or has grown faster than the schedule reckoned with.
+    private mutating func noteBlocks<Device: StorageDevice & ~Copyable>(
+        _ now: UInt64, _ core: borrowing ReplicaCore, _ store: borrowing BatchStore, _ log: borrowing Log<Device>
+    ) {
+        guard let took = times.note(log.snapshotBlocks, now: now) else { return }
+        pace.writes.tookBlock(nanoseconds: took)
+        let free = log.freeBytes
+        let isHurried =
+            schedule.isHurried(roomLeft(core, store, log)) || free <= log.usableBytes / 4
+            || pace.writes.isBinding(now: now)
+        resumeAt = now + (isHurried ? 0 : took * (free > log.usableBytes / 2 ? 3 : 1))
+    }
+
+    // MARK: Ends
+
+    /// The superblock names a snapshot of this slot. Returns its cut where it is the one in flight.
+    mutating func becameDurable(slot: UInt64) -> Cut? {
+        isDiskFull = false
+        guard let (taken, cut) = inFlight, taken == slot else { return nil }
+        inFlight = nil
+        (isDamaged, isWantedByDamage) = (false, false)
+        return cut
+    }
+    /// The start has found a snapshot, or another member's was installed. The log has grown from `offset` since.
+    mutating func adopt(at offset: UInt64) { takenAt = offset }
+    mutating func forgetWishes() { (isWanted, isDamaged, isWantedByDamage) = (false, false, false) }
+
+    /// Gives up the one in flight. It named nothing yet, so the state of a moment ago is not missed; a later one follows.
+    mutating func giveUp() {
+        inFlight = nil
+        takenAt = takenBefore
+        if isTaking { application.endSnapshot() }
+        isTaking = false
+    }
+    private mutating func fail<Device: StorageDevice & ~Copyable>(
+        _ error: any Error, now: UInt64, core: inout ReplicaCore, log: inout Log<Device>, tally: inout Tally
+    ) {
+        if isAskedFor(core) { asked = (0, failures.failRequests()) }
+        if let warning = failures.fail(error, slot: inFlight?.slot ?? 0, now: now) { tally.note(warning) }
+        hasAbandonedBlocks = true
+        core.reports.limitsRelease = false
+        if isTaking { log.abandonSnapshot() } else { application.endSnapshot() }
+        giveUp()
+    }
+    /// Without a disk: frees what nobody fetches, unless a backup wants it.
+    mutating func discard<Device: StorageDevice & ~Copyable>(now: UInt64, log: inout Log<Device>) {
+        guard log.currentSnapshot != nil || hasAbandonedBlocks, !log.isWritingSnapshot, !log.isReadingSnapshot,
+            now >= keptUntil
+        else { return }
+        log.discardSnapshots()
+        hasAbandonedBlocks = false
+    }
+
+    // MARK: The log's pace
+
+    /// Of the next snapshot: what the durable one has, and what the state has likely gained since that was taken at `offset`.
+    private func expectedBlocks<Device: StorageDevice & ~Copyable>(since offset: UInt64, _ log: borrowing Log<Device>)
+        -> UInt64
+    {
+        let former = log.snapshotDescription?.lengthBytes ?? 0
+        let (end, taken) = inFlight == nil ? (log.endOffset, 0) : (takenAt, schedule.takenBytes)
+        let length = estimate.length(former: former, appended: end - min(end, offset), taken: taken)
+        return length / UInt64(log.snapshotBlockBytes) + 1
+    }
+    /// What this load appends while the next snapshot is written.
+    func bytesDuringNext<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
+        pace.writes.bytesDuring(blocks: expectedBlocks(since: takenAt, log))
+    }
+    /// Whether snapshots follow each other without a pause, or nearly so.
+    func isLogSmall<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> Bool {
+        log.usableBytes / 3 < bytesDuringNext(log)
+    }
+
+    /// Each turn of a replica with a disk, before anything is sealed.
+    mutating func keepPace<Device: StorageDevice & ~Copyable>(
+        now: UInt64, store: borrowing BatchStore, log: borrowing Log<Device>, core: inout ReplicaCore,
+        tally: inout Tally
+    ) {
+        if tally.counters.turns % 16 == 0, isLogSmall(log) { pace.pack(now: now) }
+        guard inFlight != nil else {
+            pace.writes.rest(now: now, end: log.endOffset)
+            core.reports.limitsRelease = false
+            return
+        }
+        pace.turn(
+            blocks: expectedBlocks(since: takenBefore, log), now: now, store: store, log: log, core: &core,
+            tally: &tally)
+    }
+}
