@@ -2,7 +2,7 @@
 #   make bench [ARGS="…"]   three replica processes on this machine, measured
 #   make test               everything that is checked, in release
 #   make example            three replicas of a service that embeds Trireme (Examples/Ledger)
-#   make install [PREFIX=…] the command for hosts without a Swift toolchain (docs/OPERATIONS.md)
+#   make install [PREFIX=…] the command for hosts without a Swift toolchain (docs/INSTALLING.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BINARY := .build/release/trireme

@@ -243,7 +243,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
 
     private func error(_ refusal: ClientPort.Refusal) -> TriremeError {
         switch refusal {
-        case .ended: .ended
+        case .ended, .ending: .ended
         case .diskFull: .diskFull
         case .damaged: .damaged
         case .standstill: .undecided(port.standstill)

@@ -116,7 +116,7 @@ public struct Configuration: Sendable, Equatable {
     /// What becomes of a replica that may have forgotten what it promised or voted for, because its disk has lost something or it keeps its
     /// data in memory and was restarted.
     public enum Readmission: String, CaseIterable, Sendable {
-        /// Its votes count again once all others have told it what binds it. If its disk forgets something twice within a day, it waits for an
+        /// Its votes count again once the others have readmitted it. If its disk forgets something twice within a day, it waits for an
         /// operator.
         case automatic
         /// It waits for an operator: ``Replica/readmit()``.

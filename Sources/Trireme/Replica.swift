@@ -33,7 +33,7 @@ public final class Replica: Sendable {
     ///   - format: the operator's word that this identity is new: an absent or empty directory is prepared. Without it an
     ///     unformatted directory is refused, since a lost directory is amnesia and not a fresh start (PROTOCOL §9).
     ///   - joins: the operator's word that this member has run before and that its data is lost, with its machine perhaps: an absent or empty
-    ///     directory is prepared. The replica fetches the state from the others, and its votes count once all of them have told it what binds it.
+    ///     directory is prepared. The replica fetches the state from the others, and its votes count once they have readmitted it.
     ///   - stateMachine: in its initial state; restored from the snapshot where there is one. It need not be `Sendable`.
     ///   - logger: takes what an operator should know: who orders, which members are silent, what is wrong and how to fix it. A thread of its own
     ///     calls it, so a slow one delays no command.
@@ -191,7 +191,7 @@ public final class Replica: Sendable {
     }
 
     /// Lets a replica whose ``ReplicaStatus/role-swift.property`` is `observer` take part again although ``Configuration/readmission`` is manual, or
-    /// its disk has forgotten something twice within a day. Its votes count once all others have told it what binds it.
+    /// its disk has forgotten something twice within a day. Its votes count once the others have readmitted it.
     public func readmit() { host.allowReadmission() }
 
     /// Where the reactor leaves what ``status`` shows.
@@ -207,9 +207,8 @@ public final class Replica: Sendable {
     /// Ends the replica and waits for its threads. Commands under way get ``TriremeError/Code/outcomeUnknown``.
     public func stop() { host.stop() }
 
-    /// Ends the replica without cutting anything off: another member takes over the order, and what
-    /// ``submit(_:durability:whenFull:timeout:)`` has under way is answered. New commands are refused as `stopped`. A ``Client`` of one's own is
-    /// polled until it has nothing outstanding, and given up, before.
+    /// Ends the replica without cutting anything off: another member takes over the order, and the commands in flight are answered, those of
+    /// a ``Client`` too. New commands are refused as `stopped`.
     ///
     /// - Parameter patience: how long that may take; then it ends as with ``stop()``. A state machine that is stuck then is left behind: it
     ///   keeps the ports and the data directory until it returns.
@@ -221,6 +220,7 @@ public final class Replica: Sendable {
         while trm_monotonic_nanoseconds() < deadline, submitters.contains(where: \.isBusy) {
             try? await Task.sleep(for: .milliseconds(1))
         }
+        await host.drainClients(by: deadline)
         await awayFromTasks { [host] in host.stop(by: deadline) }
     }
 }

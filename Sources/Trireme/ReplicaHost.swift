@@ -241,7 +241,15 @@ package final class ReplicaHost: Sendable {
         for chore in chores { chore.cancel() }
         ending.stop()
     }
-    /// The same, but a reactor that is stuck after the deadline (on the monotonic clock) is left behind.
+    /// Refuses new commands, and waits until those in flight have their outcomes, or until the deadline on the monotonic clock.
+    func drainClients(by deadline: UInt64) async {
+        ending.retireClients()
+        let since = trm_monotonic_nanoseconds()
+        while board.report.idleAt <= since, !hasEnded, trm_monotonic_nanoseconds() < deadline {
+            try? await Task.sleep(for: .milliseconds(1))
+        }
+    }
+    /// As ``stop()``, but a reactor that is stuck after the deadline (on the monotonic clock) is left behind.
     func stop(by deadline: UInt64) {
         for chore in chores { chore.cancel() }
         ending.stop(by: deadline)

@@ -21,7 +21,7 @@ struct Serve: ParsableCommand {
 
             Use --format for the first start of a new member, and repeat an interrupted first start with it. Never use it for a \
             member that has run before: a replica that has lost its directory has also forgotten its votes. Start that one once with \
-            --join: it fetches the state from the others, and its votes count once all of them have told it what binds it. Without \
+            --join: it fetches the state from the others, and its votes count once they have readmitted it. Without \
             either an empty directory is refused.
             """)
 

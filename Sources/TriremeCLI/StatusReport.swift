@@ -143,7 +143,7 @@ extension Status.Page {
     /// `nil` where the program that wrote the page did not know of reports yet.
     var report: ReplicaReport? {
         var report = ReplicaReport(entries, isLive: isLive, isHung: isHung)
-        if report?.isUnresponsive == true { report?.note(stuck: stuck) }
+        if isLive, report?.isUnresponsive == true || report?.readiness == .starting { report?.note(stuck: stuck) }
         return report
     }
 }

@@ -3,7 +3,7 @@
 public enum Advice {
     /// Of a member that runs and may have forgotten what binds it (PROTOCOL §9): the end of a sentence.
     public static let forgottenMember =
-        "they count again by themselves once every other member is up and has forgotten nothing"
+        "they count again by themselves once the members that have forgotten nothing are a quorum"
     /// Of a member whose data directory cannot be used any more: the end of a sentence.
     public static let lostDirectory =
         "if its data cannot be brought back, empty the directory and start this member once with --join, never with --format: it would vote "

@@ -68,7 +68,7 @@ package final class ReplicaSink: CommandSink, @unchecked Sendable {
         guard let port else { return .stopped }
         switch port.refusal {
         case nil: break
-        case .ended: return .stopped
+        case .ended, .ending: return .stopped
         case .diskFull: return .diskFull
         case .damaged: return .damaged
         case .standstill: return .standstill(port.standstill ?? .undecided)

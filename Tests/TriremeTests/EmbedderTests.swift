@@ -59,6 +59,20 @@ private final class Counter: PartitionedStateMachine {
                 : !codes.isDisjoint(with: [.unavailable, .outcomeUnknown]))
     }
 
+    @Test func anOrderlyStopAnswersAClientAndRefusesItsNextCommands() async throws {
+        let cluster = TestCluster(members: 3)
+        for id in 0..<3 { try await cluster.start(id, format: true, Misbehaving()) }
+        for replica in cluster.replicas.values { _ = try await replica.submit(command) }
+        let follower = try #require(cluster.replicas.values.first { $0.status.role == .follower })
+        var client = try follower.client()
+        var replies = 0
+        func take(_ tag: UInt64, _ outcome: Client.Outcome) { if case .reply = outcome { replies += 1 } }
+        for tag in 0..<5_000 as Range<UInt64> { client.send(command.span.bytes, tag: tag, take) }
+        await follower.stop(within: .seconds(30))
+        client.collectAll(take)
+        #expect(replies == 5_000)
+    }
+
     @Test func theOldPollLogsOnceThatItDropsTags() async throws {
         let cluster = TestCluster(members: 1, durability: .memory)
         let (logger, lines) = Journal.make()

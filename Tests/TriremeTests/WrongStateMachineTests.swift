@@ -86,6 +86,23 @@ import TriremeRuntime
         #expect(lines.containing("no ink; the replica tries again").count == 2)
     }
 
+    @Test func nobodyCountsOnAMemberThatVotesAndExecutesNothing() async throws {
+        let cluster = TestCluster(members: 3)
+        cluster.configuration.execution = .split
+        cluster.configuration.refuseAfterMilliseconds = 2_000
+        let others = Misbehaving.Switches()
+        others.isBlocking.store(false, ordering: .relaxed)
+        for id in 0..<3 { try await cluster.start(id, format: true, Misbehaving(id == 0 ? switches : others)) }
+        defer { switches.isBlocking.store(false, ordering: .relaxed) }
+        let (stuck, healthy) = (cluster.replicas[0]!, cluster.replicas[1]!)
+        while (try? await healthy.submit(Misbehaving.command(.block))) == nil {}
+        for _ in 0..<12 { _ = try? await healthy.submit(Misbehaving.command(.add)) }
+        while try await healthy.isOkToStop(2) { try Task.checkCancellation() }
+        #expect(healthy.members[0].isHeard && !healthy.members[0].isVoting && !stuck.status.isReady)
+        switches.isBlocking.store(false, ordering: .relaxed)
+        while try await !healthy.isOkToStop(2) { try Task.checkCancellation() }
+    }
+
     @Test func aFailedSnapshotIsTriedAgainThoughTheLogIsNearlyEmpty() async throws {
         let cluster = TestCluster(members: 1)
         let replica = try await start(cluster)

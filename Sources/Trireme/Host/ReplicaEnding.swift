@@ -8,6 +8,7 @@ final class ReplicaEnding: Sendable {
     private struct WeakPort { weak var port: ClientPort? }
     private struct State {
         var ports: [WeakPort] = []
+        var isRetired = false
         var isAbandoned = false
     }
     /// After the deadline, a call into the state machine is waited for so long.
@@ -27,12 +28,21 @@ final class ReplicaEnding: Sendable {
 
     /// A client that has to hear of the end, even where the reactor cannot tell it.
     func add(_ port: ClientPort) {
-        let isAbandoned = state.withLock { state in
+        let (isRetired, isAbandoned) = state.withLock { state in
             state.ports.removeAll { $0.port == nil }
             state.ports.append(WeakPort(port: port))
-            return state.isAbandoned
+            return (state.isRetired, state.isAbandoned)
         }
+        if isRetired { port.retire() }
         if isAbandoned { port.abandon() }
+    }
+    /// The clients that were added take no more commands.
+    func retireClients() {
+        let ports = state.withLock { state in
+            state.isRetired = true
+            return state.ports.compactMap(\.port)
+        }
+        for port in ports { port.retire() }
     }
 
     var isAbandoned: Bool { state.withLock { $0.isAbandoned } }

@@ -26,7 +26,8 @@ struct RunningReplica: ParsableArguments {
     func ask<Value>(_ request: String, rest: (String, Int32) throws -> Value) throws -> Value {
         try ControlSocket.ask(
             request, in: data,
-            absent: "no replica runs in \(data): name the --data of one that trireme serve runs here",
+            absent:
+                "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
             rest: rest)
     }
     func page() throws -> Status.Page { try Status.Page(name: nil, path: data) }
@@ -56,7 +57,7 @@ struct MemberReadmit: ParsableCommand {
         commandName: "readmit",
         abstract: "Let a replica take part again whose disk has forgotten what it had promised or voted for.",
         discussion: """
-            Replicas do so by themselves, once every other member is up. One waits for this command if its disk has forgotten something twice \
+            Replicas do so by themselves, once the members that vote are a quorum. One waits for this command if its disk has forgotten something twice \
             within a day, or if readmit is manual in the cluster's file. Check its disk first.
             """)
 

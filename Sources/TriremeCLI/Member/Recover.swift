@@ -62,6 +62,9 @@ struct RecoverCommand: ParsableCommand {
                 return
             }
             Terminal.say("\(file) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes.")
+            Terminal.say(
+                "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover instead."
+            )
             tellCommands(configuration, config, file, clusterID: found.drawClusterID())
         } catch let code as ExitCode {
             throw code
@@ -88,7 +91,7 @@ struct RecoverCommand: ParsableCommand {
             "May be lost: commands that only the other members have, even if their clients have seen them acknowledged."
         )
         if state.slotsLeftOut > 0 {
-            Terminal.say("Left out, as --before-slot says: \(Self.slots(state.slotsLeftOut)) after slot \(state.slot).")
+            Terminal.say("Left out, as --before-slot says: everything after slot \(state.slot).")
         }
         if state.slotsBehindGap > 0 {
             Terminal.say(

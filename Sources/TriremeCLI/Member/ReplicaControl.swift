@@ -76,7 +76,7 @@ final class ReplicaControl {
         case "readmit":
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
-            return "this replica's votes count again once every other member is up and has told it what binds it"
+            return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
         case "resync":
             let before = try host.beginResync(from: words.count > 1 ? Int(words[1]) ?? -1 : nil)
             return "\(before.done) \(before.givenUp)"

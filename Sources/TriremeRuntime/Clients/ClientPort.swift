@@ -244,12 +244,15 @@ public final class ClientPort: @unchecked Sendable {
         case damaged = 4
         /// Nothing is decided at present: see ``standstill``.
         case standstill = 8
+        /// It will end soon, and answers what it has taken.
+        case ending = 16
     }
     /// Why no command is taken now, other than for want of a free buffer.
     @inline(__always) public var refusal: Refusal? {
         let bits = trm_load_acquire_u64(refusing)
         guard bits != 0 else { return nil }
         if bits & Refusal.ended.rawValue != 0 { return .ended }
+        if bits & Refusal.ending.rawValue != 0 { return .ending }
         if bits & Refusal.damaged.rawValue != 0 { return .damaged }
         return bits & Refusal.diskFull.rawValue != 0 ? .diskFull : .standstill
     }
@@ -263,6 +266,11 @@ public final class ClientPort: @unchecked Sendable {
     /// Any thread.
     func shut() {
         _ = trm_fetch_or_u64(refusing, Refusal.ended.rawValue)
+        wakeClient(for: .outcome)
+    }
+    /// Takes no more commands. Any thread.
+    public func retire() {
+        _ = trm_fetch_or_u64(refusing, Refusal.ending.rawValue)
         wakeClient(for: .outcome)
     }
     /// The reactor is stuck, and nobody waits for its end any more. Any thread, where `onReplies` allows that.

@@ -10,6 +10,8 @@ struct Reporting {
     var given = InlineArray<16, (lane: Int, position: Position)>(repeating: (0, .empty))
     /// The highest slot that each had voted for when its disk was last timed.
     var voted = InlineArray<16, UInt64>(repeating: 0)
+    /// Per member: the slot that it has executed, and since when it has stayed there while later ones were decided.
+    var executed = InlineArray<16, (slot: UInt64, since: UInt64)>(repeating: (0, 0))
     var ownIndex: LogIndex = 0
     /// The highest slot that was known to be decided when everything up to the one before had been executed, and when that was.
     var target: UInt64 = 0
@@ -118,8 +120,17 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let status = core.status(of: id)
         told.isNewcomer = status.pointee.flags.contains(.hasForgotten)
         told.isSeated = status.pointee.number.generation == core.epochs.current.seats[member].since
+        // Its buffers fill up, and then it votes no more.
+        if !told.isHeard || told.slotsBehind == 0 || status.pointee.executedSlot != reporting.executed[member].slot
+            || reporting.executed[member].since == 0
+        {
+            reporting.executed[member] = (status.pointee.executedSlot, now)
+        }
+        told.isNotExecuting =
+            now - reporting.executed[member].since > Readiness.hungNanoseconds
+            && !status.pointee.flags.contains(.stranded)
         told.isVoting =
-            told.isPresent && !told.isDeaf && !told.isDiskStill
+            told.isPresent && !told.isDeaf && !told.isDiskStill && !told.isNotExecuting
             && !status.pointee.isLast && status.pointee.flags.isDisjoint(with: [.observes, .stranded])
         return told
     }
@@ -142,6 +153,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if let standstill { return Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
         if progress.diskIsFull { return .diskFull }
+        if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
         if core.isStranded || fetcher.isActive { return .needsSnapshot }
         if !knowsSequencer { return .noSequencer }
         if now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }

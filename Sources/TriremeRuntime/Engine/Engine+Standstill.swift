@@ -15,6 +15,8 @@ public enum Standstill: UInt64, Sendable, CaseIterable {
     case undecided = 4
     /// Its state differs from that of a majority.
     case diverged = 11
+    /// Commands are decided, and the threads that execute them do not return.
+    case stuck = 14
     /// The state machine's snapshot throws, so logs fill up and ordering stops.
     case snapshotFails = 15
 }
@@ -31,6 +33,12 @@ struct ClientProgress {
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
+    /// Whether a command of this replica's clients has no outcome yet.
+    var hasWaitingClients: Bool {
+        standstill == nil
+            && (own.inFlight > 0 || gateway.pendingSince != nil || gateway.hasWork || gateway.batchesAwaitingCopies > 0)
+    }
+
     /// Before anything is sealed.
     mutating func considerStandstill() {
         guard !states.isRefusing else {
@@ -87,6 +95,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if snapshots.isDiskFull { return .diskFull }
         if !hearsQuorum { return .noQuorum }
         if core.isStranded { return .catchingUp }
+        if execution.handed.firstSlot != .max, own.isDecided(core: core) { return .stuck }
         return snapshots.failures.isFailing && log.device.isDurable
             && snapshots.isDue(snapshotDemand, core: core, store: batches.store, log: log) ? .snapshotFails : .undecided
     }
@@ -118,6 +127,7 @@ extension Standstill {
         case .diskFull: "this replica's disk is full: free some room there"
         case .catchingUp: "this replica has fallen behind and fetches a snapshot from another one"
         case .undecided: "this replica hears a quorum, but no command of its clients is being decided"
+        case .stuck: "this replica's state machine has not returned from a call; its log says which"
         case .snapshotFails:
             "this replica's log is full, since its state machine's snapshot throws: fix that, and restart it"
         case .diverged: "this replica's state differs from the majority's: trireme member resync replaces it"

@@ -33,6 +33,7 @@ public struct Chronicle {
     private var still: [UInt64?]
     private var deaf: [Spell]
     private var slow: [Spell]
+    private var notExecuting: [Spell]
     /// Each with whether the log has told of it, and not yet of its end.
     private var alarms: [(alarm: Alarm, spell: Spell, isOpen: Bool)]
     private var noSequencer = Spell()
@@ -48,6 +49,7 @@ public struct Chronicle {
         still = silent
         deaf = Array(repeating: Spell(), count: members)
         slow = deaf
+        notExecuting = deaf
         alarms = Alarm.all(members: members).map { ($0, Spell(), false) }
     }
 
@@ -121,6 +123,13 @@ public struct Chronicle {
             guard member != report.me else { continue }
             noteLink(state, to: member, now)
             noteSpeed(state, of: member, now)
+            if case .begun = notExecuting[member].note(state.isNotExecuting, now: now, after: 0) {
+                say(
+                    .slow, now,
+                    .warning(
+                        "member: replica \(member) is heard, but executes nothing; its own log says whether its state machine is stuck"
+                    ))
+            }
             if state.isHeard {
                 if let since = silent[member] {
                     silent[member] = nil
@@ -219,7 +228,7 @@ public struct Chronicle {
             say(
                 .quorum, now,
                 .warning(
-                    "quorum: lost; of \(report.members.count) replicas only \(heard.joined(separator: ", ")) are heard here, so nothing "
+                    "quorum: lost; of \(report.members.count) replicas only replica \(heard.joined(separator: " and ")) \(heard.count == 1 ? "is" : "are") heard here, so nothing "
                         + "can be decided"))
         case .ended(let took):
             say(.quorum, now, .info("quorum: enough replicas are heard again, after \(Self.time(took))"))

@@ -56,6 +56,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isSeated = false
         /// Where this replica reaches it; 0: its name has no address.
         public var address: UInt32 = 0
+        /// It is heard, and has executed nothing of what is decided for seconds.
+        public var isNotExecuting = false
         /// It says that a majority has outvoted its state.
         public var isOutvoted = false
 
@@ -100,6 +102,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var isSnapshotRefused = false
     /// The state machine's snapshots that threw. Not in the counters.
     public var snapshotFailures = SnapshotFailures.Report()
+    /// When no command of this replica's clients waited for an outcome, on the monotonic clock; 0 while one does. Not in the counters.
+    public var idleAt: UInt64 = 0
     /// Set while the readiness is ``Readiness/stuck``. Not in the counters.
     public var stuck: StuckCall?
     /// How much is here of the snapshot that is being fetched, or read at the start; both 0 where there is none.
@@ -221,7 +225,7 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .starting: "it is starting, and reads its state from the disk"
         case .ended: "it has ended"
         case .hung: "it has not reported for 2 s: its process is stopped or hangs"
-        case .stuck: "its state machine has not returned from a call; its log says which"
+        case .stuck: Standstill.stuck.sentence
         case .snapshotFails: Standstill.snapshotFails.sentence
         case .readmitting: "it has lost its votes, and waits for the other members to readmit it"
         }

@@ -21,7 +21,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Whether the last one is over, and no read that was begun for it may still end in the memory of its blocks.
     var mayBeginSnapshot: Bool { snapshots.inFlight == nil && !log.isWritingSnapshot && !fetcher.isReading }
     /// Soon nothing could be appended any more: what is only kept for others must go.
-    private var logRunsShort: Bool {
+    var logRunsShort: Bool {
         log.freeBytes < settings.snapshotBytes / 8 || !log.canAppend(batches.largestBatchBytes)
     }
     var snapshotDemand: SnapshotTaker.Demand {

@@ -45,7 +45,7 @@ extension SnapshotFetcher {
         do {
             try body()
         } catch {
-            throw EngineFailure("the state machine could not take the snapshot of slot \(file.name.slot): \(error)")
+            throw EngineFailure("the state machine could not restore the snapshot of slot \(file.name.slot): \(error)")
         }
     }
 
