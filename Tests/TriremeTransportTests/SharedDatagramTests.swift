@@ -16,6 +16,21 @@ import TriremeTransport
         settle(nodes)
         return nodes
     }
+    /// Sends bytes that no network would write.
+    static func send(_ bytes: [UInt8], toPort port: UInt16) {
+        let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue), 0)
+        defer { close(descriptor) }
+        var address = sockaddr_in()
+        address.sin_family = sa_family_t(AF_INET)
+        address.sin_port = port.bigEndian
+        address.sin_addr.s_addr = UInt32(127 << 24 | 1).bigEndian
+        let sent = withUnsafePointer(to: &address) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                sendto(descriptor, bytes, bytes.count, 0, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+            }
+        }
+        #expect(sent == bytes.count)
+    }
     /// How many datagrams leave while `send` runs.
     static func datagrams(_ node: Node, _ send: () -> Void) -> UInt64 {
         let before = node.network.counters.controlDatagramsSent
@@ -139,6 +154,16 @@ import TriremeTransport
         #expect(probes.apart == 0b10 && probes.singly == 0, "an earlier program was started there")
     }
 
+    /// No sender does this, but the first batch takes the datagram's buffer, so the second must get another.
+    @Test func aSecondBatchInADatagramIsCopied() throws {
+        let place = Loopback.place()
+        let node = try Node(Loopback.options(0, of: 2, at: place))
+        let frames = [1, 2].flatMap { TestBatch(lane: 1, sequence: $0, bytes: 64).frame(from: HeaderTests.sender) }
+        Self.send(frames, toPort: place.port)
+        #expect(turn([node]) { node.batches == 2 })
+        #expect(node.network.counters.batchesCopied == 1)
+    }
+
     /// Behind a message that is refused nothing is read, since its length cannot be trusted.
     @Test func aDatagramIsReadUpToTheFirstMessageThatIsDamaged() throws {
         let place = Loopback.place()
@@ -146,20 +171,7 @@ import TriremeTransport
         var damaged = HeaderTests.control([5, 6, 7])
         damaged[41] ^= 1
         let good = HeaderTests.control([8], .propose)
-        let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue), 0)
-        defer { close(descriptor) }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = (place.port + 2).bigEndian
-        address.sin_addr.s_addr = UInt32(127 << 24 | 1).bigEndian
-        func send(_ bytes: [UInt8]) {
-            let sent = withUnsafePointer(to: &address) {
-                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                    sendto(descriptor, bytes, bytes.count, 0, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-                }
-            }
-            #expect(sent == bytes.count)
-        }
+        func send(_ bytes: [UInt8]) { Self.send(bytes, toPort: place.port + 2) }
         send(good + damaged + good)
         send(good + Array(good.dropLast()))
         send(good + [1, 2, 3])

@@ -6,7 +6,9 @@ import TriremeCore
 public struct Inquiry: ~Copyable {
     private var options: UDPNetworkOptions
     private let descriptor: Int32
-    private var verifier: DatagramVerifier
+    private var framing: Framing
+    /// Empty: nothing that is asked for here comes as a batch.
+    private var free = BufferStack(capacity: 0)
     private let memory: UnsafeMutableRawPointer
 
     /// The port is free again when this value ends.
@@ -16,9 +18,9 @@ public struct Inquiry: ~Copyable {
         socket.bind_port = Self.port(of: options.origin.me, options)
         descriptor = try Sockets.open(socket, groups: [])
         self.options = options
-        verifier = DatagramVerifier(
-            origin: options.origin, members: options.memberBits, batchBytes: Limits.batchBytesMaximum,
-            addresses: options.addresses)
+        framing = Framing(
+            origin: options.origin, members: options.memberBits, addresses: options.addresses,
+            plan: FragmentPlan(mtuBytes: FragmentPlan.mtuBytesMinimum, segmentationOffload: false))
         memory = .allocate(byteCount: WireFormat.datagramBytesMaximum, alignment: 16)
     }
     deinit {
@@ -36,9 +38,7 @@ public struct Inquiry: ~Copyable {
             UnsafeMutableRawBufferPointer(start: memory + Limits.datagramHeaderBytes, count: Limits.controlBodyBytes))
         fill(&writer)
         let count = Limits.datagramHeaderBytes + writer.count
-        DatagramHeader.write(
-            to: memory, kind, from: options.origin, lane: options.origin.me, payloadBytes: writer.count)
-        DatagramHeader.seal(memory, count: count)
+        framing.write(kind, writer.bytes, to: memory)
         for member in options.members where member.id != options.origin.me {
             for address in [member.address, member.formerAddress].compactMap(\.self) {
                 var target = sockaddr_in()
@@ -66,24 +66,22 @@ public struct Inquiry: ~Copyable {
                 descriptor, memory, WireFormat.datagramBytesMaximum, 0,
                 $0.baseAddress!.assumingMemoryBound(to: sockaddr.self), &length)
         }
+        let address = UInt32(bigEndian: source.sin_addr.s_addr)
+        var counters = TransportCounters()
         var offset = 0
         while offset < count {
-            let rest = UnsafeRawBufferPointer(start: memory + offset, count: count - offset)
-            let bytes = DatagramHeader.messageBytes(rest.bytes)
-            let address = UInt32(bigEndian: source.sin_addr.s_addr)
-            switch verifier.verify(memory + offset, count: bytes, from: address) {
-            case .refused(.address):
+            let rest = UnsafeMutableRawBufferPointer(start: memory + offset, count: count - offset)
+            let (message, bytes) = framing.receive(rest, from: address, free: &free, counters: &counters)
+            switch message {
+            case .unknownSender(let sender, _):
                 // A member that has moved sends to this machine once it knows of the replacement. It is asked there, too.
-                let sender = DatagramHeader.sender(rest.bytes)
-                for place in options.members.indices where options.members[place].id.rawValue == sender {
+                for place in options.members.indices where options.members[place].id == sender {
                     options.members[place].formerAddress = address
                 }
-                verifier.addresses = options.addresses
+                framing.addresses = options.addresses
                 return
-            case .control(let kind, let member, _):
-                take(kind, member, UnsafeRawBufferPointer(rebasing: rest[Limits.datagramHeaderBytes..<bytes]))
-            case .batch, .fragment: break
-            case .refused: return
+            case .control(let kind, let member, let body): take(kind, member, body)
+            case .batch, .fragment, .refused: break
             }
             offset += bytes
         }

@@ -56,10 +56,10 @@ struct Transmissions: ~Copyable {
     }
 
     /// Enters a transmission at the end of the queue; false when the table is full.
-    mutating func begin(_ transmission: Transmission, from origin: DatagramOrigin) -> Bool {
+    mutating func begin(_ transmission: Transmission, framing: borrowing Framing) -> Bool {
         guard let index = free.pop() else { return false }
         entries[index] = transmission
-        BatchHeader.write(to: header(index), transmission.batch, from: origin)
+        framing.write(transmission.batch, to: header(index))
         waiting.push(index)
         return true
     }

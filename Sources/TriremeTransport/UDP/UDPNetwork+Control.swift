@@ -24,7 +24,7 @@ extension UDPNetwork {
         precondition(body.count <= Limits.controlBodyBytes)
         guard !join(kind, body, destinations) else { return }
         var next = OpenDatagram(
-            destinations: destinations, level: options.origin.level, bytes: Limits.datagramHeaderBytes + body.count,
+            destinations: destinations, level: level, bytes: Limits.datagramHeaderBytes + body.count,
             most: Self.sharedBytes)
         var rest = destinations
         var first: Int?
@@ -54,7 +54,7 @@ extension UDPNetwork {
     mutating func openBehind(_ frameBytes: Int, slot: Int) {
         guard probes.apart == 0, now < apartAt + Self.apartNanoseconds else { return }
         lastControl = OpenDatagram(
-            destinations: Transmission.multicastBit, mark: trm_ring_mark(ring), level: options.origin.level,
+            destinations: Transmission.multicastBit, mark: trm_ring_mark(ring), level: level,
             most: min(Self.sharedBytes, min(plan.segmentBytes, Limits.batchBytesMaximum) - frameBytes), isBatch: true)
         lastControl.slots[Transmission.multicastBit.trailingZeroBitCount] = slot
     }
@@ -65,7 +65,7 @@ extension UDPNetwork {
     /// know how to read that.
     private mutating func join(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ destinations: UInt16) -> Bool {
         let (start, count) = (lastControl.bytes, Limits.datagramHeaderBytes + body.count)
-        guard destinations != 0, lastControl.destinations == destinations, lastControl.level == options.origin.level,
+        guard destinations != 0, lastControl.destinations == destinations, lastControl.level == level,
             start + count <= lastControl.most, probes.singly == 0, trm_ring_is_open(ring, lastControl.mark)
         else { return false }
         var rest = destinations
@@ -74,7 +74,11 @@ extension UDPNetwork {
             let slot = lastControl.slots[rest.trailingZeroBitCount]
             rest &= rest - 1
             let bytes = (lastControl.isBatch ? batchSlots.bytes(slot) : controlSlots.bytes(slot)) + start
-            if let first { bytes.copyMemory(from: first, byteCount: count) } else { write(kind, body, to: bytes) }
+            if let first {
+                bytes.copyMemory(from: first, byteCount: count)
+            } else {
+                framing.write(kind, body, to: bytes)
+            }
             first = bytes
             if lastControl.isBatch {
                 batchSlots.extend(slot, bytes, count)
@@ -85,17 +89,6 @@ extension UDPNetwork {
         }
         lastControl.bytes += count
         return true
-    }
-
-    private func write(
-        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to bytes: UnsafeMutableRawPointer, padding: Int = 0
-    ) {
-        DatagramHeader.write(
-            to: bytes, kind, from: options.origin, lane: options.origin.me, payloadBytes: body.count + padding)
-        if let base = body.baseAddress {
-            (bytes + Limits.datagramHeaderBytes).copyMemory(from: base, byteCount: body.count)
-        }
-        DatagramHeader.seal(bytes, count: Limits.datagramHeaderBytes + body.count, then: zeros, padding)
     }
 
     /// Sends one control message in a datagram of its own, and returns its slot. `like` is the slot of the same message to somebody else. Zeros
@@ -115,7 +108,7 @@ extension UDPNetwork {
         if let earlier {
             bytes.copyMemory(from: controlSlots.bytes(earlier), byteCount: count)
         } else {
-            write(kind, body, to: bytes, padding: padding)
+            framing.write(kind, body, to: bytes, padding: UnsafeRawBufferPointer(start: zeros, count: padding))
         }
         controlSlots.append(slot, bytes, count)
         if padding > 0 { controlSlots.append(slot, zeros, padding) }

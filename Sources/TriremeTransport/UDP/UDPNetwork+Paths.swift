@@ -25,20 +25,20 @@ extension UDPNetwork {
         }
         options.members[place].address = address
         options.members[place].formerAddress = nil
-        verifier.addresses.set(address, of: member)
+        framing.addresses.set(address, of: member)
         addresses.move(member, to: address)
         sought &= ~(1 << UInt16(member.rawValue))
         introductions[member.index].removeAll()
     }
     /// Where a member is reached; 0: its name has no address.
-    public func address(of member: ReplicaID) -> UInt32 { verifier.addresses[member] }
+    public func address(of member: ReplicaID) -> UInt32 { framing.addresses[member] }
 
     /// Tries a silent member at a second address, too. The first one from which it is heard stays.
     public mutating func seek(_ member: ReplicaID, at other: UInt32) {
         let (me, present) = (options.origin.me, address(of: member))
-        guard member != me, !verifier.addresses.accepts(other, from: member, at: me) else { return }
+        guard member != me, !framing.addresses.accepts(other, from: member, at: me) else { return }
         guard present != 0 else { return move(member, to: other) }
-        verifier.addresses.set(present, formerAddress: other, of: member)
+        framing.addresses.set(present, formerAddress: other, of: member)
         addresses.seek(member, at: present, or: other)
         sought |= 1 << UInt16(member.rawValue)
     }
@@ -121,7 +121,7 @@ extension UDPNetwork {
         _ = trm_ring_submit(ring)
         sockets.cut(next, offloads: offloads)
         peerSockets.cut(segmentBytes: Sockets.segmentBytes(next, offloads: offloads))
-        plan = next
+        framing.plan = next
         cutAt = now
     }
 

@@ -25,21 +25,16 @@ struct OpenBuffer {
     /// What is left of the datagram that was begun.
     var datagramRest = 0
 
-    /// The next message, which is all of a datagram or one of several in it.
-    mutating func next() -> (bytes: UnsafeMutableRawPointer, count: Int, isFirst: Bool) {
-        let isFirst = datagramRest == 0
-        if isFirst { datagramRest = min(segmentBytes, rest) }
-        let count = DatagramHeader.messageBytes(UnsafeRawBufferPointer(start: payload, count: datagramRest).bytes)
-        defer { pass(count) }
-        return (payload, count, isFirst)
+    /// What is left of the datagram that was begun, or else the next one.
+    var datagram: UnsafeMutableRawBufferPointer {
+        UnsafeMutableRawBufferPointer(start: payload, count: datagramRest > 0 ? datagramRest : min(segmentBytes, rest))
     }
-    /// Gives up the datagram that was begun: where the next message starts is not known.
-    mutating func leaveDatagram() { pass(datagramRest) }
 
-    private mutating func pass(_ count: Int) {
+    /// Moves past the first `count` bytes of ``datagram``.
+    mutating func pass(_ count: Int) {
+        datagramRest = datagram.count - count
         payload += count
         rest -= count
-        datagramRest -= count
     }
 }
 
@@ -48,8 +43,7 @@ extension UDPNetwork {
         if let token = sent.pop() { return .sent(token: token) }
         while true {
             while let open = current, open.rest > 0 {
-                let (bytes, count, isFirst) = current!.next()
-                if let arrival = judge(bytes, count, isFirst: isFirst, open) { return arrival }
+                if let arrival = judge(open) { return arrival }
             }
             if let done = current, done.number >= 0 { recycle(done.role, done.number) }
             current = nil
@@ -97,20 +91,29 @@ extension UDPNetwork {
     }
 
     /// Verifies one message, counts its datagram, and makes of it what the engine gets, if anything.
-    private mutating func judge(
-        _ bytes: UnsafeMutableRawPointer, _ count: Int, isFirst: Bool, _ open: OpenBuffer
-    ) -> Arrival? {
+    private mutating func judge(_ open: OpenBuffer) -> Arrival? {
+        let isFirst = open.datagramRest == 0
         if isFirst, open.role == .unicast { counters.unicastDatagramsReceived &+= 1 }
-        let datagram = UnsafeRawBufferPointer(start: bytes, count: count)
-        switch verifier.verify(bytes, count: count, from: open.source) {
-        case .refused(.address):
-            if isFirst { refuse(datagram, .address, from: open.source) }
-            return membership(in: bytes, count, source: open.source)
-        case .refused(let reason):
-            refuse(datagram, reason, from: open.source)
-            current?.leaveDatagram()
+        let isProvided = open.role == .data && !pieces && open.number >= 0
+        // Nearly all buffers are the kernel's here: the one that brought a slice serves to put the frame together.
+        let spare =
+            isProvided && free.count == 0
+            ? ProvidedBuffer(number: UInt32(open.number), address: provided[open.number]!) : nil
+        let (message, count) = framing.receive(
+            open.datagram, from: open.source, free: &free, spare: spare, counters: &counters)
+        current!.pass(count)
+        switch message {
+        case .unknownSender(let sender, let membership):
+            if isFirst {
+                strangers.heard(Stranger(address: open.source, member: sender), now: now)
+                counters[.address] &+= 1
+            }
+            guard let membership, isOwnMembership(membership, from: sender, source: open.source) else { return nil }
+            return .control(.members, from: sender, body: membership)
+        case .refused(let reason, let sender):
+            refuse(reason, sender: sender, from: open.source)
             return nil
-        case .control(let kind, let from, let bodyBytes):
+        case .control(let kind, let from, let body):
             addresses.heard(from, from: open.source)
             if sought & 1 << UInt16(from.rawValue) != 0 { move(from, to: open.source) }
             peerSockets.heard(from, now: now)
@@ -127,49 +130,38 @@ extension UDPNetwork {
             }
             if isFirst { counters.controlDatagramsReceived &+= 1 }
             counters.controlBytesReceived &+= UInt64(count)
-            let body = UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)
             guard kind.rawValue < DatagramKind.status.rawValue else { return .control(kind, from: from, body: body) }
             answer(kind, body, from)
             watchAt = min(watchAt, pathDeadline)
             return nil
-        case .batch(let batch, let from):
-            addresses.heard(from, from: open.source)
+        case .batch(let batch):
+            addresses.heard(batch.from, from: open.source)
             counters.batchDatagramsReceived &+= 1
             counters.batchBytesReceived &+= UInt64(count)
-            noteArrival(datagram, from, open.arrivedAt)
-            if open.role == .data, !pieces {
+            noteArrival(batch, open.arrivedAt)
+            if isProvided {
                 keepRest()
-                provided[open.number] = nil
-                return .batch(batch, from: from, buffer: UInt32(open.number), frame: bytes)
+                return hand(up: ProvidedBuffer(number: UInt32(open.number), address: open.payload), batch)
             }
             guard let buffer = free.pop() else {
                 counters[.noBuffer] &+= 1
                 return nil
             }
             counters.batchesCopied &+= 1
-            buffer.address.copyMemory(from: bytes, byteCount: count)
-            return hand(up: buffer, batch, from)
-        case .fragment(let fragment, let from):
+            buffer.address.copyMemory(from: open.payload, byteCount: count)
+            return hand(up: buffer, batch)
+        case .fragment(let from, let whole):
             addresses.heard(from, from: open.source)
             counters.batchDatagramsReceived &+= 1
             counters.batchBytesReceived &+= UInt64(count)
             counters.fragmentsReceived &+= 1
-            if open.role == .data, !pieces, free.count == 0 {
-                // Nearly all buffers are the kernel's here: the one that brought the slice serves to put the frame together.
-                current = nil
-                free.push(ProvidedBuffer(number: UInt32(open.number), address: provided[open.number]!))
-            }
-            return assemble(fragment, bytes + WireFormat.fragmentHeaderBytes, open.arrivedAt)
+            // The spare buffer was taken, and must not go back to the kernel.
+            if spare != nil { current = nil }
+            guard let (batch, buffer) = whole else { return nil }
+            counters.batchesCopied &+= 1
+            noteArrival(batch, open.arrivedAt)
+            return hand(up: buffer, batch)
         }
-    }
-
-    /// The only message that is taken from an unknown address.
-    private func membership(in bytes: UnsafeMutableRawPointer, _ count: Int, source: UInt32) -> Arrival? {
-        guard count <= Limits.datagramHeaderBytes + Limits.controlBodyBytes,
-            case .control(.members, let from, let bodyBytes) = verifier.verify(bytes, count: count)
-        else { return nil }
-        let body = UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)
-        return isOwnMembership(body, from: from, source: source) ? .control(.members, from: from, body: body) : nil
     }
 
     /// What follows a batch is copied, since the engine takes the buffer.
@@ -185,54 +177,23 @@ extension UDPNetwork {
         current!.number = -1
     }
 
-    /// Counts a refusal. Of a stranger only its address and the name that it uses are remembered.
-    private mutating func refuse(_ datagram: UnsafeRawBufferPointer, _ reason: Refusal, from source: UInt32) {
-        if reason == .address || reason == .sender {
-            let sender = DatagramHeader.sender(datagram.bytes)
-            // What it multicasts for whoever shares its name (``announceName``) comes back to itself, too.
-            if reason == .sender, sender == options.origin.me.rawValue { return }
-            if reason == .address {
-                strangers.heard(Stranger(address: source, member: ReplicaID(sender)), now: now)
-            }
-        }
-        if reason == .cluster, case let sender = DatagramHeader.sender(datagram.bytes), sender < Limits.members,
-            address(of: ReplicaID(sender)) == source
-        {
-            otherClusterAt[Int(sender)] = now
+    private mutating func refuse(_ reason: Refusal, sender: ReplicaID?, from source: UInt32) {
+        // What it multicasts for whoever shares its name (``announceName``) comes back to itself, too.
+        if reason == .sender, sender == options.origin.me { return }
+        if reason == .cluster, let sender, sender.index < Limits.members, address(of: sender) == source {
+            otherClusterAt[sender.index] = now
         }
         counters[reason] &+= 1
     }
 
-    private mutating func noteArrival(_ frame: UnsafeRawBufferPointer, _ from: ReplicaID, _ arrivedAt: UInt64) {
+    private mutating func noteArrival(_ batch: Framing.Batch, _ arrivedAt: UInt64) {
         guard paces else { return }
-        advisor.arrived(
-            from: from, bytes: frame.count, sentAt: BatchHeader.sentAt(frame.bytes), arrivedAt: arrivedAt, now: now)
+        advisor.arrived(from: batch.from, bytes: batch.frameBytes, sentAt: batch.sentAt, arrivedAt: arrivedAt, now: now)
     }
 
-    private mutating func assemble(
-        _ fragment: FragmentHeader, _ slice: UnsafeMutableRawPointer, _ arrivedAt: UInt64
-    ) -> Arrival? {
-        guard let (buffer, frameBytes) = assembler.accept(fragment, slice: slice, free: &free, counters: &counters)
-        else { return nil }
-        switch verifier.verify(buffer.address, count: frameBytes) {
-        case .batch(let batch, let from)
-        where batch.lane == fragment.lane && batch.generation == fragment.generation
-            && batch.sequence == fragment.sequence:
-            counters.batchesCopied &+= 1
-            noteArrival(UnsafeRawBufferPointer(start: buffer.address, count: frameBytes), from, arrivedAt)
-            return hand(up: buffer, batch, from)
-        case .refused(let reason):
-            counters[reason] &+= 1
-        default:
-            counters.contradictingFragments &+= 1
-        }
-        free.push(buffer)
-        return nil
-    }
-
-    private mutating func hand(up buffer: ProvidedBuffer, _ batch: BatchDescriptor, _ from: ReplicaID) -> Arrival {
+    private mutating func hand(up buffer: ProvidedBuffer, _ batch: Framing.Batch) -> Arrival {
         provided[Int(buffer.number)] = nil
-        return .batch(batch, from: from, buffer: buffer.number, frame: buffer.address)
+        return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
     }
 
     private mutating func answer(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID) {

@@ -6,8 +6,8 @@ import TriremeCore
 
 extension UDPNetwork {
     public var level: UInt8 {
-        get { options.origin.level }
-        set { options.origin.level = newValue }
+        get { framing.level }
+        set { framing.level = newValue }
     }
 
     public mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
@@ -53,7 +53,7 @@ extension UDPNetwork {
             // A cluster of one, or a peer that is no member.
             return sent.push(token)
         }
-        guard transmissions.begin(transmission, from: options.origin) else {
+        guard transmissions.begin(transmission, framing: framing) else {
             counters.batchSendsDropped &+= 1
             return sent.push(token)
         }
@@ -84,10 +84,13 @@ extension UDPNetwork {
         guard let slot = batchSlots.take(to: transmission.address, port: port, note: index) else { return false }
         if paces, !transmission.isStamped {
             // Later copies of the frame carry the time of the first: the kernel may be reading it.
-            BatchHeader.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
+            framing.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
             transmission.isStamped = true
         }
-        let (bytes, fragments) = fill(slot, index, &transmission)
+        let (bytes, fragments) = framing.cut(
+            transmission.batch, header: transmissions.header(index), payload: transmission.payload,
+            offset: &transmission.offset, fragmentHeaders: batchSlots.bytes(slot)
+        ) { batchSlots.append(slot, $0, $1) }
         let (file, flags) =
             byMulticast || peerSockets.isReached(bit, now: now)
             ? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
@@ -115,42 +118,6 @@ extension UDPNetwork {
         counters.fragmentsSent &+= UInt64(fragments)
         counters.batchBytesSent &+= UInt64(bytes)
         return true
-    }
-
-    /// Makes the message of a slot from where the transmission stands and moves that on.
-    private func fill(_ slot: Int, _ index: Int, _ transmission: inout Transmission) -> (bytes: Int, fragments: Int) {
-        let frameBytes = transmission.frameBytes
-        let header = transmissions.header(index)
-        guard !plan.fitsWhole(frameBytes: frameBytes) else {
-            batchSlots.append(slot, header, Limits.headerBytes)
-            if transmission.batch.payloadBytes > 0 {
-                batchSlots.append(slot, transmission.payload, Int(transmission.batch.payloadBytes))
-            }
-            transmission.offset = frameBytes
-            return (frameBytes, 0)
-        }
-        var bytes = 0
-        var fragments = 0
-        while transmission.offset < frameBytes, fragments < plan.fragmentsPerSend {
-            let slice = min(plan.sliceBytes, frameBytes - transmission.offset)
-            let prefix = batchSlots.bytes(slot) + fragments * WireFormat.fragmentHeaderBytes
-            FragmentHeader(
-                lane: transmission.batch.lane, generation: transmission.batch.generation,
-                sequence: transmission.batch.sequence, offset: transmission.offset, sliceBytes: slice,
-                frameBytes: frameBytes
-            ).write(to: prefix, from: options.origin)
-            batchSlots.append(slot, prefix, WireFormat.fragmentHeaderBytes)
-            let ofHeader = max(0, min(Limits.headerBytes - transmission.offset, slice))
-            if ofHeader > 0 { batchSlots.append(slot, header + transmission.offset, ofHeader) }
-            if slice > ofHeader {
-                let start = transmission.offset + ofHeader - Limits.headerBytes
-                batchSlots.append(slot, transmission.payload + start, slice - ofHeader)
-            }
-            transmission.offset += slice
-            fragments += 1
-            bytes += WireFormat.fragmentHeaderBytes + slice
-        }
-        return (bytes, fragments)
     }
 
     /// Returns whether somebody waits for the end of this transmission.

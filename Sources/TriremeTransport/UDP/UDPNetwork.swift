@@ -19,7 +19,7 @@ public struct UDPNetwork: Network, ~Copyable {
 
     public internal(set) var options: UDPNetworkOptions
     /// How frames are cut (UDPNetwork+Paths.swift): it follows what the paths carry.
-    public internal(set) var plan: FragmentPlan
+    public var plan: FragmentPlan { framing.plan }
     /// Whether the largest of this replica's own batches needs more than one datagram. The others' usually have the same size, so
     /// this decides who fills the provided buffers, the kernel or an assembler. Batches of any size arrive either way.
     public let pieces: Bool
@@ -33,7 +33,7 @@ public struct UDPNetwork: Network, ~Copyable {
     let ring: OpaquePointer
     var sockets: Sockets
     var peerSockets: PeerSockets
-    var verifier: DatagramVerifier
+    var framing: Framing
     var addresses: UnicastAddresses
     public var strangers = Strangers()
     let others: UInt16
@@ -72,7 +72,6 @@ public struct UDPNetwork: Network, ~Copyable {
     var current: OpenBuffer?
     var provided: UnsafeMutablePointer<UnsafeMutableRawPointer?>
     var free: BufferStack
-    var assembler = FragmentAssembler()
 
     /// What follows a ``PathQuestion``.
     let zeros: UnsafeMutableRawPointer
@@ -140,7 +139,6 @@ public struct UDPNetwork: Network, ~Copyable {
 
         // Nothing is refused from here on.
         self.options = options
-        self.plan = plan
         self.pieces = pieces
         self.paces = paces
         pacer = Pacer(ramps: paces)
@@ -148,9 +146,7 @@ public struct UDPNetwork: Network, ~Copyable {
         self.ring = ring
         self.now = now
         let me = options.origin.me
-        verifier = DatagramVerifier(
-            origin: options.origin, members: options.memberBits, batchBytes: Limits.batchBytesMaximum,
-            addresses: options.addresses)
+        framing = Framing(origin: options.origin, members: options.memberBits, addresses: options.addresses, plan: plan)
         others = options.memberBits & ~(1 << UInt16(me.rawValue))
         addresses = UnicastAddresses(options.addresses)
         paths = PathSizes(ceiling: mtu)

@@ -1,0 +1,187 @@
+// Between messages and the bytes of datagrams, in both directions: headers, checksums and fragments. It has no socket and
+// no clock, so the UDP network and the simulator run the same code. Owned by the thread that owns the network.
+import TriremeCore
+
+/// A message leaves through `write`; a batch is then ``cut(_:header:payload:offset:fragmentHeaders:append:)`` once for each
+/// destination. Everything arrives through ``receive(_:from:free:spare:counters:)``.
+///
+/// All memory is the caller's, and nothing is allocated after `init`. A batch's payload is copied only to assemble it.
+public struct Framing: ~Copyable {
+    /// A batch whose header and payload were verified.
+    public struct Batch {
+        public let descriptor: BatchDescriptor
+        public let from: ReplicaID
+        /// The sender's clock, in nanoseconds since 1970; 0 if it was not stamped.
+        public let sentAt: UInt64
+        public var frameBytes: Int { Limits.headerBytes + Int(descriptor.payloadBytes) }
+    }
+
+    public enum Message {
+        /// `body` points into the datagram.
+        case control(DatagramKind, from: ReplicaID, body: UnsafeRawBufferPointer)
+        /// Its frame is at the start of the bytes that were passed in.
+        case batch(Batch)
+        /// The fragment that completes a batch carries it, and the buffer then belongs to the caller.
+        case fragment(from: ReplicaID, completes: (batch: Batch, buffer: ProvidedBuffer)?)
+        /// Names a member, but does not come from its address. Only an intact membership is passed on, since it may
+        /// prove that the member has moved.
+        case unknownSender(claims: ReplicaID, membership: UnsafeRawBufferPointer?)
+        /// `claims` is not verified and may be out of range; nil if the datagram is shorter than a header.
+        case refused(Refusal, claims: ReplicaID?)
+    }
+
+    /// How batches are cut from now on. It may change in the middle of a batch, since slices of any plans fit together.
+    public var plan: FragmentPlan
+    private var origin: DatagramOrigin
+    private var verifier: DatagramVerifier
+    private var assembler = FragmentAssembler()
+
+    /// - Parameter members: bit i is set if replica i is a member.
+    public init(origin: DatagramOrigin, members: UInt16, addresses: MemberAddresses, plan: FragmentPlan) {
+        self.origin = origin
+        self.plan = plan
+        verifier = DatagramVerifier(
+            origin: origin, members: members, batchBytes: Limits.batchBytesMaximum, addresses: addresses)
+    }
+
+    /// The cluster version of the headers that are written from now on.
+    public var level: UInt8 {
+        get { origin.level }
+        set { origin.level = newValue }
+    }
+    /// The addresses from which members' datagrams are accepted.
+    public var addresses: MemberAddresses {
+        get { verifier.addresses }
+        set { verifier.addresses = newValue }
+    }
+
+    // MARK: The way out
+
+    /// Writes a control message: ``Limits/datagramHeaderBytes``, then `body`, which may already be in its place.
+    ///
+    /// - Parameter padding: counts as the end of the body but is not copied: the caller sends it from where it is.
+    public func write(
+        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to bytes: UnsafeMutableRawPointer,
+        padding: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    ) {
+        DatagramHeader.write(to: bytes, kind, from: origin, lane: origin.me, payloadBytes: body.count + padding.count)
+        if let base = body.baseAddress {
+            (bytes + Limits.datagramHeaderBytes).copyMemory(from: base, byteCount: body.count)
+        }
+        DatagramHeader.seal(
+            bytes, count: Limits.datagramHeaderBytes + body.count, then: padding.baseAddress ?? UnsafeRawPointer(bytes),
+            padding.count)
+    }
+
+    /// Writes a batch's header of ``Limits/headerBytes``. It serves all destinations.
+    public func write(_ batch: BatchDescriptor, to header: UnsafeMutableRawPointer) {
+        BatchHeader.write(to: header, batch, from: origin)
+    }
+
+    /// Adds ``Batch/sentAt`` to a header. A separate step, since a batch may wait for the pacer after it was written.
+    public func stamp(_ header: UnsafeMutableRawPointer, sentAt: UInt64) { BatchHeader.stamp(header, sentAt: sentAt) }
+
+    /// Describes the next send of a batch as a gather list: the whole frame, or a run of fragments that splits into
+    /// datagrams at multiples of ``FragmentPlan/segmentBytes``.
+    ///
+    /// - Parameters:
+    ///   - offset: bytes of the frame that were sent; advanced. The batch is done when it reaches the frame's length.
+    ///   - fragmentHeaders: room for the headers of ``FragmentPlan/fragmentsPerSend`` fragments, in use until they are sent.
+    /// - Returns: the bytes that were appended, and the number of fragments: 0 for a whole frame.
+    public func cut(
+        _ batch: BatchDescriptor, header: UnsafeRawPointer, payload: UnsafeRawPointer, offset: inout Int,
+        fragmentHeaders: UnsafeMutableRawPointer, append: (UnsafeRawPointer, Int) -> Void
+    ) -> (bytes: Int, fragments: Int) {
+        let frameBytes = Limits.headerBytes + Int(batch.payloadBytes)
+        guard !plan.fitsWhole(frameBytes: frameBytes) else {
+            append(header, Limits.headerBytes)
+            if batch.payloadBytes > 0 { append(payload, Int(batch.payloadBytes)) }
+            offset = frameBytes
+            return (frameBytes, 0)
+        }
+        var bytes = 0
+        var fragments = 0
+        while offset < frameBytes, fragments < plan.fragmentsPerSend {
+            let slice = min(plan.sliceBytes, frameBytes - offset)
+            let prefix = fragmentHeaders + fragments * WireFormat.fragmentHeaderBytes
+            FragmentHeader(
+                lane: batch.lane, generation: batch.generation, sequence: batch.sequence, offset: offset,
+                sliceBytes: slice, frameBytes: frameBytes
+            ).write(to: prefix, from: origin)
+            append(prefix, WireFormat.fragmentHeaderBytes)
+            let ofHeader = max(0, min(Limits.headerBytes - offset, slice))
+            if ofHeader > 0 { append(header + offset, ofHeader) }
+            if slice > ofHeader { append(payload + (offset + ofHeader - Limits.headerBytes), slice - ofHeader) }
+            offset += slice
+            fragments += 1
+            bytes += WireFormat.fragmentHeaderBytes + slice
+        }
+        return (bytes, fragments)
+    }
+
+    // MARK: The way in
+
+    /// Verifies and decodes the first message of a datagram. Call it again with the rest until nothing is left.
+    ///
+    /// - Parameters:
+    ///   - datagram: not empty. It is changed and restored while checksums are computed.
+    ///   - source: the sender's IPv4 address, in host byte order.
+    ///   - free: buffers to assemble batches in.
+    ///   - spare: is pushed onto `free` if, and only if, the result is a fragment. It may hold the datagram itself.
+    ///   - counters: get the outcome of assembly, which the result does not show. The caller counts the rest.
+    /// - Returns: the message and the bytes that it used. A refusal uses all: its length cannot be trusted.
+    public mutating func receive(
+        _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack,
+        spare: ProvidedBuffer? = nil, counters: inout TransportCounters
+    ) -> (message: Message, bytes: Int) {
+        let (bytes, view) = (datagram.baseAddress!, UnsafeRawBufferPointer(datagram))
+        let count = DatagramHeader.messageBytes(view.bytes)
+        switch verifier.verify(bytes, count: count, from: source) {
+        case .control(let kind, let from, let bodyBytes):
+            let body = UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)
+            return (.control(kind, from: from, body: body), count)
+        case .batch(let batch, let from):
+            return (.batch(Batch(descriptor: batch, from: from, sentAt: BatchHeader.sentAt(view.bytes))), count)
+        case .fragment(let fragment, let from):
+            if let spare { free.push(spare) }
+            let whole = assemble(fragment, bytes + WireFormat.fragmentHeaderBytes, &free, &counters)
+            return (.fragment(from: from, completes: whole), count)
+        case .refused(.address):
+            let sender = ReplicaID(DatagramHeader.sender(view.bytes))
+            return (.unknownSender(claims: sender, membership: membership(in: bytes, count)), count)
+        case .refused(let reason):
+            let sender = count < Limits.datagramHeaderBytes ? nil : ReplicaID(DatagramHeader.sender(view.bytes))
+            return (.refused(reason, claims: sender), datagram.count)
+        }
+    }
+
+    private func membership(in bytes: UnsafeMutableRawPointer, _ count: Int) -> UnsafeRawBufferPointer? {
+        // The length comes first, so that an unknown sender's batches cost no checksum.
+        guard count <= Limits.datagramHeaderBytes + Limits.controlBodyBytes,
+            case .control(.members, _, let bodyBytes) = verifier.verify(bytes, count: count)
+        else { return nil }
+        return UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)
+    }
+
+    /// A fragment's checksum does not cover its slice, so the frame is verified once it is whole.
+    private mutating func assemble(
+        _ fragment: FragmentHeader, _ slice: UnsafeRawPointer, _ free: inout BufferStack,
+        _ counters: inout TransportCounters
+    ) -> (batch: Batch, buffer: ProvidedBuffer)? {
+        guard let (buffer, frameBytes) = assembler.accept(fragment, slice: slice, free: &free, counters: &counters)
+        else { return nil }
+        switch verifier.verify(buffer.address, count: frameBytes) {
+        case .batch(let batch, let from)
+        where batch.lane == fragment.lane && batch.generation == fragment.generation
+            && batch.sequence == fragment.sequence:
+            let frame = UnsafeRawBufferPointer(start: buffer.address, count: frameBytes)
+            return (Batch(descriptor: batch, from: from, sentAt: BatchHeader.sentAt(frame.bytes)), buffer)
+        case .refused(let reason):
+            counters[reason] &+= 1
+        default:
+            counters.contradictingFragments &+= 1
+        }
+        free.push(buffer)
+        return nil
+    }
+}
