@@ -118,7 +118,7 @@ final class FakeParticipant: Participant {
         }
         if order.breach == .foreignCommand, sequence == 20 { payload(buffer).storeBytes(of: 1 << 40, as: UInt64.self) }
         if order.breach != .reusedSequence || sequence != 10 { sequence += 1 }
-        let checksum = payload(buffer).load(as: UInt32.self)
+        let checksum = Wire.checksum(payload(buffer), bytes: bytes)
         digest = BatchDescriptor.chain(digest, checksum: checksum, payloadBytes: UInt32(bytes))
         let batch = BatchDescriptor(
             lane: birth.replica, generation: generation, sequence: sequence, payloadBytes: UInt32(bytes),

@@ -43,11 +43,12 @@ final class Bench {
         var network = network(from)
         bytes.withUnsafeBytes { network.multicast(.status, $0) }
     }
-    func batch(_ sequence: UInt64, bytes: Int) -> BatchDescriptor {
+    /// Describes what the first page holds.
+    func batch(_ sequence: UInt64, bytes: Int, lane: Int = 0) -> BatchDescriptor {
         BatchDescriptor(
-            lane: ReplicaID(0), generation: Generation(epoch: 1, counter: 1), sequence: sequence,
-            payloadBytes: UInt32(bytes),
-            payloadChecksum: 9, count: 1, stride: UInt32(bytes), digest: 77)
+            lane: ReplicaID(lane), generation: Generation(epoch: 1, counter: 1), sequence: sequence,
+            payloadBytes: UInt32(bytes), payloadChecksum: Wire.checksum(page(0), bytes: bytes), count: 1,
+            stride: UInt32(bytes), digest: 77)
     }
 }
 
@@ -83,6 +84,27 @@ final class Bench {
         #expect(bench.wire.counts.overflowed == 1)
         if receiver.next() != nil || sender.next() != nil { Issue.record("something more arrived") }
         #expect(bench.wire.pool.underWay == 0)
+    }
+    /// Replica 0 sends whole frames, the others fragments.
+    @Test(arguments: 0..<3) func aBatchIsVerifiedByTheTransportsFraming(lane: Int) {
+        let bench = Bench()
+        let to = (lane + 1) % 3
+        var sender = bench.network(lane)
+        var receiver = bench.network(to)
+        for buffer in 4...5 { receiver.provide(buffer: UInt32(buffer), at: bench.page(buffer)) }
+        let payload = (0..<3_000).map { UInt8($0 % 251) }
+        bench.page(0).copyMemory(from: payload, byteCount: payload.count)
+        sender.multicast(bench.batch(1, bytes: 3_000, lane: lane), payload: bench.page(0), token: 1)
+        bench.settle()
+        #expect(UnsafeRawBufferPointer(start: bench.page(4) + 128, count: 3_000).elementsEqual(payload))
+        #expect(receiver.next() != nil && bench.referee.violation == nil)
+
+        var wrong = bench.batch(2, bytes: 3_000, lane: lane)
+        wrong.payloadChecksum ^= 1
+        sender.multicast(wrong, payload: bench.page(0), token: 2)
+        bench.settle()
+        #expect(receiver.next() == nil)
+        #expect(bench.referee.violation?.sentence == "replica \(to) refuses an undamaged batch of replica \(lane)")
     }
     @Test func bytesTouchedWhileTheyAreSentAreFound() {
         let bench = Bench()

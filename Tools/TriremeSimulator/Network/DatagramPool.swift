@@ -13,6 +13,12 @@ package struct Datagram {
     package var batch: BatchDescriptor
     /// The version that its header names.
     package var level: UInt8 = 1
+
+    /// The header, which is stored just before ``bytes``, and the bytes.
+    var message: UnsafeMutableRawBufferPointer {
+        let header = kind == .batch ? Limits.headerBytes : Limits.datagramHeaderBytes
+        return UnsafeMutableRawBufferPointer(start: bytes - header, count: header + length)
+    }
 }
 
 /// Places for datagrams, used again and again; each has room for the largest.
@@ -29,7 +35,7 @@ package final class DatagramPool {
         places = .allocate(capacity: 0)
     }
     deinit {
-        for i in 0..<capacity { places[i].bytes.deallocate() }
+        for i in 0..<capacity { (places[i].bytes - Limits.headerBytes).deallocate() }
         places.deallocate()
     }
     package subscript(_ index: UInt32) -> Datagram {
@@ -69,9 +75,10 @@ package final class DatagramPool {
         places.deallocate()
         places = larger
         for i in capacity..<(capacity + Self.step) {
+            let room = UnsafeMutableRawPointer.allocate(byteCount: Limits.headerBytes + bytesEach, alignment: 64)
             (places + i).initialize(
                 to: Datagram(
-                    bytes: .allocate(byteCount: bytesEach, alignment: 64), length: 0, holds: 0, kind: .status,
+                    bytes: room + Limits.headerBytes, length: 0, holds: 0, kind: .status,
                     from: ReplicaID(0), batch: .none))
         }
         // The lowest place is taken first: few places stay warm.

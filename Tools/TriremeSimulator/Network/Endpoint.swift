@@ -9,8 +9,8 @@ package final class Endpoint {
         var kind: Kind
         /// The datagram, or the token of what has left.
         var index: UInt32
-        var buffer: UInt32 = 0
-        var frame: UnsafeMutableRawPointer? = nil
+        /// What the receiver's framing made of the datagram.
+        var arrival: Arrival? = nil
     }
     package let replica: ReplicaID
     package let incarnation: Int
@@ -78,8 +78,7 @@ package final class Endpoint {
             return false
         }
         guard wire.pool[index].kind == .batch else {
-            append(Item(kind: .control, index: index))
-            return true
+            return append(.control, index, wire.framings.receiveControl(wire.pool[index], at: replica))
         }
         guard !empty.isEmpty else { return false }
         // A datagram that is longer than its buffer is cut off, and refused for it.
@@ -89,10 +88,20 @@ package final class Endpoint {
         }
         // Buffers come back in the order in which they were given, as a ring of provided buffers hands them out.
         let (buffer, address) = empty.removeFirst()
+        let arrival = wire.framings.receiveBatch(
+            wire.pool[index], at: replica, into: ProvidedBuffer(number: buffer, address: address))
         // The frame header is the transport's: what lies there means nothing to the engine.
         memset(address, 0xA5, Limits.headerBytes)
-        (address + Limits.headerBytes).copyMemory(from: wire.pool[index].bytes, byteCount: wire.pool[index].length)
-        append(Item(kind: .batch, index: index, buffer: buffer, frame: address))
+        return append(.batch, index, arrival)
+    }
+    /// Damaged datagrams do not get this far, so a refusal is a bug of the sender or of the framing.
+    private func append(_ kind: Item.Kind, _ index: UInt32, _ arrival: Arrival?) -> Bool {
+        guard let arrival else {
+            wire.referee.report(
+                "replica \(replica) refuses an undamaged \(wire.pool[index].kind) of replica \(wire.pool[index].from)")
+            return false
+        }
+        append(Item(kind: kind, index: index, arrival: arrival))
         return true
     }
     func left(token: UInt32) { append(Item(kind: .sent, index: token)) }
@@ -111,17 +120,11 @@ package final class Endpoint {
         count -= 1
         if item.kind == .sent { return .sent(token: item.index) }
         given = item.index
-        let from = wire.pool[item.index].from
-        if item.kind == .batch {
-            if handed != nil {
-                handed!.append((item.frame!, wire.pool[item.index].length))
-                image?.writtenFrames?.remove(item.frame!)
-            }
-            return .batch(wire.pool[item.index].batch, from: from, buffer: item.buffer, frame: item.frame!)
+        if handed != nil, case .batch(let batch, _, _, let frame) = item.arrival {
+            handed!.append((frame, Int(batch.payloadBytes)))
+            image?.writtenFrames?.remove(frame)
         }
-        return .control(
-            wire.pool[item.index].kind, from: from,
-            body: UnsafeRawBufferPointer(start: wire.pool[item.index].bytes, count: wire.pool[item.index].length))
+        return item.arrival
     }
 }
 

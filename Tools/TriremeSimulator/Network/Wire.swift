@@ -65,7 +65,7 @@ package final class Wire {
     var checksPayloads = false
     /// Old datagrams that may come again, if any are kept (Wire+Replay.swift).
     var archive: Archive?
-    let mangler: Mangler
+    let framings: Framings
     /// Another cluster in the same multicast group (Wire+Strangers.swift); whether this one hears it.
     var neighbour: Wire?
     var isDeaf = false
@@ -93,7 +93,7 @@ package final class Wire {
         witness = Witness(referee: referee, members: members)
         pool = DatagramPool(batchBytes: batchBytes)
         addresses = Self.addresses(members: members, network: 1)
-        mangler = Mangler(members: members, batchBytes: batchBytes)
+        framings = Framings(members: members, addresses: addresses)
         blocked = [Bool](repeating: false, count: members * members)
         missing = blocked
     }
@@ -130,6 +130,7 @@ package final class Wire {
             witness.sent(kind, body, from: from.replica)
         }
         let index = pool.take(kind, from: from.replica, batch: .none, level: from.level, copying: body)
+        framings.writeHeader(of: pool[index])
         trace?.note(
             queue.now, from.replica.index,
             "send \(kind)\(name(kind, body)) \(body.count) bytes to \(to.map(\.description) ?? "all")")
@@ -139,7 +140,7 @@ package final class Wire {
     }
     func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, from: Endpoint, to: ReplicaID?, token: UInt32) {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
-        let isWhole = !checksPayloads || mangler.holds(batch, payload)
+        let isWhole = !checksPayloads || Self.checksum(payload, bytes: bytes.count) == batch.payloadChecksum
         if batch.lane.index == Limits.snapshotLane {
             demand(to != nil, "replica \(from.replica) sends a piece of a snapshot to all")
             counts.snapshotPieces += 1
@@ -148,6 +149,7 @@ package final class Wire {
             if to != nil { counts.repairs += 1 }
         }
         let index = pool.take(.batch, from: from.replica, batch: batch, level: from.level, copying: bytes)
+        framings.writeHeader(of: pool[index])
         trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
         if isWhole {
             dispatch(index, from: from.replica.index, to: to)

@@ -1,0 +1,102 @@
+// The transport's own framing, once for each member: every message that an engine gets has passed through it.
+import TriremeCore
+import TriremeTransport
+
+/// The fragments of a batch share one fate: they are cut and assembled when the batch is delivered. No framing keeps
+/// anything between deliveries, so each serves all incarnations of its member.
+final class Framings {
+    /// By sender, so that a cluster of three has whole frames and fragments of two sizes.
+    private static let mtuBytes = [65_535, 1_500, FragmentPlan.mtuBytesMinimum]
+
+    private let framings: UnsafeMutableBufferPointer<Framing>
+    /// Senders get their own address: unknown senders are filtered earlier (Wire+Strangers.swift).
+    private let addresses: MemberAddresses
+    private let scratch = UnsafeMutableRawPointer.allocate(byteCount: WireFormat.datagramBytesMaximum, alignment: 64)
+    private let fragmentHeader = UnsafeMutableRawPointer.allocate(
+        byteCount: WireFormat.fragmentHeaderBytes, alignment: 64)
+    @exclusivity(unchecked) private var free = BufferStack(capacity: 1)
+    @exclusivity(unchecked) private var counters = TransportCounters()
+
+    init(members: Int, addresses: MemberAddresses) {
+        self.addresses = addresses
+        framings = .allocate(capacity: members)
+        for member in 0..<members {
+            let cluster = DatagramCluster(low: 0x5349_4D55, high: 1)
+            let plan = FragmentPlan(mtuBytes: Self.mtuBytes[member % Self.mtuBytes.count], segmentationOffload: false)
+            framings.initializeElement(
+                at: member,
+                to: Framing(
+                    origin: DatagramOrigin(cluster: cluster, group: 0, me: ReplicaID(member)),
+                    members: MemberSet.first(members).bits, addresses: addresses, plan: plan))
+        }
+    }
+    deinit {
+        framings.deinitialize()
+        framings.deallocate()
+        scratch.deallocate()
+        fragmentHeader.deallocate()
+    }
+
+    /// Completes ``Datagram/message`` as its sender would.
+    func writeHeader(of datagram: Datagram) {
+        let (sender, header) = (datagram.from.index, datagram.message.baseAddress!)
+        framings[sender].level = datagram.level
+        guard datagram.kind != .batch else { return framings[sender].write(datagram.batch, to: header) }
+        let body = UnsafeRawBufferPointer(start: datagram.bytes, count: datagram.length)
+        framings[sender].write(datagram.kind, body, to: header)
+    }
+
+    /// Nil if the message is refused. The body points into `datagram`.
+    func receiveControl(_ datagram: Datagram, at receiver: ReplicaID) -> Arrival? {
+        guard case .control(let kind, let from, let body) = receive(datagram.message, datagram.from, receiver) else {
+            return nil
+        }
+        return .control(kind, from: from, body: body)
+    }
+
+    /// Nil if the batch is refused.
+    func receiveBatch(_ datagram: Datagram, at receiver: ReplicaID, into buffer: ProvidedBuffer) -> Arrival? {
+        free.push(buffer)
+        defer { _ = free.pop() }
+        framings[datagram.from.index].level = datagram.level
+        var offset = 0
+        while offset < datagram.message.count {
+            var count = 0
+            _ = framings[datagram.from.index].cut(
+                datagram.batch, header: datagram.message.baseAddress!, payload: datagram.bytes, offset: &offset,
+                fragmentHeaders: fragmentHeader
+            ) { piece, bytes in
+                (scratch + count).copyMemory(from: piece, byteCount: bytes)
+                count += bytes
+            }
+            switch receive(UnsafeMutableRawBufferPointer(start: scratch, count: count), datagram.from, receiver) {
+            case .batch(let batch):
+                buffer.address.copyMemory(from: scratch, byteCount: count)
+                return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
+            case .fragment(_, let (batch, buffer)?):
+                return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
+            case .fragment: continue
+            case .control, .unknownSender, .refused: return nil
+            }
+        }
+        return nil
+    }
+
+    /// Why a copy of the whole message is refused after `bits` were flipped in it; nil if it is accepted.
+    func refusal(of datagram: Datagram, flipping bits: [UInt64], at receiver: ReplicaID) -> Refusal? {
+        let copy = UnsafeMutableRawBufferPointer(start: scratch, count: datagram.message.count)
+        copy.copyMemory(from: UnsafeRawBufferPointer(datagram.message))
+        for bit in bits { copy[Int(bit / 8)] ^= 1 << UInt8(bit % 8) }
+        switch receive(copy, datagram.from, receiver) {
+        case .refused(let reason, _): return reason
+        case .unknownSender(_, nil): return .address
+        case .control, .batch, .fragment, .unknownSender: return nil
+        }
+    }
+
+    private func receive(
+        _ bytes: UnsafeMutableRawBufferPointer, _ sender: ReplicaID, _ receiver: ReplicaID
+    ) -> Framing.Message {
+        framings[receiver.index].receive(bytes, from: addresses[sender], free: &free, counters: &counters).message
+    }
+}
