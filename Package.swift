@@ -65,12 +65,17 @@ let package = Package(
                 program("NIOPosix", "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
-        .executableTarget(
-            name: "TriremeCLI",
+        .target(name: "TriremeTerminal", dependencies: ["CTrireme"], swiftSettings: settings),
+        .target(
+            name: "TriremeCLISupport",
             dependencies: [
-                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeExplorer",
-                "TriremeRuntime",
-                "TriremeService", "TriremeSimulator", "TriremeStorage", "TriremeTuning",
+                "Trireme", "TriremeRuntime", "TriremeTerminal", program("ArgumentParser", "swift-argument-parser"),
+            ], swiftSettings: settings),
+        .target(
+            name: "TriremeServerCommands",
+            dependencies: [
+                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeRuntime", "TriremeService",
+                "TriremeStorage", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -79,6 +84,14 @@ let package = Package(
                 .embedInCode("Admin/Page/page.js"),
             ],
             swiftSettings: settings),
+        .executableTarget(
+            name: "TriremeCLI",
+            dependencies: [
+                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeCore",
+                "TriremeExplorer", "TriremeRuntime", "TriremeServerCommands", "TriremeService", "TriremeSimulator",
+                "TriremeTerminal", "TriremeTuning",
+                program("ArgumentParser", "swift-argument-parser"),
+            ], swiftSettings: settings),
 
         // Tools that test and measure it: `trireme bench`, `simulate`, `explore` and `tune` call them.
         .target(name: "CAllocations", path: "Tools/CAllocations"),
@@ -87,8 +100,8 @@ let package = Package(
         .target(
             name: "TriremeBench",
             dependencies: [
-                "CAuthentication", "CTrireme", "Trireme", "TriremeCore", "TriremeRuntime", "TriremeStorage",
-                "TriremeTransport", "TriremeTuning",
+                "CAuthentication", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeRuntime",
+                "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning",
                 program("Histogram", "hdrhistogram-swift"),
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Tools/TriremeBench", swiftSettings: settings),
@@ -151,14 +164,15 @@ let package = Package(
         .testTarget(
             name: "TriremeCLITests",
             dependencies: [
-                "Trireme", "TriremeBench", "TriremeCLI", "TriremeCore", "TriremeRuntime", "TriremeService",
-                "TriremeStorage", "TriremeTuning",
+                "Trireme", "TriremeCLI", "TriremeCLISupport", "TriremeCore", "TriremeRuntime", "TriremeServerCommands",
+                "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
             ],
             swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeBenchTests",
             dependencies: [
-                "CAllocations", "Trireme", "TriremeBench", "TriremeRuntime", "TriremeStorage",
+                "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeRuntime", "TriremeStorage",
+                "TriremeTerminal",
                 program("Histogram", "hdrhistogram-swift"),
             ], swiftSettings: unoptimized),
         .testTarget(

@@ -1,9 +1,9 @@
 // `trireme explore --walks`: the options and the output of random walks.
 import ArgumentParser
 import CTrireme
-import TriremeBench
 import TriremeExplorer
 import TriremeRuntime
+import TriremeTerminal
 
 struct WalkOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Take so many random walks.", valueName: "n"))

@@ -1,9 +1,10 @@
 // `trireme explore`: every interleaving of a small configuration of the production core.
 import ArgumentParser
 import Trireme
-import TriremeBench
+import TriremeCLISupport
 import TriremeCore
 import TriremeExplorer
+import TriremeTerminal
 
 struct Explore: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -131,7 +132,7 @@ struct Explore: ParsableCommand {
         let asked = try quorums.system()
         let members = replicas ?? asked?.namedMembers ?? 3
         guard (1...Bounds.mostMembers).contains(members) else {
-            throw BenchError("\(members) replicas; 1 to \(Bounds.mostMembers) can be explored")
+            throw CLIError("\(members) replicas; 1 to \(Bounds.mostMembers) can be explored")
         }
         let system = asked ?? .sizes(Configuration.defaultQuorums(members: members))
         return try Bounds(

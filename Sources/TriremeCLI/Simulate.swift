@@ -1,9 +1,9 @@
 // `trireme simulate`: the production engine under virtual time, with faults, seed by seed.
 import ArgumentParser
 import CTrireme
-import TriremeBench
 import TriremeRuntime
 import TriremeSimulator
+import TriremeTerminal
 
 struct Simulate: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 // `trireme tune`: what the host is set to, and what that does. Tuning/README.md has each setting at length.
 import ArgumentParser
+import TriremeTerminal
 import TriremeTuning
 
 struct Tune: ParsableCommand {

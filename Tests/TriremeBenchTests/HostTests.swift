@@ -2,6 +2,7 @@
 import Foundation
 import Testing
 import TriremeBench
+import TriremeCLISupport
 
 @Suite struct HostTests {
     private func withFolder(_ body: (String) throws -> Void) throws {

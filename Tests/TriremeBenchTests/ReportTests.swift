@@ -2,6 +2,8 @@ import Foundation
 import Testing
 import Trireme
 import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
 
 @Suite struct ReportTests {
     /// One that fell behind and took over a snapshot has executed fewer commands, and agrees all the same.
@@ -191,7 +193,7 @@ import TriremeBench
         #expect(
             refusal { ($0.durability, $0.fault) = (.memory, try? BenchFault(.slowDisk, "follower")) }.contains(
                 "needs a disk"))
-        #expect(throws: BenchError.self) { try BenchFault(.stop, "follower") }
+        #expect(throws: CLIError.self) { try BenchFault(.stop, "follower") }
     }
 
     // Over long distances a tenth of a second's commands are always in flight.

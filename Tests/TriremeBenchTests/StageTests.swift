@@ -1,6 +1,7 @@
 // Counters of several replicas become one table; lost datagrams are the difference of both ends.
 import Testing
 import TriremeBench
+import TriremeCLISupport
 import TriremeRuntime
 
 @Suite struct StageTests {

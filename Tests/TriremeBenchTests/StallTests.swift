@@ -5,6 +5,7 @@ import Glibc
 import Testing
 import Trireme
 import TriremeBench
+import TriremeCLISupport
 
 /// Stands still once, when told to.
 private struct Stalling: StateMachine, ~Copyable {

@@ -3,6 +3,7 @@ import Foundation
 import Testing
 import TriremeBench
 import TriremeStorage
+import TriremeTerminal
 
 @Suite(.enabled(if: FileSystem.inMemory(beneath: "/dev/shm") != nil, "/dev/shm does not lie in memory here"))
 struct WorkspaceTests {
@@ -21,9 +22,9 @@ struct WorkspaceTests {
     }
 
     @Test func aPlaceThatTheUserNamedIsRefusedInstead() throws {
-        let error = #expect(throws: BenchError.self) { try BenchWorkspace(parent: memory + "/new", isDurable: true) }
+        let error = #expect(throws: CLIError.self) { try BenchWorkspace(parent: memory + "/new", isDurable: true) }
         #expect(error?.description.contains("/dev/shm/new lies in memory (tmpfs)") == true)
         #expect(!FileManager.default.fileExists(atPath: memory + "/new"))
-        #expect(throws: BenchError.self) { try BenchWorkspace(parent: nil, isDurable: true, usualPlaces: [memory]) }
+        #expect(throws: CLIError.self) { try BenchWorkspace(parent: nil, isDurable: true, usualPlaces: [memory]) }
     }
 }

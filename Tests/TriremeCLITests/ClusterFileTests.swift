@@ -2,7 +2,7 @@
 import Foundation
 import Testing
 import Trireme
-import TriremeBench
+import TriremeCLISupport
 import TriremeService
 
 @Suite struct ClusterFileTests {

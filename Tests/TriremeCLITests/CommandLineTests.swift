@@ -1,11 +1,12 @@
 import Foundation
 import Testing
 import Trireme
-import TriremeBench
 import TriremeCLI
 import TriremeCore
 import TriremeRuntime
+import TriremeServerCommands
 import TriremeStorage
+import TriremeTerminal
 
 @Suite struct CommandLineTests {
     private func refusal(_ arguments: String...) -> String { refusal(arguments) }
@@ -76,7 +77,7 @@ import TriremeStorage
         #expect(first.configuration.members.count == 4 && first.configuration.quorums == grid)
         let second = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil, quorums: grid)
         #expect(second.configuration.quorums == grid)
-        #expect(throws: BenchError.self) {
+        #expect(throws: CLIError.self) {
             try ClusterDirectory(
                 path, replicas: nil, respPort: nil, durability: nil, quorums: .init(phase1: 3, classic: 2, fast: 3))
         }
@@ -90,7 +91,7 @@ import TriremeStorage
         first.finishFirstStart()
         let second = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
         #expect(!second.isNew && second.configuration == first.configuration)
-        #expect(throws: BenchError.self) { try ClusterDirectory(path, replicas: 3, respPort: nil, durability: nil) }
+        #expect(throws: CLIError.self) { try ClusterDirectory(path, replicas: 3, respPort: nil, durability: nil) }
     }
 
     @Test(arguments: [Configuration.Durability.disk, .memory])
@@ -116,7 +117,7 @@ import TriremeStorage
         // From the first answer of all on, a directory that is not there was lost.
         second.finishFirstStart()
         guard durability == .disk else {
-            #expect(throws: BenchError.self) {
+            #expect(throws: CLIError.self) {
                 try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
             }
             return
@@ -130,14 +131,14 @@ import TriremeStorage
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
         #expect(FileManager.default.createFile(atPath: path + "/something", contents: nil))
-        #expect(throws: BenchError.self) { try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil) }
+        #expect(throws: CLIError.self) { try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil) }
     }
 
     @Test func theControlSocketAnswersAndRefuses() async throws {
         let path = temporary()
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
-        #expect(throws: BenchError.self) { try ControlSocket.ask("restart 1", in: path) }
+        #expect(throws: CLIError.self) { try ControlSocket.ask("restart 1", in: path) }
         let socket = try ControlSocket(in: path)
         // Asked from a thread of its own: one that waits for an answer must not take a thread of the tests' pool.
         let asked = Asking("restart 1", in: path)
@@ -145,15 +146,15 @@ import TriremeStorage
         #expect(try asked.outcome?.get() == "restart 1 done")
         let refused = Asking("restart 9", in: path)
         while refused.outcome == nil {
-            socket.serve(milliseconds: 100) { _ in throw BenchError("there is no replica 9") }
+            socket.serve(milliseconds: 100) { _ in throw CLIError("there is no replica 9") }
         }
-        #expect(throws: BenchError.self) { try refused.outcome?.get() }
+        #expect(throws: CLIError.self) { try refused.outcome?.get() }
         #expect(throws: ControlSocket.NoAnswer.self) { try ControlSocket.ask("late", in: path, timeoutSeconds: 1) }
         socket.serve(milliseconds: 100) { request in
             Issue.record("\(request) is carried out, though nobody waits for it")
             return ""
         }
-        #expect(throws: BenchError.self) { try ControlSocket(in: path) }
+        #expect(throws: CLIError.self) { try ControlSocket(in: path) }
     }
 }
 

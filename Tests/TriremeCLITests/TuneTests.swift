@@ -4,6 +4,7 @@ import Foundation
 import Testing
 import TriremeCLI
 import TriremeRuntime
+import TriremeServerCommands
 import TriremeTuning
 
 @Suite struct TuneTests {

@@ -1,5 +1,7 @@
 // What a run is asked to do, after parsing; the values that a child process needs go through the cluster file and its arguments.
 import Trireme
+import TriremeCLISupport
+import TriremeTerminal
 
 package struct BenchOptions: Sendable {
     package var replicas = 3
@@ -57,38 +59,38 @@ package struct BenchOptions: Sendable {
     package init() {}
 
     /// What can be checked before anything is started. The cluster's own rules follow when its configuration is made.
-    package func validate(_ service: BenchService) throws(BenchError) {
+    package func validate(_ service: BenchService) throws(CLIError) {
         guard commandBytes >= service.commandBytesMinimum else {
-            throw BenchError(
+            throw CLIError(
                 "--command-bytes is \(commandBytes); a command of the \(service.name) service has at least "
                     + "\(service.commandBytesMinimum) bytes")
         }
         if let logMebibytes, !(64...65_536).contains(logMebibytes) || logMebibytes % Self.logSegments != 0 {
-            throw BenchError("--log is \(logMebibytes) MiB; a multiple of 16 from 64 to 65536 is needed")
+            throw CLIError("--log is \(logMebibytes) MiB; a multiple of 16 from 64 to 65536 is needed")
         }
         // Header of the batch, and of the command where it has one.
         guard commandBytes <= batchBytes - 128 - 4 else {
-            throw BenchError(
+            throw CLIError(
                 "--command-bytes is \(commandBytes); a batch of \(batchBytes) bytes holds at most \(batchBytes - 132): lower "
                     + "it, or raise --batch-bytes (at most 61440)")
         }
         guard seconds > 0, seconds <= 86_400, warmUpSeconds >= 0, warmUpSeconds <= 3_600 else {
-            throw BenchError("--seconds must be above 0 and at most 86400, --warmup from 0 to 3600")
+            throw CLIError("--seconds must be above 0 and at most 86400, --warmup from 0 to 3600")
         }
         if let commandsPerSecond, commandsPerSecond <= 0 || commandsPerSecond > 1e9 {
-            throw BenchError(
+            throw CLIError(
                 "--rate is \(commandsPerSecond); \"max\" or a number of commands a second up to 1e9 is needed")
         }
         guard commandMicroseconds >= 0, commandMicroseconds <= 1_000 else {
-            throw BenchError("--command-cost is \(commandMicroseconds); 0 to 1000 microseconds are possible")
+            throw CLIError("--command-cost is \(commandMicroseconds); 0 to 1000 microseconds are possible")
         }
         guard commandMicroseconds == 0 || service.name == BenchService.counter.name else {
-            throw BenchError("--command-cost is of the counter service: leave it out, or --service \(service.name)")
+            throw CLIError("--command-cost is of the counter service: leave it out, or --service \(service.name)")
         }
         try fault?.validate(self)
         if sweep {
             guard commandsPerSecond == nil else {
-                throw BenchError(
+                throw CLIError(
                     "--sweep chooses the rates itself, as fractions of the most it reached: leave --rate out")
             }
         }

@@ -2,7 +2,9 @@
 import ArgumentParser
 import Trireme
 import TriremeBench
+import TriremeCLISupport
 import TriremeService
+import TriremeTerminal
 
 struct Bench: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -277,9 +279,4 @@ struct Bench: ParsableCommand {
     }
 }
 
-extension Configuration.Durability: ExpressibleByArgument {}
-extension Configuration.Way: ExpressibleByArgument {}
-extension Configuration.IO: ExpressibleByArgument {}
-extension Configuration.Execution: ExpressibleByArgument {}
 extension BenchClients: ExpressibleByArgument {}
-extension Configuration.Ordering: ExpressibleByArgument {}

@@ -2,7 +2,9 @@
 import ArgumentParser
 import Trireme
 import TriremeBench
+import TriremeCLISupport
 import TriremeRuntime
+import TriremeTerminal
 
 struct BenchCores: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,7 +2,9 @@
 import ArgumentParser
 import Trireme
 import TriremeBench
+import TriremeCLISupport
 import TriremeService
+import TriremeTerminal
 
 struct BenchDaemonCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

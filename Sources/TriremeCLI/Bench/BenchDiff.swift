@@ -1,6 +1,8 @@
 // `trireme bench diff`: two reports side by side.
 import ArgumentParser
 import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
 
 struct BenchDiff: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,7 @@
 // `trireme bench-receiver`: a receiver of the multicast measurement, started by `trireme bench --limits`; nobody types it.
 import ArgumentParser
 import TriremeBench
+import TriremeCLISupport
 
 struct BenchReceiverCommand: ParsableCommand {
     static let configuration = CommandConfiguration(commandName: "bench-receiver", shouldDisplay: false)

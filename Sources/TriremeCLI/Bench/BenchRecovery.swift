@@ -2,6 +2,8 @@
 import ArgumentParser
 import Foundation
 import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
 
 struct BenchRecovery: ParsableCommand {
     static let configuration = CommandConfiguration(

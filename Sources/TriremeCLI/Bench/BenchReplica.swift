@@ -3,6 +3,7 @@ import ArgumentParser
 import CAllocations
 import Trireme
 import TriremeBench
+import TriremeCLISupport
 
 struct BenchReplicaCommand: ParsableCommand {
     static let configuration = CommandConfiguration(commandName: "bench-replica", shouldDisplay: false)

@@ -2,6 +2,8 @@
 import ArgumentParser
 import Foundation
 import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
 
 struct StateOptionGroup: ParsableArguments {
     @Option(help: ArgumentHelp("A directory in which to make the temporary one.", valueName: "dir"))

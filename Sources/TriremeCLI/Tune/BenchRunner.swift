@@ -1,7 +1,7 @@
 // Runs `trireme bench` as another user and reads its report. Everything it leaves lies in one directory that it removes.
 import FoundationEssentials
 import Glibc
-import TriremeBench
+import TriremeTerminal
 import TriremeTuning
 
 final class BenchRunner {

@@ -1,7 +1,8 @@
 // `trireme tune apply`: sets what can be set while the machine runs, and says how to keep and how to undo each.
 import ArgumentParser
 import Glibc
-import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
 import TriremeTuning
 
 struct TuneApply: ParsableCommand {

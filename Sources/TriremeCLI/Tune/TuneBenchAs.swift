@@ -2,6 +2,7 @@
 import ArgumentParser
 import CTrireme
 import Glibc
+import TriremeCLISupport
 import TriremeTuning
 
 struct TuneBenchAs: ParsableCommand {

@@ -1,7 +1,8 @@
 // `trireme tune check`: a line for each setting of a profile, and an exit code for scripts.
 import ArgumentParser
-import TriremeBench
+import TriremeCLISupport
 import TriremeRuntime
+import TriremeTerminal
 import TriremeTuning
 
 struct TuneCheck: ParsableCommand {

@@ -1,7 +1,8 @@
 // `trireme tune measure`: what one setting does on this machine, by runs of `trireme bench` under both values in turn.
 import ArgumentParser
 import Glibc
-import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
 import TriremeTuning
 
 struct TuneMeasure: ParsableCommand {

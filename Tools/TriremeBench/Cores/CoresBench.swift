@@ -1,5 +1,7 @@
 // What more processors do for one replica: the same commands executed by the reactor, by a thread of its own, and in partitions.
 import Trireme
+import TriremeCLISupport
+import TriremeTerminal
 
 package struct CoresBench {
     /// Microseconds of computing for each command.
@@ -67,7 +69,7 @@ package struct CoresBench {
         options.isQuiet = true
         let run = BenchRun(options, service: .counter, signals: signals)
         let result = try run.result()
-        guard result.commands > 0 else { throw BenchError("no command was executed in \(seconds) seconds") }
+        guard result.commands > 0 else { throw CLIError("no command was executed in \(seconds) seconds") }
         let timed = StageTable(result.counters).share(of: .execute)
         return Run(
             commandsPerSecond: result.commandsPerSecond,

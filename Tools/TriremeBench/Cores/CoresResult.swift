@@ -1,4 +1,6 @@
 // The figures of `make bench-cores`, and what follows from them for machines with more processors.
+import TriremeCLISupport
+import TriremeTerminal
 
 package struct CoresResult: Sendable {
     package typealias Way = CoresBench.Way

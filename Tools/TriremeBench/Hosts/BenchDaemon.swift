@@ -3,6 +3,8 @@ import CTrireme
 import FoundationEssentials
 import Glibc
 import Trireme
+import TriremeCLISupport
+import TriremeTerminal
 
 package struct BenchDaemon {
     package var configuration: Configuration
@@ -35,11 +37,11 @@ package struct BenchDaemon {
     /// - Parameter isReady: called when controllers can connect.
     package func run(_ signals: SignalWatch, isReady: (HostPort) -> Void) throws {
         guard configuration.members.indices.contains(replica) else {
-            throw BenchError(
+            throw CLIError(
                 "--replica is \(replica); the cluster's file has the members 0 to \(configuration.members.count - 1)")
         }
         guard let address = configuration.members[replica].benchAddress.flatMap(HostPort.init) else {
-            throw BenchError(
+            throw CLIError(
                 "members.\(replica).benchAddress is missing in the cluster's file: it says where this daemon listens, such as "
                     + "\"\(configuration.members[replica].address):7500\"")
         }
@@ -52,7 +54,7 @@ package struct BenchDaemon {
         isReady(address)
         while signals.wait(milliseconds: 0) == .none {
             guard let connection = Self.accept(listener, milliseconds: 200) else { continue }
-            do throws(BenchError) {
+            do throws(CLIError) {
                 try connection.challenge(token, milliseconds: Self.patienceMilliseconds)
                 Terminal.say("\(connection.peer) begins a run")
                 var session = try HostSession(self, connection, listener)
@@ -93,27 +95,27 @@ struct DaemonDirectory {
     private static let runPrefix = "trireme-run-"
     private let descriptor: Int32
 
-    init(_ path: String) throws(BenchError) {
+    init(_ path: String) throws(CLIError) {
         mkdir(path, 0o700)
         let lock = open("\(path)/lock", O_CREAT | O_RDWR | O_CLOEXEC, 0o600)
         guard lock >= 0 else {
-            throw BenchError(
+            throw CLIError(
                 "\(path) cannot be written (\(String(cString: strerror(errno)))): name a writable directory with --data"
             )
         }
         guard flock(lock, LOCK_EX | LOCK_NB) == 0 else {
             close(lock)
-            throw BenchError("another bench-daemon uses \(path): give each its own --data")
+            throw CLIError("another bench-daemon uses \(path): give each its own --data")
         }
         descriptor = lock
         Self.removeRuns(in: path)
     }
     func release() { close(descriptor) }
 
-    static func makeRun(in path: String) throws(BenchError) -> String {
+    static func makeRun(in path: String) throws(CLIError) -> String {
         var template = Array("\(path)/\(runPrefix)XXXXXX".utf8CString)
         guard let made = template.withUnsafeMutableBufferPointer({ mkdtemp($0.baseAddress!) }) else {
-            throw BenchError("no directory can be made in \(path) (\(String(cString: strerror(errno))))")
+            throw CLIError("no directory can be made in \(path) (\(String(cString: strerror(errno))))")
         }
         return String(cString: made)
     }

@@ -2,6 +2,8 @@
 import CTrireme
 import Glibc
 import Trireme
+import TriremeCLISupport
+import TriremeTerminal
 
 /// What a run on several hosts needs to know.
 package struct HostsOptions: Sendable {
@@ -20,12 +22,12 @@ package final class BenchHosts {
 
     /// Connects to the daemons of all members.
     /// - Throws: where one is missing, has another build, or another cluster's file.
-    init(_ options: HostsOptions, pages: [BenchPage], counters: [String]) throws(BenchError) {
+    init(_ options: HostsOptions, pages: [BenchPage], counters: [String]) throws(CLIError) {
         let token = try BenchToken(path: options.tokenPath)
         let clusterFile = ClusterFileText.json(options.configuration).text
         for member in options.configuration.members {
             guard let address = member.benchAddress.flatMap(HostPort.init) else {
-                throw BenchError(
+                throw CLIError(
                     "members.\(member.id).benchAddress is missing in the cluster's file: it says where that host's bench-daemon listens"
                 )
             }
@@ -33,7 +35,7 @@ package final class BenchHosts {
                 member.id, at: address, token: token, page: pages[member.id],
                 countersPath: counters[member.id])
             if let refusal = Self.refusal(replica.name, replica.greeting, member.id, clusterFile) {
-                throw BenchError(refusal)
+                throw CLIError(refusal)
             }
             replicas.append(replica)
         }
@@ -93,7 +95,7 @@ extension BenchRun {
         while true {
             if let answer = try replica.takeAnswer() { return answer }
             guard trm_monotonic_nanoseconds() < end else {
-                throw BenchError("waited \(Int(seconds)) s for \(replica.name) to \(what), in vain")
+                throw CLIError("waited \(Int(seconds)) s for \(replica.name) to \(what), in vain")
             }
             if case .end = signals.wait(milliseconds: 5) { throw Interrupted() }
         }

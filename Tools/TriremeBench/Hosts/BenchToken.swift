@@ -2,6 +2,7 @@
 import CAuthentication
 import FoundationEssentials
 import Glibc
+import TriremeTerminal
 
 package struct BenchToken: Sendable, Equatable {
     private static let bytes = Int(TRM_PROOF_BYTES)
@@ -20,10 +21,10 @@ package struct BenchToken: Sendable, Equatable {
     }
 
     /// Writes 64 hexadecimal digits to a new file that its owner alone can read.
-    package func write(to path: String) throws(BenchError) {
+    package func write(to path: String) throws(CLIError) {
         let file = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0o600)
         guard file >= 0 else {
-            throw BenchError(
+            throw CLIError(
                 errno == EEXIST
                     ? "\(path) exists, and a token in it may be in use: choose another name, or remove the file first"
                     : "\(path) cannot be made (\(String(cString: strerror(errno)))): name a file in a folder that is writable"
@@ -36,21 +37,21 @@ package struct BenchToken: Sendable, Equatable {
         guard Glibc.write(file, text, text.utf8.count) == text.utf8.count else {
             let reason = String(cString: strerror(errno))
             unlink(path)
-            throw BenchError("\(path) could not be written whole (\(reason)): free some room on its disk")
+            throw CLIError("\(path) could not be written whole (\(reason)): free some room on its disk")
         }
     }
 
-    package init(path: String) throws(BenchError) {
+    package init(path: String) throws(CLIError) {
         let file = open(path, O_RDONLY | O_CLOEXEC)
         guard file >= 0 else {
-            throw BenchError(
+            throw CLIError(
                 "the token \(path) cannot be read (\(String(cString: strerror(errno)))): make one with trireme keygen, and copy it to "
                     + "every host")
         }
         defer { close(file) }
         var status = stat()
         guard fstat(file, &status) == 0, status.st_mode & 0o077 == 0 else {
-            throw BenchError("other users can read the token \(path): chmod 600 it")
+            throw CLIError("other users can read the token \(path): chmod 600 it")
         }
         // A byte more than any form of it has, so that a wrong file is noticed.
         var bytes = [UInt8](repeating: 0, count: 257)
@@ -61,7 +62,7 @@ package struct BenchToken: Sendable, Equatable {
         }
         let digits = text.compactMap(\.hexDigitValue)
         guard count < bytes.count, digits.count == 2 * Self.bytes, digits.count == text.count else {
-            throw BenchError(
+            throw CLIError(
                 "\(path) holds no token: 64 hexadecimal digits are needed, as trireme keygen writes them")
         }
         key = stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }

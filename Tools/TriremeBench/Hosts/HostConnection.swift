@@ -2,6 +2,7 @@
 import CTrireme
 import FoundationEssentials
 import Glibc
+import TriremeTerminal
 
 /// Belongs to one thread.
 package final class HostConnection {
@@ -52,7 +53,7 @@ package final class HostConnection {
 
     // MARK: Sending
 
-    func send(_ kind: Kind, _ body: [UInt8]) throws(BenchError) {
+    func send(_ kind: Kind, _ body: [UInt8]) throws(CLIError) {
         var bytes = withUnsafeBytes(of: UInt32(body.count).littleEndian) { Array($0) }
         bytes.append(kind.rawValue)
         bytes += body
@@ -62,21 +63,21 @@ package final class HostConnection {
                 Glibc.send(descriptor, $0.baseAddress! + offset, $0.count - offset, Int32(MSG_NOSIGNAL))
             }
             if count < 0 && errno == EINTR { continue }
-            guard count > 0 else { throw BenchError("\(peer) takes no more (\(String(cString: strerror(errno))))") }
+            guard count > 0 else { throw CLIError("\(peer) takes no more (\(String(cString: strerror(errno))))") }
             offset += count
         }
     }
-    func send(_ message: some Encodable) throws(BenchError) {
+    func send(_ message: some Encodable) throws(CLIError) {
         do {
             try send(.message, Array(JSONEncoder().encode(message)))
-        } catch let error as BenchError {
+        } catch let error as CLIError {
             throw error
         } catch {
-            throw BenchError("a message to \(peer) could not be written: \(error)")
+            throw CLIError("a message to \(peer) could not be written: \(error)")
         }
     }
     /// Changes of a page, if there are any.
-    func send(changes: [UInt8], _ kind: Kind) throws(BenchError) { if !changes.isEmpty { try send(kind, changes) } }
+    func send(changes: [UInt8], _ kind: Kind) throws(CLIError) { if !changes.isEmpty { try send(kind, changes) } }
 
     // MARK: Receiving
 
@@ -85,7 +86,7 @@ package final class HostConnection {
 
     /// The next frame, if a whole one comes within so many milliseconds.
     /// - Throws: when the other side is gone, or sends what is no frame.
-    func next(milliseconds: Int) throws(BenchError) -> Frame? {
+    func next(milliseconds: Int) throws(CLIError) -> Frame? {
         let end = trm_monotonic_nanoseconds() + UInt64(milliseconds) * 1_000_000
         while true {
             if let frame = try takeFrame() { return frame }
@@ -100,20 +101,20 @@ package final class HostConnection {
             let count = recv(descriptor, &bytes, bytes.count, 0)
             if count < 0 && errno == EINTR { continue }
             guard count > 0 else {
-                throw BenchError(
+                throw CLIError(
                     "\(peer) has closed the connection" + (count < 0 ? " (\(String(cString: strerror(errno))))" : ""))
             }
             received += bytes.prefix(count)
         }
     }
 
-    private func takeFrame() throws(BenchError) -> Frame? {
+    private func takeFrame() throws(CLIError) -> Frame? {
         guard received.count >= Self.headBytes else { return nil }
         let length = received.withUnsafeBytes {
             Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: 0, as: UInt32.self)))
         }
         guard length <= bodyMaximum, let kind = Kind(rawValue: received[4]) else {
-            throw BenchError(
+            throw CLIError(
                 "\(peer) does not speak as this program's benchmark does: is it a daemon of the same build?")
         }
         guard received.count >= Self.headBytes + length else { return nil }
@@ -122,53 +123,53 @@ package final class HostConnection {
         return Frame(kind: kind, body: body)
     }
 
-    static func message<Message: Decodable>(_ type: Message.Type, in frame: Frame) throws(BenchError) -> Message {
+    static func message<Message: Decodable>(_ type: Message.Type, in frame: Frame) throws(CLIError) -> Message {
         do {
             return try JSONDecoder().decode(type, from: Data(frame.body))
         } catch {
-            throw BenchError("a message of another build was received: install the same one everywhere")
+            throw CLIError("a message of another build was received: install the same one everywhere")
         }
     }
 
     // MARK: Proofs
 
     /// The daemon's part. Throws where the other side does not hold the token.
-    package func challenge(_ token: BenchToken, milliseconds: Int) throws(BenchError) {
+    package func challenge(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
         let mine = BenchProof.random()
         try send(.proof, mine)
         guard let answer = try next(milliseconds: milliseconds), answer.kind == .proof,
             answer.body.count == 2 * BenchProof.bytes
-        else { throw BenchError("\(peer) did not answer the challenge") }
+        else { throw CLIError("\(peer) did not answer the challenge") }
         let theirs = Array(answer.body.prefix(BenchProof.bytes))
         let proof = Array(answer.body.suffix(BenchProof.bytes))
         guard BenchProof.isSame(proof, token.proof(of: .controller, mine + theirs)) else {
             try? send(
                 .refusal, Array("it has another token: copy one file to every host, as trireme keygen made it".utf8))
-            throw BenchError("\(peer) does not hold the token of this daemon")
+            throw CLIError("\(peer) does not hold the token of this daemon")
         }
         try send(.proof, token.proof(of: .daemon, mine + theirs))
         open()
     }
 
     /// The controller's part. Throws where the daemon refuses, or does not hold the token itself.
-    package func answerChallenge(_ token: BenchToken, milliseconds: Int) throws(BenchError) {
+    package func answerChallenge(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
         let theirs = try proof(milliseconds)
         let mine = BenchProof.random()
         try send(.proof, mine + token.proof(of: .controller, theirs + mine))
         guard BenchProof.isSame(try proof(milliseconds), token.proof(of: .daemon, theirs + mine)) else {
-            throw BenchError("\(peer) does not hold this token: copy one file to every host, as trireme keygen made it")
+            throw CLIError("\(peer) does not hold this token: copy one file to every host, as trireme keygen made it")
         }
         open()
     }
-    private func proof(_ milliseconds: Int) throws(BenchError) -> [UInt8] {
+    private func proof(_ milliseconds: Int) throws(CLIError) -> [UInt8] {
         guard let frame = try next(milliseconds: milliseconds) else {
-            throw BenchError("\(peer) does not answer: is a trireme bench-daemon running there?")
+            throw CLIError("\(peer) does not answer: is a trireme bench-daemon running there?")
         }
         if frame.kind == .refusal {
-            throw BenchError("\(peer) refuses this run: \(String(decoding: frame.body, as: UTF8.self))")
+            throw CLIError("\(peer) refuses this run: \(String(decoding: frame.body, as: UTF8.self))")
         }
         guard frame.kind == .proof, frame.body.count == BenchProof.bytes else {
-            throw BenchError("\(peer) is no trireme bench-daemon of this build")
+            throw CLIError("\(peer) is no trireme bench-daemon of this build")
         }
         return frame.body
     }

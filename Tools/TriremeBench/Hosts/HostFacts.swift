@@ -2,6 +2,7 @@
 import CTrireme
 import FoundationEssentials
 import Glibc
+import TriremeTerminal
 import TriremeTuning
 
 package struct HostFacts: Codable, Sendable, Equatable {

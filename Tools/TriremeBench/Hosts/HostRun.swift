@@ -5,6 +5,7 @@ import Glibc
 import Trireme
 import TriremeRuntime
 import TriremeStorage
+import TriremeTerminal
 
 final class HostRun {
     let configuration: Configuration
@@ -34,10 +35,10 @@ final class HostRun {
     init(_ daemon: BenchDaemon, _ order: ReplicaOrder, clusterFile: String) throws {
         let labour = order.commandMicroseconds > 0 ? Labour(microseconds: order.commandMicroseconds) : Labour()
         guard let service = daemon.service(order.service, labour) else {
-            throw BenchError("there is no service \"\(order.service)\" here")
+            throw CLIError("there is no service \"\(order.service)\" here")
         }
         guard order.replica == daemon.replica else {
-            throw BenchError("this host has replica \(daemon.replica), not \(order.replica)")
+            throw CLIError("this host has replica \(daemon.replica), not \(order.replica)")
         }
         let directory = try DaemonDirectory.makeRun(in: daemon.directory)
         var opened: [Int32] = []
@@ -63,13 +64,13 @@ final class HostRun {
         opened.append(pageFile)
         var countersFile: Int32 = -1
         guard let memory = trm_memory_file(CountersLayout.fileBytes, &countersFile) else {
-            throw BenchError("there is no memory for the counters (\(String(cString: strerror(-countersFile))))")
+            throw CLIError("there is no memory for the counters (\(String(cString: strerror(-countersFile))))")
         }
         opened.append(countersFile)
         counters = memory.assumingMemoryBound(to: UInt64.self)
         var pipes: [Int32] = [-1, -1]
         guard pipe(&pipes) == 0 else {
-            throw BenchError("no pipe can be made (\(String(cString: strerror(errno))))")
+            throw CLIError("no pipe can be made (\(String(cString: strerror(errno))))")
         }
         opened += pipes
         output = pipes[0]
@@ -94,12 +95,12 @@ final class HostRun {
     }
 
     /// The controller's part of the page.
-    func control(_ changes: [UInt8]) throws(BenchError) {
+    func control(_ changes: [UInt8]) throws(CLIError) {
         try WordChanges.apply(changes, to: BenchPage.controlWords) { page[word: $0] = $1 }
     }
 
     /// Tells the controller what is new. The page says when the counters are there, so it is read before them, and sent after them.
-    func update(_ connection: HostConnection) throws(BenchError) {
+    func update(_ connection: HostConnection) throws(CLIError) {
         let news = pageChanges.take(BenchPage.replicaWords) { page[word: $0] }
         try connection.send(
             changes: counterChanges.take(0..<CountersLayout.fileBytes / 8) { trm_load_acquire_u64(counters + $0) },

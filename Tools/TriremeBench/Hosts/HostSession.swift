@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeRuntime
+import TriremeTerminal
 
 struct HostSession: ~Copyable {
     private static let updateNanoseconds: UInt64 = 20_000_000
@@ -21,7 +22,7 @@ struct HostSession: ~Copyable {
     private var heardAt = trm_monotonic_nanoseconds()
     private var updatedAt: UInt64 = 0
 
-    init(_ daemon: BenchDaemon, _ connection: HostConnection, _ listener: Int32) throws(BenchError) {
+    init(_ daemon: BenchDaemon, _ connection: HostConnection, _ listener: Int32) throws(CLIError) {
         self.daemon = daemon
         self.connection = connection
         self.listener = listener
@@ -30,7 +31,7 @@ struct HostSession: ~Copyable {
 
     /// Until the controller ends the run or vanishes, or a signal ends the daemon.
     /// - Returns: whether the daemon goes on.
-    mutating func serve(_ signals: SignalWatch) throws(BenchError) -> Bool {
+    mutating func serve(_ signals: SignalWatch) throws(CLIError) -> Bool {
         defer { cleanUp() }
         while signals.wait(milliseconds: 0) == .none {
             if let frame = try connection.next(milliseconds: 10) {
@@ -39,7 +40,7 @@ struct HostSession: ~Copyable {
             }
             let now = trm_monotonic_nanoseconds()
             guard now - heardAt < Self.patienceNanoseconds else {
-                throw BenchError("\(connection.peer) has been silent for 10 s: its run is over")
+                throw CLIError("\(connection.peer) has been silent for 10 s: its run is over")
             }
             if let answer = work?.takeAnswer() {
                 work = nil
@@ -72,7 +73,7 @@ struct HostSession: ~Copyable {
     }
 
     /// Returns whether the session goes on.
-    private mutating func take(_ frame: HostConnection.Frame) throws(BenchError) -> Bool {
+    private mutating func take(_ frame: HostConnection.Frame) throws(CLIError) -> Bool {
         switch frame.kind {
         case .page: try run?.control(frame.body)
         case .ping where frame.body.count == 8:
@@ -90,7 +91,7 @@ struct HostSession: ~Copyable {
             } catch {
                 try connection.send(HostAnswer.refused("\(error)"))
             }
-        default: throw BenchError("\(connection.peer) sends what a controller does not send")
+        default: throw CLIError("\(connection.peer) sends what a controller does not send")
         }
         return true
     }
@@ -99,7 +100,7 @@ struct HostSession: ~Copyable {
     private mutating func answer(_ request: HostRequest) throws -> HostAnswer? {
         switch request {
         case .start(let order, let clusterFile):
-            guard run == nil else { throw BenchError("its replica has been started already") }
+            guard run == nil else { throw CLIError("its replica has been started already") }
             run = try HostRun(daemon, order, clusterFile: clusterFile)
             return .done
         case .signal(let signal):
@@ -109,13 +110,13 @@ struct HostSession: ~Copyable {
             meter = MachineMeter()
             return .done
         case .endMeasuring:
-            guard let found = meter?.end() else { throw BenchError("nothing is being measured") }
+            guard let found = meter?.end() else { throw CLIError("nothing is being measured") }
             meter = nil
             // What the controller reads next is of this moment.
             try run?.update(connection)
             return .machine(found)
         case .measureLimits(let batchBytes):
-            guard let run else { throw BenchError("there was no replica whose limits could be measured") }
+            guard let run else { throw CLIError("there was no replica whose limits could be measured") }
             run.endReplica()
             let logs = run.configuration.durability == .disk ? [run.data] : []
             let geometry = run.configuration.logGeometry
@@ -145,7 +146,7 @@ private final class HostWork {
     private let worker: Workers.Worker<HostAnswer>
     private let end = Flag()
 
-    init(_ body: @escaping @Sendable () throws -> HostAnswer) throws(BenchError) {
+    init(_ body: @escaping @Sendable () throws -> HostAnswer) throws(CLIError) {
         worker = Workers.Worker { [end] in
             defer { end.set() }
             do {
@@ -154,7 +155,7 @@ private final class HostWork {
                 return .refused("\(error)")
             }
         }
-        guard worker.start() == 0 else { throw BenchError("a thread to measure with could not be started") }
+        guard worker.start() == 0 else { throw CLIError("a thread to measure with could not be started") }
     }
 
     func takeAnswer() -> HostAnswer? { end.isSet ? worker.join() : nil }

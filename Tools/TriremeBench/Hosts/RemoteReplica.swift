@@ -3,7 +3,9 @@ import CTrireme
 import Glibc
 import Synchronization
 import Trireme
+import TriremeCLISupport
 import TriremeRuntime
+import TriremeTerminal
 
 /// Keeps copies of the replica's page and counters up to date from a thread of its own.
 package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
@@ -54,24 +56,24 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
     ///   - countersPath: where the copy of the counters will be.
     package init(
         _ replica: Int, at address: HostPort, token: BenchToken, page: BenchPage, countersPath: String
-    ) throws(BenchError) {
+    ) throws(CLIError) {
         name = "host \(replica) (\(address))"
         self.page = page
         var error: Int32 = 0
         guard let memory = trm_shared_page_map(countersPath, CountersLayout.fileBytes, true, &error) else {
-            throw BenchError("\(countersPath) cannot be mapped (\(String(cString: strerror(-error))))")
+            throw CLIError("\(countersPath) cannot be mapped (\(String(cString: strerror(-error))))")
         }
         counters = memory.assumingMemoryBound(to: UInt64.self)
         connection = HostConnection(try address.connect(name), peer: name)
         try connection.answerChallenge(token, milliseconds: 10_000)
         guard let first = try connection.next(milliseconds: 10_000), first.kind == .message else {
-            throw BenchError("\(name) says nothing of itself: is it a daemon of the same build?")
+            throw CLIError("\(name) says nothing of itself: is it a daemon of the same build?")
         }
         greeting = try HostConnection.message(HostGreeting.self, in: first)
         for _ in 0..<Self.firstPings {
             try ping()
             guard let answer = try connection.next(milliseconds: 10_000) else {
-                throw BenchError("\(name) does not answer any more")
+                throw CLIError("\(name) does not answer any more")
             }
             try take(answer)
         }
@@ -79,9 +81,9 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
     deinit { trm_shared_page_unmap(counters, CountersLayout.fileBytes) }
 
     /// Begins to keep the copies up to date.
-    func open() throws(BenchError) {
+    func open() throws(CLIError) {
         let worker = Workers.Worker("trireme-host") { self.link() }
-        guard worker.start() == 0 else { throw BenchError("a thread for \(name) could not be started") }
+        guard worker.start() == 0 else { throw CLIError("a thread for \(name) could not be started") }
         self.worker = worker
     }
 
@@ -113,19 +115,19 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
     }
     /// The answer to the oldest request that has none yet.
     /// - Throws: when the daemon refuses, or is gone.
-    func takeAnswer() throws(BenchError) -> HostAnswer? {
+    func takeAnswer() throws(CLIError) -> HostAnswer? {
         let (answer, failure) = state.withLock { state in
             (state.answers.isEmpty ? nil : state.answers.removeFirst(), state.failure)
         }
-        if case .refused(let reason) = answer { throw BenchError("\(name): \(reason)") }
-        if answer == nil, let failure { throw BenchError(failure) }
+        if case .refused(let reason) = answer { throw CLIError("\(name): \(reason)") }
+        if answer == nil, let failure { throw CLIError(failure) }
         return answer
     }
 
     // MARK: The link's thread
 
     private func link() {
-        do throws(BenchError) {
+        do throws(CLIError) {
             while !state.withLock({ $0.isClosing }) { try turn() }
             try connection.send(HostRequest.end)
             let end = trm_monotonic_nanoseconds() + 15_000_000_000
@@ -140,7 +142,7 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
         }
     }
 
-    private func turn() throws(BenchError) {
+    private func turn() throws(CLIError) {
         let requests = state.withLock { state in
             defer { state.requests.removeAll() }
             return state.requests
@@ -151,7 +153,7 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
         let now = trm_monotonic_nanoseconds()
         if now - pingedAt >= Self.pingNanoseconds { try ping() }
         guard now - heardAt < Self.patienceNanoseconds else {
-            throw BenchError("\(name) has been silent for 10 s: look at that host, and at the network to it")
+            throw CLIError("\(name) has been silent for 10 s: look at that host, and at the network to it")
         }
         guard var frame = try connection.next(milliseconds: Self.turnMilliseconds) else { return }
         while true {
@@ -169,12 +171,12 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
         return start.there
     }
 
-    private func ping() throws(BenchError) {
+    private func ping() throws(CLIError) {
         pingedAt = trm_monotonic_nanoseconds()
         try connection.send(.ping, withUnsafeBytes(of: pingedAt.littleEndian) { Array($0) })
     }
 
-    private func take(_ frame: HostConnection.Frame) throws(BenchError) {
+    private func take(_ frame: HostConnection.Frame) throws(CLIError) {
         heardAt = trm_monotonic_nanoseconds()
         switch frame.kind {
         case .page:
@@ -211,7 +213,7 @@ package final class RemoteReplica: ReplicaProcess, @unchecked Sendable {
             shortestTrip = trip
             offset = Int64(bitPattern: theirs &- sent &- trip / 2)
         case .message: note(try HostConnection.message(HostAnswer.self, in: frame))
-        default: throw BenchError("\(name) sends what nobody asked for")
+        default: throw CLIError("\(name) sends what nobody asked for")
         }
     }
 

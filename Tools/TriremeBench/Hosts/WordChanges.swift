@@ -1,4 +1,5 @@
 // A page of shared memory, kept alike on two machines: what has changed in it goes over as pairs of place and value.
+import TriremeTerminal
 
 /// Remembers what the other machine was told of a page.
 package struct WordChanges {
@@ -25,9 +26,9 @@ package struct WordChanges {
 
     /// Writes changes into the other side's page, in the opposite order: what says that others are valid is written last.
     package static func apply(_ bytes: [UInt8], to places: Range<Int>, _ write: (Int, UInt64) -> Void)
-        throws(BenchError)
+        throws(CLIError)
     {
-        guard bytes.count % pairBytes == 0 else { throw BenchError("the other side sent half a change of a page") }
+        guard bytes.count % pairBytes == 0 else { throw CLIError("the other side sent half a change of a page") }
         for offset in stride(from: bytes.count - pairBytes, through: 0, by: -pairBytes) {
             let (place, value) = bytes.withUnsafeBytes {
                 (
@@ -36,7 +37,7 @@ package struct WordChanges {
                 )
             }
             guard places.contains(place) else {
-                throw BenchError("the other side wants to change word \(place) of a page, where only \(places) are its")
+                throw CLIError("the other side wants to change word \(place) of a page, where only \(places) are its")
             }
             write(place, value)
         }

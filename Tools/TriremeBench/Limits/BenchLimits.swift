@@ -1,5 +1,6 @@
 // What this machine could do, beside what a run used of it.
 import Trireme
+import TriremeTerminal
 
 /// One limit: a figure of the machine, and what the run used in the same unit.
 package struct BenchLimit: Sendable {
@@ -74,7 +75,7 @@ package struct BenchLimits: Sendable {
     }
 
     package var json: JSON {
-        let number = { (value: Double) in JSON.number(BenchResult.rounded(value, 4)) }
+        let number = { (value: Double) in JSON.number(Format.rounded(value, 4)) }
         var members = limits.map { JSON.Member(name: $0.key, value: number($0.machine)) }
         members.append(
             .init(name: "used", value: .object(limits.map { .init(name: $0.usedKey, value: number($0.used)) })))

@@ -3,11 +3,12 @@ import CTrireme
 import Glibc
 import Trireme
 import TriremeStorage
+import TriremeTerminal
 
 extension BenchRun {
     /// Notes each host's limits in the result, too.
     func measureLimits(_ result: inout BenchResult) throws -> BenchLimits {
-        guard let cluster, let workspace else { throw BenchError("there is no cluster whose limits could be measured") }
+        guard let cluster, let workspace else { throw CLIError("there is no cluster whose limits could be measured") }
         endReplicas()
         Terminal.say("")
         Terminal.say("measuring what \(hosts == nil ? "this machine" : "the hosts") could do")
@@ -41,7 +42,7 @@ extension BenchRun {
             .measureLimits(batchBytes: options.batchBytes)
         }
         return try answers.map {
-            guard case .limits(let limits) = $0 else { throw BenchError("a host did not say what its limits are") }
+            guard case .limits(let limits) = $0 else { throw CLIError("a host did not say what its limits are") }
             return limits
         }
     }

@@ -1,6 +1,8 @@
 // How fast batches get from one replica to all others, with nothing behind the network: on this machine, or from each host in turn.
 import Glibc
 import Trireme
+import TriremeCLISupport
+import TriremeTerminal
 
 extension BenchRun {
     func multicastLimit(_ result: inout BenchResult, _ cluster: Configuration) throws -> BenchLimit {
@@ -48,7 +50,7 @@ extension BenchRun {
         let addresses = ([sender] + others).compactMap { IPv4.parse(cluster.members[$0].address) }
         let chosen = hosts == nil ? try FreeGroup.choose(members: options.replicas) : cluster.group
         guard let group = IPv4.parse(chosen.address), addresses.count == options.replicas else {
-            throw BenchError("the members' addresses are no IPv4 addresses")
+            throw CLIError("the members' addresses are no IPv4 addresses")
         }
         var plan = MulticastPlan(
             interface: cluster.interface, addresses: addresses, group: group, port: chosen.port,
@@ -68,7 +70,7 @@ extension BenchRun {
         let found = try answer(of: hosts.replicas[sender], "send", seconds: 30)
         _ = try askHosts("receive no more", seconds: 10) { _ in .receiveNoMore }
         guard case .multicast(let rate, let lost) = found else {
-            throw BenchError("\(hosts.replicas[sender].name) did not say how fast it can send")
+            throw CLIError("\(hosts.replicas[sender].name) did not say how fast it can send")
         }
         return (rate, lost)
     }

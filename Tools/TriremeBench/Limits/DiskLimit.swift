@@ -3,6 +3,7 @@ import CTrireme
 import Glibc
 import TriremeCore
 import TriremeStorage
+import TriremeTerminal
 
 enum DiskLimit {
     private static let seconds = 1.5
@@ -58,7 +59,7 @@ enum DiskLimit {
             now = trm_monotonic_nanoseconds()
             while let completion = device.next() {
                 guard completion.result == bytes else {
-                    throw BenchError(
+                    throw CLIError(
                         "a write of \(bytes) bytes to \(path) ended with \(completion.result): the disk of --data is failing"
                     )
                 }

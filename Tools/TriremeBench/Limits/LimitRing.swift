@@ -1,6 +1,7 @@
 // The io_uring of a measurement, with memory that it knows: as a reactor has it.
 import CTrireme
 import Glibc
+import TriremeTerminal
 
 /// Belongs to the thread that makes it.
 struct LimitRing: ~Copyable {
@@ -14,14 +15,14 @@ struct LimitRing: ~Copyable {
         options.cq_entries = 8_192
         var ring: OpaquePointer?
         guard trm_ring_create(&ring, &options, &message, message.count) == 0, let ring else {
-            throw BenchError(Self.text(message))
+            throw CLIError(Self.text(message))
         }
         var region = trm_region()
         var regionOptions = trm_region_options(node: -1, huge_table: false, shared: false)
         let mapped = trm_region_map(bytes, &regionOptions, &region)
         guard mapped == 0, let memory = region.base else {
             trm_ring_destroy(ring)
-            throw BenchError(
+            throw CLIError(
                 "\(bytes >> 20) MiB of buffers could not be mapped (\(String(cString: strerror(-mapped))))")
         }
         _ = trm_raise_locked_memory_limit()
@@ -31,7 +32,7 @@ struct LimitRing: ~Copyable {
         guard registered == 0 else {
             trm_ring_destroy(ring)
             trm_region_unmap(&region)
-            throw BenchError("io_uring cannot register \(files.count) files (errno \(-registered)); raise ulimit -n")
+            throw CLIError("io_uring cannot register \(files.count) files (errno \(-registered)); raise ulimit -n")
         }
         self.ring = ring
         self.memory = memory

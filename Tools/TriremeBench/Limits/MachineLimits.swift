@@ -1,6 +1,7 @@
 // What one machine could do, measured right after a run: on the same processors and disk, with the replicas ended.
 import CTrireme
 import TriremeStorage
+import TriremeTerminal
 
 package struct MachineLimits: Codable, Sendable {
     package var copyBytesPerSecond: Double
@@ -45,12 +46,12 @@ package struct MachineLimits: Codable, Sendable {
 
     package var json: JSON {
         .members([
-            "memoryCopyGigabytesPerSecond": .number(BenchResult.rounded(copyBytesPerSecond / 1e9, 4)),
-            "checksumGigabytesPerSecond": .number(BenchResult.rounded(checksumBytesPerSecond / 1e9, 4)),
+            "memoryCopyGigabytesPerSecond": .number(Format.rounded(copyBytesPerSecond / 1e9, 4)),
+            "checksumGigabytesPerSecond": .number(Format.rounded(checksumBytesPerSecond / 1e9, 4)),
             "durableWriteMegabytesPerSecond": durableBytesPerSecond.map {
-                .number(BenchResult.rounded($0 / 1e6, 4))
+                .number(Format.rounded($0 / 1e6, 4))
             } ?? .null,
-            "wakeUpMicroseconds": .number(BenchResult.rounded(wakeUpMicroseconds, 4)),
+            "wakeUpMicroseconds": .number(Format.rounded(wakeUpMicroseconds, 4)),
         ])
     }
 }

@@ -1,6 +1,7 @@
 // What all processors together copy and check, in pieces of a batch.
 import CTrireme
 import Glibc
+import TriremeTerminal
 
 enum MemoryLimit {
     private static let seconds = 0.4
@@ -54,7 +55,7 @@ enum MemoryLimit {
             return Double(bytes) / (Double(now - start) / 1e9)
         }
         guard !rates.contains(nil) else {
-            throw BenchError(
+            throw CLIError(
                 "\(memoryBytes >> 20) MiB for each processor could not be mapped: free memory, or leave --limits out")
         }
         return rates.reduce(0) { $0 + $1! }

@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import TriremeCore
+import TriremeTerminal
 import TriremeTransport
 
 /// Sender and receivers are told the same.
@@ -32,7 +33,7 @@ package struct MulticastPlan: Codable, Sendable {
     /// The network of one of them. The ports of a process that has just ended are waited for.
     func network(
         _ ring: OpaquePointer, for member: Int, buffers: Int
-    ) throws(BenchError) -> UDPNetwork {
+    ) throws(CLIError) -> UDPNetwork {
         let end = trm_monotonic_nanoseconds() + 5_000_000_000
         while true {
             do throws(TransportError) {
@@ -41,7 +42,7 @@ package struct MulticastPlan: Codable, Sendable {
                     now: trm_monotonic_nanoseconds())
             } catch {
                 guard error.code == .portInUse, trm_monotonic_nanoseconds() < end else {
-                    throw BenchError(error.message)
+                    throw CLIError(error.message)
                 }
                 usleep(20_000)
             }
@@ -94,7 +95,7 @@ enum MulticastLimit {
             sender.send()
             for _ in 0..<10 where !sender.isHeard { sender.turn(milliseconds: 5) }
             guard Double(trm_monotonic_nanoseconds() - begin) < patience * 1e9 else {
-                throw BenchError(
+                throw CLIError(
                     "no datagrams of group \(Sender.text(plan.group)) arrived on \(plan.interface) within \(Int(patience)) s: "
                         + "the limit of multicast cannot be measured")
             }

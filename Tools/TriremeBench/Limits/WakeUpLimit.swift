@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import Histogram
+import TriremeTerminal
 
 enum WakeUpLimit {
     private static let seconds = 0.4
@@ -11,7 +12,7 @@ enum WakeUpLimit {
         let ends = [trm_event_create(), trm_event_create()]
         defer { for end in ends where end >= 0 { close(end) } }
         guard ends.allSatisfy({ $0 >= 0 }) else {
-            throw BenchError(
+            throw CLIError(
                 "no eventfd could be made (errno \(-ends.min()!)); raise the limit of open files (ulimit -n)")
         }
         let found = try Workers.run(2) { thread -> Result<Double, any Error> in

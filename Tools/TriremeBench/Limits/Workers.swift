@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import Synchronization
+import TriremeTerminal
 
 /// Something that one thread says, and others ask for.
 final class Flag: Sendable {
@@ -23,7 +24,7 @@ enum Workers {
         }
         let found = workers.map { $0.join() }
         guard failure == 0 else {
-            throw BenchError("a thread to measure with could not be started (\(String(cString: strerror(-failure))))")
+            throw CLIError("a thread to measure with could not be started (\(String(cString: strerror(-failure))))")
         }
         return found
     }

@@ -1,6 +1,7 @@
 // What the measuring process and one replica process say to each other: one page of shared memory, each word with one writer.
 import CTrireme
 import Glibc
+import TriremeTerminal
 
 /// What the measuring process wants of the replicas.
 package enum BenchPhase: UInt64, Sendable {
@@ -28,17 +29,17 @@ package final class BenchPage: @unchecked Sendable {
 
     /// - Parameter path: best in /dev/shm: pages of a file on a disk are written back now and then, and whoever touches one just
     ///   then waits for the disk.
-    package init(path: String) throws(BenchError) {
+    package init(path: String) throws(CLIError) {
         var error: Int32 = 0
         guard let page = trm_shared_page_map(path, Self.bytes, true, &error) else {
-            throw BenchError("the page \(path) cannot be mapped (\(String(cString: strerror(-error))))")
+            throw CLIError("the page \(path) cannot be mapped (\(String(cString: strerror(-error))))")
         }
         words = page.assumingMemoryBound(to: UInt64.self)
     }
     /// A page in memory alone; whoever has the descriptor can map it.
-    init(memoryFile: inout Int32) throws(BenchError) {
+    init(memoryFile: inout Int32) throws(CLIError) {
         guard let memory = trm_memory_file(Self.bytes, &memoryFile) else {
-            throw BenchError("there is no memory for a page (\(String(cString: strerror(-memoryFile))))")
+            throw CLIError("there is no memory for a page (\(String(cString: strerror(-memoryFile))))")
         }
         words = memory.assumingMemoryBound(to: UInt64.self)
     }
@@ -126,10 +127,4 @@ package final class BenchPage: @unchecked Sendable {
 
     package var latencies: LatencyRecorder { LatencyRecorder(words + Self.histogramWord) }
     package var latencyCounts: LatencyCounts { LatencyCounts(reading: words + Self.histogramWord) }
-}
-
-/// Why a measurement cannot be made, in one sentence.
-package struct BenchError: Error, Sendable, CustomStringConvertible {
-    package let description: String
-    package init(_ description: String) { self.description = description }
 }

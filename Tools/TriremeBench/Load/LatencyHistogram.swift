@@ -4,6 +4,7 @@
 // counts. HdrHistogram itself does not record here: its counts are an array of one process, and these words belong to two.
 import CTrireme
 import Histogram
+import TriremeTerminal
 
 /// Where a latency is counted: one bucket for each nanosecond up to 256, then 128 of equal width for each doubling, so a
 /// bucket is at most 0.8 % wide.

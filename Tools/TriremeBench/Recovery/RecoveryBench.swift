@@ -2,9 +2,11 @@
 import CTrireme
 import Foundation
 import Trireme
+import TriremeCLISupport
 import TriremeCore
 import TriremeRuntime
 import TriremeStorage
+import TriremeTerminal
 
 package struct RecoveryBench {
     package var directory: String
@@ -128,7 +130,7 @@ package struct RecoveryBench {
             ring.completions { device.complete(token: $0.token, result: $0.result) }
             while let completion = device.next() {
                 guard completion.result == bytes else {
-                    throw BenchError("a read of \(path) ended with \(completion.result)")
+                    throw CLIError("a read of \(path) ended with \(completion.result)")
                 }
                 done += 1
                 begin(Int(completion.token), on: &device)
@@ -183,7 +185,7 @@ package struct RecoveryBench {
             }
             while answered < count {
                 if client.poll({ _, _ in answered += 1 }) == 0 {
-                    if let failure = host.failure { throw BenchError(failure) }
+                    if let failure = host.failure { throw CLIError(failure) }
                     usleep(50)
                 }
             }

@@ -1,4 +1,5 @@
 // Everything that a run found, and the files it is written to.
+import TriremeTerminal
 
 package struct BenchReport: Sendable {
     package var result: BenchResult

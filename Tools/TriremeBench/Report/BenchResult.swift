@@ -1,5 +1,7 @@
 // What one load found: as JSON by the contract of `trireme bench`, and as a table.
 import Trireme
+import TriremeCLISupport
+import TriremeTerminal
 
 /// One second of a measurement.
 package struct BenchSecond: Sendable {
@@ -52,10 +54,10 @@ package struct BenchResult: Sendable {
         var json: JSON {
             guard case .object(var members) = facts.json else { return .null }
             members.append(
-                .init(name: "processorsBusy", value: .number(BenchResult.rounded(use.processors.busy, 3))))
+                .init(name: "processorsBusy", value: .number(Format.rounded(use.processors.busy, 3))))
             if let limits { members.append(.init(name: "limits", value: limits.json)) }
             if let multicastBytesPerSecond {
-                let gigabytes = BenchResult.rounded(multicastBytesPerSecond / 1e9, 4)
+                let gigabytes = Format.rounded(multicastBytesPerSecond / 1e9, 4)
                 members.append(.init(name: "multicastGigabytesPerSecond", value: .number(gigabytes)))
             }
             return .object(members)
@@ -135,27 +137,27 @@ package struct BenchResult: Sendable {
 
     var throughputJSON: JSON {
         .members([
-            "commandsPerSecond": .number(Self.rounded(commandsPerSecond, 1)),
-            "megabytesPerSecond": .number(Self.rounded(megabytesPerSecond, 3)),
+            "commandsPerSecond": .number(Format.rounded(commandsPerSecond, 1)),
+            "megabytesPerSecond": .number(Format.rounded(megabytesPerSecond, 3)),
         ])
     }
 
     private static func json(_ second: BenchSecond) -> JSON {
         .members([
-            "endSeconds": .number(rounded(second.endSeconds, 3)),
-            "commandsPerSecond": .number(rounded(second.commandsPerSecond, 1)),
-            "p50Microseconds": .number(rounded(second.p50Microseconds, 3)),
-            "p99Microseconds": .number(rounded(second.p99Microseconds, 3)),
+            "endSeconds": .number(Format.rounded(second.endSeconds, 3)),
+            "commandsPerSecond": .number(Format.rounded(second.commandsPerSecond, 1)),
+            "p50Microseconds": .number(Format.rounded(second.p50Microseconds, 3)),
+            "p99Microseconds": .number(Format.rounded(second.p99Microseconds, 3)),
         ])
     }
 
     private static func json(_ replica: Replica) -> JSON {
         .members([
             "id": .integer(replica.id),
-            "commandsPerSecond": .number(rounded(replica.commandsPerSecond, 1)),
+            "commandsPerSecond": .number(Format.rounded(replica.commandsPerSecond, 1)),
             "latencyMicroseconds": replica.percentiles.json,
             "isSequencer": .bool(replica.isSequencer),
-            "cpuSeconds": .number(rounded(replica.cpuSeconds, 3)),
+            "cpuSeconds": .number(Format.rounded(replica.cpuSeconds, 3)),
             "residentMebibytes": .number(mebibytes(replica.residentBytes)),
             "configuredMebibytes": .number(mebibytes(replica.configuredBytes)),
             "commitIndex": .unsigned(replica.commitIndex),
@@ -171,11 +173,11 @@ package struct BenchResult: Sendable {
             JSON.Member(name: "datagramsLost", value: .unsigned(datagramsLost)),
             JSON.Member(name: "repairedBytes", value: .unsigned(counters["repairedBytes"])),
             JSON.Member(
-                name: "syscallsPerThousandCommands", value: .number(Self.rounded(systemCallsPerThousandCommands, 4))),
+                name: "syscallsPerThousandCommands", value: .number(Format.rounded(systemCallsPerThousandCommands, 4))),
             JSON.Member(
                 name: "allocationsPerThousandCommands",
-                value: allocationsPerThousandCommands.map { .number(Self.rounded($0, 6)) } ?? .null),
-            JSON.Member(name: "longestGapMilliseconds", value: .number(Self.rounded(longestGapMilliseconds, 3))),
+                value: allocationsPerThousandCommands.map { .number(Format.rounded($0, 6)) } ?? .null),
+            JSON.Member(name: "longestGapMilliseconds", value: .number(Format.rounded(longestGapMilliseconds, 3))),
             JSON.Member(name: "commandsBehind", value: .unsigned(commandsBehind)),
         ]
         for (name, value) in counters.entries where !members.contains(where: { $0.name == name }) {
@@ -253,10 +255,5 @@ package struct BenchResult: Sendable {
         ]
     }
 
-    private static func mebibytes(_ bytes: UInt64) -> Double { rounded(Double(bytes) / 1_048_576, 2) }
-    static func rounded(_ value: Double, _ places: Int) -> Double {
-        var scale = 1.0
-        for _ in 0..<places { scale *= 10 }
-        return (value * scale).rounded() / scale
-    }
+    private static func mebibytes(_ bytes: UInt64) -> Double { Format.rounded(Double(bytes) / 1_048_576, 2) }
 }

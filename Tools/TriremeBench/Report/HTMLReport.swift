@@ -1,5 +1,7 @@
 // A run as one page: no file, font or script beside it, and readable wherever it is opened.
 import Glibc
+import TriremeCLISupport
+import TriremeTerminal
 
 package struct HTMLReport {
     private let report: BenchReport

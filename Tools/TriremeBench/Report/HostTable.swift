@@ -1,4 +1,5 @@
 // What each host of a run is, and what it could do, side by side.
+import TriremeTerminal
 
 struct HostTable {
     private let hosts: [BenchResult.Host]

@@ -1,5 +1,6 @@
 // What a run made of links whose rate is known: ordered goodput beside the most that such links allow.
 import Trireme
+import TriremeTerminal
 
 /// A link's rate, as tc(8) writes it.
 package struct LinkRate: Sendable, Equatable {

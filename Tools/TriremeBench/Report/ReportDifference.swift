@@ -2,6 +2,7 @@
 import FoundationEssentials
 import Glibc
 import TriremeRuntime
+import TriremeTerminal
 
 package struct ReportDifference {
     private let before: JSON
@@ -11,22 +12,22 @@ package struct ReportDifference {
     private static let leastChange = 0.2
     private static let countersShown = 15
 
-    /// - Throws: ``BenchError`` for a file that is no report of `trireme bench --json`.
-    package init(_ before: String, _ after: String) throws(BenchError) {
+    /// - Throws: ``CLIError`` for a file that is no report of `trireme bench --json`.
+    package init(_ before: String, _ after: String) throws(CLIError) {
         self.before = try Self.read(before)
         self.after = try Self.read(after)
     }
 
-    private static func read(_ path: String) throws(BenchError) -> JSON {
+    private static func read(_ path: String) throws(CLIError) -> JSON {
         let data: Data
         do {
             data = try Data(contentsOf: URL(filePath: path))
         } catch {
-            throw BenchError("\(path) cannot be read: name a file that trireme bench --json has written")
+            throw CLIError("\(path) cannot be read: name a file that trireme bench --json has written")
         }
         guard let report = try? JSONDecoder().decode(JSON.self, from: data),
             report["schema"] == .string("trireme-bench/1")
-        else { throw BenchError("\(path) is no report of trireme bench --json") }
+        else { throw CLIError("\(path) is no report of trireme bench --json") }
         return report
     }
 

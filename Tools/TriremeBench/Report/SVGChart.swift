@@ -1,5 +1,6 @@
 // A line chart as SVG, drawn with the page's style sheet: it has no colours of its own, so that light and dark both suit it.
 import Glibc
+import TriremeTerminal
 
 struct SVGChart {
     enum Scale {

@@ -1,4 +1,5 @@
 // The throughput-latency curve as a table.
+import TriremeTerminal
 
 package enum SweepTable {
     package static func lines(_ points: [SweepPoint]) -> [String] {
@@ -22,10 +23,10 @@ package enum SweepTable {
                 .members([
                     "fraction": .number(point.fraction),
                     "offeredCommandsPerSecond": .number(point.result.options.commandsPerSecond ?? 0),
-                    "commandsPerSecond": .number(BenchResult.rounded(point.result.commandsPerSecond, 1)),
+                    "commandsPerSecond": .number(Format.rounded(point.result.commandsPerSecond, 1)),
                     "keptUp": .bool(point.keptUp), "commandsBehind": .unsigned(point.result.commandsBehind),
                     "latencyMicroseconds": point.result.percentiles.json,
-                    "processorsUsed": .number(BenchResult.rounded(point.result.processorsUsed, 3)),
+                    "processorsUsed": .number(Format.rounded(point.result.processorsUsed, 3)),
                     "agreement": .bool(point.result.agrees),
                 ])
             })

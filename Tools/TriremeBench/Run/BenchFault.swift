@@ -1,5 +1,6 @@
 // What a run does to one replica while it measures: kill it, stop it in good order, or slow it down.
 import Glibc
+import TriremeTerminal
 
 package struct BenchFault: Sendable, Equatable {
     /// The raw values are the options' names.
@@ -22,14 +23,14 @@ package struct BenchFault: Sendable, Equatable {
     package var seconds: Double
 
     /// From an option's value: the victim, then "@" and the seconds. A replica may be slow from the start.
-    package init(_ kind: Kind, _ text: String) throws(BenchError) {
+    package init(_ kind: Kind, _ text: String) throws(CLIError) {
         self.kind = kind
         let parts = text.split(separator: "@", omittingEmptySubsequences: false)
         let endsReplica = kind == .kill || kind == .stop
         guard parts.count <= 2, let victim = Victim(rawValue: String(parts[0])),
             let seconds = parts.count == 2 ? Double(parts[1]) : endsReplica ? nil : 0, seconds >= 0
         else {
-            throw BenchError(
+            throw CLIError(
                 "--\(kind.rawValue) is \"\(text)\"; it must be sequencer@SECONDS or follower@SECONDS"
                     + (endsReplica ? "" : ", or either word alone"))
         }
@@ -37,23 +38,23 @@ package struct BenchFault: Sendable, Equatable {
         self.seconds = seconds
     }
 
-    func validate(_ options: BenchOptions) throws(BenchError) {
+    func validate(_ options: BenchOptions) throws(CLIError) {
         let name = "--" + kind.rawValue
         guard seconds < options.seconds else {
-            throw BenchError(
+            throw CLIError(
                 "\(name) comes \(seconds) s into a measurement of \(options.seconds) s: let it come earlier")
         }
         guard options.replicas > 1 else {
-            throw BenchError("\(name) needs --replicas of 2 or more: nobody would go on")
+            throw CLIError("\(name) needs --replicas of 2 or more: nobody would go on")
         }
         guard !options.sweep else {
-            throw BenchError("--sweep measures many rates with one cluster: leave \(name) out")
+            throw CLIError("--sweep measures many rates with one cluster: leave \(name) out")
         }
         guard kind == .kill || options.hosts == nil else {
-            throw BenchError("\(name) is of a run on this machine: leave it out, or --cluster")
+            throw CLIError("\(name) is of a run on this machine: leave it out, or --cluster")
         }
         guard kind != .slowDisk || options.durability == .disk else {
-            throw BenchError("--slow-disk needs a disk, and --durability is memory: leave one of the two out")
+            throw CLIError("--slow-disk needs a disk, and --durability is memory: leave one of the two out")
         }
     }
 

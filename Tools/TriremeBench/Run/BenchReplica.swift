@@ -4,6 +4,7 @@ import Glibc
 import Logging
 import Trireme
 import TriremeRuntime
+import TriremeTerminal
 
 package struct BenchReplica {
     package var configuration: Configuration
@@ -102,7 +103,7 @@ package struct BenchReplica {
                 complain("its client: \(error)")
             }
         }
-        guard worker.start() == 0 else { throw BenchError("the clients' thread could not be started") }
+        guard worker.start() == 0 else { throw CLIError("the clients' thread could not be started") }
         return worker
     }
 

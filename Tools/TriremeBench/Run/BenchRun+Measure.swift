@@ -2,7 +2,9 @@
 import CTrireme
 import Glibc
 import Trireme
+import TriremeCLISupport
 import TriremeRuntime
+import TriremeTerminal
 
 /// What all replicas had done up to a moment.
 private struct Sample {

@@ -1,4 +1,5 @@
 // The throughput-latency curve: open loops at parts of what the closed loop reached, with the same cluster.
+import TriremeTerminal
 
 /// One load of a sweep.
 package struct SweepPoint: Sendable {

@@ -2,7 +2,9 @@
 import CTrireme
 import Glibc
 import Trireme
+import TriremeCLISupport
 import TriremeRuntime
+import TriremeTerminal
 
 package final class BenchRun {
     /// Ctrl-C or the like.
@@ -70,10 +72,10 @@ package final class BenchRun {
             try options.validate(service)
             try start()
             let result = try measure(commandsPerSecond: options.commandsPerSecond)
-            guard result.agrees else { throw BenchError("the replicas' states differ, so the figures mean nothing") }
+            guard result.agrees else { throw CLIError("the replicas' states differ, so the figures mean nothing") }
             return result
         } catch is Interrupted {
-            throw BenchError("interrupted; everything was ended and removed")
+            throw CLIError("interrupted; everything was ended and removed")
         }
     }
     /// A line of progress.
@@ -249,7 +251,7 @@ package final class BenchRun {
     /// - Throws: when it does not within `seconds`.
     func wait(seconds: Double, for what: String, _ condition: () -> Bool) throws {
         guard try becomesTrue(within: seconds, condition) else {
-            throw BenchError("waited \(Int(seconds)) s for \(what), in vain\(standing)")
+            throw CLIError("waited \(Int(seconds)) s for \(what), in vain\(standing)")
         }
     }
 
@@ -284,7 +286,7 @@ package final class BenchRun {
     private func watch(milliseconds: Int) throws {
         if case .end = signals.wait(milliseconds: milliseconds) { throw Interrupted() }
         for replica in alive where !children[replica].isRunning {
-            throw BenchError("\(children[replica].name) \(children[replica].ending)")
+            throw CLIError("\(children[replica].name) \(children[replica].ending)")
         }
     }
 }

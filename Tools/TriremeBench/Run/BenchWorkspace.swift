@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeStorage
+import TriremeTerminal
 
 package struct BenchWorkspace {
     /// The cluster file and a directory for each replica.
@@ -17,7 +18,7 @@ package struct BenchWorkspace {
     /// - Parameters:
     ///   - parent: where the user wants it; `nil`: the first of the usual places that serves.
     ///   - isDurable: its replicas need a disk.
-    package init(parent: String?, isDurable: Bool, usualPlaces: [String] = usualPlaces) throws(BenchError) {
+    package init(parent: String?, isDurable: Bool, usualPlaces: [String] = usualPlaces) throws(CLIError) {
         let parents = parent.map { [$0] } ?? usualPlaces
         if let parent {
             if isDurable { try Self.requireDisk(parent) }
@@ -36,7 +37,7 @@ package struct BenchWorkspace {
         }
         guard let directory = made else {
             if inMemory == parents { try Self.requireDisk(parents[0]) }
-            throw BenchError(
+            throw CLIError(
                 "no directory for the replicas' files could be made in \(parents.joined(separator: ", ")) "
                     + "(\(String(cString: strerror(failure)))); give a writable one on a disk with --data")
         }
@@ -47,9 +48,9 @@ package struct BenchWorkspace {
     }
 
     /// Refuses a directory in memory for replicas that are measured with a disk.
-    package static func requireDisk(_ directory: String) throws(BenchError) {
+    package static func requireDisk(_ directory: String) throws(CLIError) {
         guard let found = FileSystem.inMemory(beneath: directory) else { return }
-        throw BenchError(
+        throw CLIError(
             "\(directory) lies in memory (\(found)), and durable replicas need a disk: name a directory on one with --data"
         )
     }
@@ -75,13 +76,13 @@ package struct BenchWorkspace {
     /// Refuses to begin what the disk has no room for: the logs, and two snapshots of a replica at most.
     package static func checkRoom(
         _ directory: String, _ configuration: Configuration, replicas: Int, stateBytes: Int
-    ) throws(BenchError) {
+    ) throws(CLIError) {
         guard configuration.durability == .disk else { return }
         let log = UInt64(configuration.segmentMebibytes * configuration.segments) << 20
         let needed = UInt64(replicas) * (log + 2 * UInt64(stateBytes))
         var free: UInt64 = 0
         guard trm_free_bytes(directory, &free) == 0, free < needed else { return }
-        throw BenchError(
+        throw CLIError(
             "\(directory) has \(free >> 20) MiB left on its disk; \(replicas) replicas need "
                 + "\(needed >> 20) MiB: free some, or choose another disk with --data")
     }

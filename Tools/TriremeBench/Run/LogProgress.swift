@@ -3,6 +3,7 @@ import CTrireme
 import FoundationEssentials
 import Glibc
 import Trireme
+import TriremeTerminal
 
 struct LogProgress {
     private let bytes: Int

@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import Trireme
+import TriremeTerminal
 
 /// Namespaces PREFIX0, PREFIX1, … as `ip netns` names them.
 package struct NetworkNamespaces: Sendable, Equatable {
@@ -11,40 +12,40 @@ package struct NetworkNamespaces: Sendable, Equatable {
     package func path(_ replica: Int) -> String { "/run/netns/\(prefix)\(replica)" }
 
     /// Moves the calling thread, and those it starts later, into a namespace.
-    package static func enter(_ path: String) throws(BenchError) {
+    package static func enter(_ path: String) throws(CLIError) {
         var message = [CChar](repeating: 0, count: 512)
         guard trm_network_namespace_enter(path, &message, message.count) == 0 else {
-            throw BenchError(text(message))
+            throw CLIError(text(message))
         }
     }
 
     /// The address that each replica's interface has in its namespace.
-    func addresses(of interface: String, replicas: Int) throws(BenchError) -> [String] {
+    func addresses(of interface: String, replicas: Int) throws(CLIError) -> [String] {
         let home = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC)
         guard home >= 0 else {
-            throw BenchError("/proc/self/ns/net cannot be opened (\(String(cString: strerror(errno)))): mount /proc")
+            throw CLIError("/proc/self/ns/net cannot be opened (\(String(cString: strerror(errno)))): mount /proc")
         }
         defer { close(home) }
         var addresses: [String] = []
         for replica in 0..<replicas {
             try Self.enter(path(replica))
-            let found = Result { () throws(BenchError) in try Self.address(of: interface) }
+            let found = Result { () throws(CLIError) in try Self.address(of: interface) }
             try Self.enter("/proc/self/fd/\(home)")
-            do throws(BenchError) {
+            do throws(CLIError) {
                 addresses.append(try found.get())
             } catch {
-                throw BenchError("\(path(replica)): \(error)")
+                throw CLIError("\(path(replica)): \(error)")
             }
         }
         return addresses
     }
 
     /// The address that an interface has in the namespace of this thread.
-    static func address(of interface: String) throws(BenchError) -> String {
+    static func address(of interface: String) throws(CLIError) -> String {
         var message = [CChar](repeating: 0, count: 512)
         var found = trm_interface()
         guard trm_interface_find(interface, &found, &message, message.count) == 0 else {
-            throw BenchError(text(message))
+            throw CLIError(text(message))
         }
         return IPv4.description(found.address)
     }

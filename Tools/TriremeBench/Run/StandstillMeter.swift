@@ -2,6 +2,7 @@
 import CTrireme
 import FoundationEssentials
 import Glibc
+import TriremeTerminal
 
 /// What a measurement has to bear, whatever runs in it.
 package struct MachineStandstill: Codable, Sendable, Equatable {

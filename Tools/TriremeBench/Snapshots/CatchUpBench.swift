@@ -3,6 +3,7 @@ import CTrireme
 import Foundation
 import Trireme
 import TriremeRuntime
+import TriremeTerminal
 
 package struct CatchUpBench {
     package var options: StateOptions
@@ -95,7 +96,7 @@ package struct CatchUpBench {
                     let lag = Int64(donors[0]["executedSlot"] ?? 0) - Int64(late["executedSlot"] ?? 0)
                     return late["snapshotsInstalled"] ?? 0 > 0 && late["isStranded"] == 0 && lag < 256
                 })
-        } catch let error as BenchError {
+        } catch let error as CLIError {
             say("\(error)")
             isReached = false
         }

@@ -3,6 +3,7 @@ import CTrireme
 import Foundation
 import Trireme
 import TriremeRuntime
+import TriremeTerminal
 
 package struct SnapshotBench {
     package var options: StateOptions

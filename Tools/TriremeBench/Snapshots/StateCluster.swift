@@ -2,8 +2,10 @@
 import CTrireme
 import Foundation
 import Trireme
+import TriremeCLISupport
 import TriremeRuntime
 import TriremeStorage
+import TriremeTerminal
 import TriremeTransport
 
 /// How large the state is, and the load.
@@ -120,9 +122,9 @@ package final class StateCluster {
     package func wait(seconds: Double, for what: String, _ condition: () throws -> Bool) throws {
         let end = trm_monotonic_nanoseconds() + UInt64(seconds * 1e9)
         while try !condition() {
-            for host in hosts { if let failure = host?.failure { throw BenchError(failure) } }
+            for host in hosts { if let failure = host?.failure { throw CLIError(failure) } }
             guard trm_monotonic_nanoseconds() < end else {
-                throw BenchError("waited \(Int(seconds)) s for \(what), in vain")
+                throw CLIError("waited \(Int(seconds)) s for \(what), in vain")
             }
             usleep(5_000)
         }

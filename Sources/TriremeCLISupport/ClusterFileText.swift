@@ -1,0 +1,112 @@
+// A configuration as the cluster file that `--config` reads.
+import Glibc
+import Trireme
+import TriremeTerminal
+
+package enum ClusterFileText {
+    package static func json(_ configuration: Configuration) -> JSON {
+        var members: [JSON] = []
+        for member in configuration.members {
+            var parts = [
+                JSON.Member(name: "id", value: .integer(member.id)),
+                JSON.Member(name: "address", value: .string(member.address)),
+            ]
+            if let port = member.respPort { parts.append(JSON.Member(name: "respPort", value: .integer(Int(port)))) }
+            if let former = member.formerAddress {
+                parts.append(JSON.Member(name: "formerAddress", value: .string(former)))
+            }
+            for (name, address) in [
+                ("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress), ("site", member.site),
+            ] {
+                if let address { parts.append(JSON.Member(name: name, value: .string(address))) }
+            }
+            members.append(.object(parts))
+        }
+        var all: [JSON.Member] = [
+            .init(name: "clusterID", value: .string("\(configuration.clusterID)")),
+            .init(name: "members", value: .array(members)),
+            .init(name: "interface", value: .string(configuration.interface)),
+            .init(
+                name: "group",
+                value: .members([
+                    "address": .string(configuration.group.address), "port": .integer(Int(configuration.group.port)),
+                ])),
+            .init(name: "durability", value: .string(configuration.durability.rawValue)),
+            .init(
+                name: "log",
+                value: .members([
+                    "segmentMebibytes": .integer(configuration.segmentMebibytes),
+                    "segments": .integer(configuration.segments),
+                ])),
+            .init(name: "batchBytes", value: .integer(configuration.batchBytes)),
+            .init(name: "sealAfterMicroseconds", value: .integer(configuration.sealAfterMicroseconds)),
+            .init(name: "refuseAfterMilliseconds", value: .integer(configuration.refuseAfterMilliseconds)),
+            .init(name: "catchUpPercent", value: .integer(configuration.catchUpPercent)),
+        ]
+        if configuration.way != .multicast {
+            all.append(.init(name: "dissemination", value: .string(configuration.way.rawValue)))
+        }
+        if let mtu = configuration.mtu { all.append(.init(name: "mtu", value: .integer(mtu))) }
+        if configuration.io != .automatic {
+            all.append(.init(name: "io", value: .string(configuration.io.rawValue)))
+        }
+        if configuration.ordering != .classic {
+            all.append(.init(name: "ordering", value: .string(configuration.ordering.rawValue)))
+        }
+        if configuration.sequencer != .anywhere {
+            all.append(.init(name: "sequencer", value: .string(configuration.sequencer.word)))
+        }
+        if configuration.timeouts != Configuration.Timeouts() {
+            all.append(.init(name: "timeouts", value: json(configuration.timeouts)))
+        }
+        if configuration.waitsForSlowMembers { all.append(.init(name: "waitForSlowMembers", value: .bool(true))) }
+        if configuration.partitions != 1 {
+            all.append(.init(name: "partitions", value: .integer(configuration.partitions)))
+        }
+        if configuration.execution != .automatic {
+            all.append(.init(name: "execution", value: .string(configuration.execution.rawValue)))
+        }
+        if let gathers = configuration.gathersVotes {
+            all.append(.init(name: "gatherVotes", value: .bool(gathers)))
+        }
+        if configuration.announcedMembers != 0 {
+            all.append(.init(name: "announcedMembers", value: .integer(configuration.announcedMembers)))
+        }
+        if let window = configuration.windowBatches {
+            all.append(.init(name: "windowBatches", value: .integer(window)))
+        }
+        if let poll = configuration.pollMicroseconds {
+            all.append(.init(name: "pollMicroseconds", value: .integer(poll)))
+        }
+        if let level = configuration.level { all.append(.init(name: "level", value: .integer(level))) }
+        if configuration.allowSingleCopy { all.append(.init(name: "allowSingleCopy", value: .bool(true))) }
+        if configuration.allowMemoryFileSystem {
+            all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
+        }
+        if let quorums = configuration.quorums {
+            all.append(.init(name: "quorums", value: quorums.json))
+        }
+        return .object(all)
+    }
+
+    private static func json(_ timeouts: Configuration.Timeouts) -> JSON {
+        let bounds = [
+            ("suspicionMinMilliseconds", timeouts.suspicionMinMilliseconds),
+            ("suspicionMaxMilliseconds", timeouts.suspicionMaxMilliseconds),
+            ("electionMaxMilliseconds", timeouts.electionMaxMilliseconds),
+        ]
+        return .object(bounds.compactMap { name, value in value.map { .init(name: name, value: .integer($0)) } })
+    }
+
+    /// Writes a new file; one that is there stays, and is an error.
+    package static func write(_ configuration: Configuration, to path: String) throws {
+        guard let file = fopen(path, "wxe") else {
+            throw CLIError("\(path) cannot be written (\(String(cString: strerror(errno))))")
+        }
+        let text = json(configuration).text + "\n"
+        let written = fputs(text, file)
+        guard fclose(file) == 0, written >= 0 else {
+            throw CLIError("\(path) could not be written whole (\(String(cString: strerror(errno))))")
+        }
+    }
+}

@@ -1,0 +1,9 @@
+// Settings that options take by their names.
+import ArgumentParser
+import Trireme
+
+extension Configuration.Durability: ExpressibleByArgument {}
+extension Configuration.Way: ExpressibleByArgument {}
+extension Configuration.IO: ExpressibleByArgument {}
+extension Configuration.Execution: ExpressibleByArgument {}
+extension Configuration.Ordering: ExpressibleByArgument {}

@@ -1,0 +1,209 @@
+// What a replica tells at its admin address: for Prometheus, for a load balancer, for scripts and for people.
+import CTrireme
+import FoundationEssentials
+import Glibc
+import Synchronization
+import Trireme
+import TriremeCLISupport
+import TriremeRuntime
+import TriremeService
+import TriremeTerminal
+
+/// Answers from before the replica has started until after it has ended.
+final class AdminSite: Sendable {
+    private struct State {
+        var host: ReplicaHost?
+        var samples: [LiveSample] = []
+        /// The last look at the other members, or the one under way: however many browsers ask, they are asked once a second.
+        var others: Task<[Int: JSON], Never>?
+        var othersAskedAt: UInt64 = 0
+    }
+    private static let samplesKept = 6
+    private static let askNanoseconds: UInt64 = 800_000_000
+
+    private let configuration: Configuration
+    private let replica: Int
+    private let directory: String
+    let events = EventLog()
+    private let state = Mutex(State())
+
+    init(_ configuration: Configuration, replica: Int, directory: String) {
+        self.configuration = configuration
+        self.replica = replica
+        self.directory = directory
+    }
+
+    /// From now on there are latencies, too.
+    func attach(_ host: ReplicaHost) { state.withLock { $0.host = host } }
+
+    func answer(_ path: String) async -> AdminAnswer? {
+        switch path {
+        case "/": AdminAnswer(type: "text/html; charset=utf-8", body: PackageResources.page_html)
+        case "/page.css":
+            AdminAnswer(type: "text/css; charset=utf-8", body: Array(HTMLStyle.text.utf8) + PackageResources.page_css)
+        case "/page.js": AdminAnswer(type: "text/javascript; charset=utf-8", body: PackageResources.page_js)
+        case "/metrics":
+            AdminAnswer(type: "text/plain; version=0.0.4; charset=utf-8", body: Array(MetricFamily.text(metrics).utf8))
+        case "/healthz": health
+        case "/readyz": readiness
+        case "/status": .json(status.text + "\n")
+        case "/cluster": .json(await cluster().text + "\n")
+        default: nil
+        }
+    }
+
+    // MARK: One word
+
+    private var health: AdminAnswer {
+        guard let host = state.withLock({ $0.host }), host.hasEnded else { return .text("ok\n") }
+        return .text("the replica has ended: \(host.failure ?? "it was told to")\n", status: 503)
+    }
+    private var readiness: AdminAnswer {
+        guard let report else { return .text("\(starting)\n", status: 503) }
+        return report.readiness == .ready ? .text("ready\n") : .text("\(report.reason)\n", status: 503)
+    }
+
+    /// `nil` until the replica has started. The counters page may still be that of the process before.
+    private var report: ReplicaReport? { state.withLock { $0.host }?.board.report }
+    private var starting: String {
+        guard let report = page?.report, report.readiness == .starting else { return "it is starting" }
+        return "it is starting; "
+            + StartProgress(readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes).sentence
+    }
+
+    // MARK: Figures
+
+    private var page: Status.Page? { try? Status.Page(name: nil, path: directory) }
+
+    private var metrics: [MetricFamily] {
+        let families = state.withLock { $0.host }?.metrics ?? []
+        let labels = [
+            MetricFamily.Label("version", TriremeVersion.text),
+            MetricFamily.Label("cluster", "\(configuration.clusterID)"), MetricFamily.Label("replica", "\(replica)"),
+        ]
+        return [
+            MetricFamily(
+                name: "trireme_info", help: "Which replica this is, and its program.", kind: .gauge,
+                samples: [.init(labels: labels, value: 1)]),
+            MetricFamily(
+                name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
+                samples: [.init(value: report?.readiness == .ready ? 1 : 0)]),
+        ] + families
+    }
+
+    /// Called once a second.
+    func sample() {
+        guard let host = state.withLock({ $0.host }), let page else { return }
+        let sample = LiveSample(
+            nanoseconds: trm_monotonic_nanoseconds(),
+            counters: Dictionary(page.entries.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first }),
+            answers: host.answerTimes, disk: host.diskTimes)
+        state.withLock { state in
+            state.samples.append(sample)
+            if state.samples.count > Self.samplesKept { state.samples.removeFirst() }
+        }
+    }
+
+    private var status: JSON {
+        guard let report, let page else {
+            return .members(["replica": .integer(replica), "isReady": .bool(false), "reason": .string(starting)])
+        }
+        let samples = state.withLock { $0.samples }
+        var live = LiveFigures()
+        if let first = samples.first, let last = samples.last { live = LiveFigures(from: first, to: last) }
+        guard case .object(var members) = Status.json(page) else { return .null }
+        members.insert(.init(name: "replica", value: .integer(replica)), at: 0)
+        // Where the disk has no room for the counters page, the replica serves all the same.
+        let news = Dictionary(
+            ReportText.json(report).map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first })
+        for place in members.indices { members[place].value = news[members[place].name] ?? members[place].value }
+        members += [
+            .init(name: "executedCommandsPerSecond", value: Self.rounded(live.executedPerSecond)),
+            .init(name: "ownCommandsPerSecond", value: Self.rounded(live.ownPerSecond)),
+            .init(name: "answerMicroseconds", value: Self.percentiles(live.answers)),
+            .init(name: "diskMicroseconds", value: Self.percentiles(live.disk)),
+            .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),
+            .init(name: "binds", value: .string(live.binds(report))),
+            .init(name: "refused", value: .array(refusals(page))),
+            .init(name: "warnings", value: .array(Status.warnings([page]).map(JSON.string))),
+            .init(name: "events", value: .array(events.events.map(\.json))),
+        ]
+        return .object(members)
+    }
+    private func refusals(_ page: Status.Page) -> [JSON] {
+        MetricFamily.refusals(page.entries).map {
+            .members(["reason": .string($0.sentence), "count": .unsigned($0.count)])
+        }
+    }
+    private static func rounded(_ value: Double) -> JSON { .number(value.rounded()) }
+    private static func percentiles(_ counts: TimeBuckets.Counts) -> JSON {
+        func value(_ fraction: Double) -> JSON {
+            counts.nanoseconds(at: fraction).map { .number(($0 / 10).rounded() / 100) } ?? .null
+        }
+        return .members(["p50": value(0.5), "p99": value(0.99)])
+    }
+
+    // MARK: All members
+
+    private func cluster() async -> JSON {
+        let mine = status
+        let others = await askOthers()
+        let report = report
+        let members = configuration.members.map { member -> JSON in
+            let status = member.id == replica ? mine : others[member.id] ?? .null
+            let isHeard = report?.members.indices.contains(member.id) == true && report!.members[member.id].isHeard
+            return .members([
+                "id": .integer(member.id), "page": address(member).map { .string("http://\($0)") } ?? .null,
+                "reason": .string(Self.reason(member, isHeard: isHeard)), "status": status,
+            ])
+        }
+        return .members([
+            "clusterID": .string("\(configuration.clusterID)"), "replica": .integer(replica),
+            "survival": .string(
+                state.withLock { $0.host }?.survival
+                    ?? "This replica is starting, and does not know yet how the others fare."),
+            "members": .array(members),
+        ])
+    }
+    /// Why there is no status of a member.
+    private static func reason(_ member: Configuration.Member, isHeard: Bool) -> String {
+        guard isHeard else { return "silent: this replica does not hear it" }
+        return member.adminAddress == nil
+            ? "heard; it has no adminAddress in the cluster's file" : "heard, but its admin address does not answer"
+    }
+    /// Where the others find a member's page: its own word counts more than this replica's file. One that listens everywhere is asked at the address that it has as a member.
+    private func address(_ member: Configuration.Member) -> HostPort? {
+        let host = state.withLock { $0.host }
+        guard let address = host?.adminAddress(of: member.id) ?? member.adminAddress.flatMap(HostPort.init) else {
+            return nil
+        }
+        let present = host.map { IPv4.description($0.board.report.members[member.id].address) } ?? member.address
+        return address.address == 0 ? HostPort("\(present):\(address.port)") : address
+    }
+
+    private func askOthers() async -> [Int: JSON] {
+        let now = trm_monotonic_nanoseconds()
+        let asked = state.withLock { state in
+            if let others = state.others, now - state.othersAskedAt < Self.askNanoseconds { return others }
+            let others = Task { await askOthersNow() }
+            state.others = others
+            state.othersAskedAt = now
+            return others
+        }
+        return await asked.value
+    }
+    private func askOthersNow() async -> [Int: JSON] {
+        await withTaskGroup(of: (Int, JSON?).self) { group in
+            for member in configuration.members where member.id != replica {
+                guard let address = address(member) else { continue }
+                group.addTask {
+                    let body = await AdminClient.get("/status", from: address)
+                    return (member.id, body.flatMap { try? JSONDecoder().decode(JSON.self, from: Data($0)) })
+                }
+            }
+            var found: [Int: JSON] = [:]
+            for await (id, status) in group { found[id] = status }
+            return found
+        }
+    }
+}

@@ -1,0 +1,100 @@
+// `trireme member`: who belongs to a cluster, how far each is, and who orders.
+import ArgumentParser
+import Glibc
+import Trireme
+import TriremeCLISupport
+import TriremeRuntime
+import TriremeTerminal
+
+struct Member: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract:
+            "Show the members of a cluster, give one's place to another machine, have another one order, or replace one's state.",
+        discussion: "Asks a running replica through a socket in its data directory, as the user who runs it.",
+        subcommands: [
+            MemberList.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
+            MemberResync.self, MemberOkToStop.self,
+        ])
+}
+
+struct RunningReplica: ParsableArguments {
+    @Option(help: ArgumentHelp("The data directory of a running replica.", valueName: "dir"))
+    var data: String
+
+    func ask(_ request: String) throws -> String {
+        try ask(request) { answer, _ in answer }
+    }
+    func ask<Value>(_ request: String, rest: (String, Int32) throws -> Value) throws -> Value {
+        try ControlSocket.ask(
+            request, in: data,
+            absent:
+                "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
+            rest: rest)
+    }
+    func page() throws -> Status.Page { try Status.Page(name: nil, path: data) }
+}
+
+struct MemberList: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list", abstract: "Show each member, how far it is, and which failures the quorums still survive.")
+
+    @OptionGroup var replica: RunningReplica
+
+    func run() throws {
+        do {
+            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            let survival = try replica.ask("survival")
+            for line in Status.reportLines([try replica.page()]) { Terminal.say(line) }
+            for line in try replica.ask("changes").split(separator: "\t") { Terminal.say(String(line)) }
+            Terminal.say(survival)
+        } catch {
+            throw fail("member list", error)
+        }
+    }
+}
+
+struct MemberReadmit: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "readmit",
+        abstract: "Let a replica take part again whose disk has forgotten what it had promised or voted for.",
+        discussion: """
+            Replicas do so by themselves, once the members that vote are a quorum. One waits for this command if its disk has forgotten something twice \
+            within a day, or if readmit is manual in the cluster's file. Check its disk first.
+            """)
+
+    @OptionGroup var replica: RunningReplica
+
+    func run() throws {
+        do { Terminal.say(try replica.ask("readmit")) } catch { throw fail("member readmit", error) }
+    }
+}
+
+struct MemberHandOver: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "hand-over",
+        abstract: "Have another member order, as before the sequencer's machine is worked on.",
+        discussion: "Ask the replica that orders; trireme member list says which one that is.")
+
+    @OptionGroup var replica: RunningReplica
+    @Option(help: ArgumentHelp("Who takes over (default: the member that is least behind).", valueName: "id"))
+    var to: Int?
+    private static let patienceMilliseconds = 5_000
+
+    func run() throws {
+        do {
+            let chosen = try replica.ask("hand-over" + (to.map { " \($0)" } ?? ""))
+            for _ in 0..<Self.patienceMilliseconds / 10 {
+                // During an election a report still names the former sequencer.
+                if let report = try replica.page().report, let sequencer = report.sequencer, sequencer != report.me {
+                    return Terminal.say("replica \(sequencer) orders now")
+                }
+                usleep(10_000)
+            }
+            throw CLIError(
+                "replica \(chosen) did not take over: it may be too far behind, or hear too few members; try another one with --to"
+            )
+        } catch {
+            throw fail("member hand-over", error)
+        }
+    }
+}

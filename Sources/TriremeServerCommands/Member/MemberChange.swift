@@ -1,0 +1,137 @@
+// `trireme member replace` and `trireme member move`: who the members are, and where they are reached.
+import ArgumentParser
+import Glibc
+import Trireme
+import TriremeCLISupport
+import TriremeTerminal
+
+struct MemberReplace: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "replace", abstract: "Give a member's place to another machine.",
+        discussion: """
+            Ask any other member. From then on all refuse the former machine's data directory, and they reach the new one at its address. Start \
+            that one with an empty directory and --join.
+
+            A machine that has lost its disk and keeps its address needs no such command: start it with --join.
+            """)
+
+    @Argument(help: ArgumentHelp("The member whose place it is.", valueName: "id"))
+    var member: Int
+    @Option(
+        help: ArgumentHelp(
+            "IPv4 address or host name of the new machine (default: that of the former one).", valueName: "address"))
+    var address: String?
+    @OptionGroup var change: ChangeOptions
+
+    func run() throws {
+        try change.run("replace", member, address) {
+            Terminal.say(
+                "Member \(member) was replaced: all others refuse its former data directory from now on.\n\nStart the new machine, with "
+                    + (address.map { "members[\(member)].address \"\($0)\" in its copy of the cluster's file, and " }
+                        ?? "")
+                    + "an empty directory:\n\n    trireme serve --config cluster.json --replica \(member) --data DIR --join"
+            )
+        }
+    }
+}
+
+struct MemberMove: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "move", abstract: "Tell all members the new address of one that keeps its data directory.",
+        discussion: """
+            Stop the member, carry its directory to the new machine, and start it there with its new address in its copy of the cluster's file. \
+            Ask any other member.
+            """)
+
+    @Argument(help: ArgumentHelp("The member that moves.", valueName: "id"))
+    var member: Int
+    @Option(help: ArgumentHelp("Its new IPv4 address or host name.", valueName: "address"))
+    var address: String
+    @OptionGroup var change: ChangeOptions
+
+    func run() throws {
+        try change.run("move", member, address) {
+            Terminal.say("All members reach member \(member) at \(address) from now on.")
+        }
+    }
+}
+
+/// What both commands do: check, perhaps ask, change, and say for certain how it has ended.
+struct ChangeOptions: ParsableArguments {
+    private static let unknownCode: Int32 = 2
+
+    @OptionGroup var replica: RunningReplica
+    @Flag(help: "Say what would happen and what the cluster survives then, and change nothing.")
+    var dryRun = false
+    @Flag(
+        help: "Do not ask, and do not refuse a healthy member, a shared address or a quorum that seems to be missing.")
+    var force = false
+
+    func run(_ verb: String, _ member: Int, _ address: String?, tellDone: () -> Void) throws {
+        do {
+            if let address, address.isEmpty || address == "-" || address.contains(where: \.isWhitespace) {
+                throw CLIError(
+                    "--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed")
+            }
+            let request = "\(verb) \(member) \(address ?? "-") \(force ? "force" : "-")"
+            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            let plan = try replica.ask("plan \(request)").split(separator: " ", maxSplits: 1).map(String.init)
+            guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
+            let verdict = MemberChangePlan.Verdict(rawValue: plan[0])
+            guard verdict != .holds, !dryRun else { return Terminal.say(plan[1]) }
+            if verdict == .asks, isatty(STDIN_FILENO) == 1 {
+                Terminal.write("\(plan[1])\nGo on? [y/N] ", to: STDERR_FILENO)
+                guard ["y", "yes"].contains(readLine()?.lowercased()) else { throw CLIError("nothing was changed") }
+            }
+            let signals = SignalWatch()
+            let ticket = try replica.ask("change \(request)")
+            if ticket != "holds" { try wait(for: ticket, signals) }
+            tellDone()
+        } catch {
+            throw fail("member \(verb)", error, code: error is Unknown ? Self.unknownCode : 1)
+        }
+    }
+
+    private struct Unknown: Error, CustomStringConvertible { let description: String }
+
+    /// Ctrl-C withdraws the change.
+    private func wait(for ticket: String, _ signals: SignalWatch) throws {
+        while true {
+            let question = signals.wait(milliseconds: 20) == .none ? "changed" : "withdraw"
+            let answer: String
+            do { answer = try replica.ask("\(question) \(ticket)") } catch {
+                throw Unknown(
+                    description:
+                        "\(error); the change may still take effect: repeat it with --dry-run, which says whether it holds"
+                )
+            }
+            let words = answer.split(separator: " ", maxSplits: 1).map(String.init)
+            switch words[0] {
+            case "yes": return
+            case "failed": throw CLIError(words[1])
+            case "unknown": throw Unknown(description: words[1])
+            default: continue
+            }
+        }
+    }
+}
+
+struct MemberOkToStop: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "ok-to-stop",
+        abstract: "Say by the exit code whether the others elect and decide without a member: 0 if they do.")
+
+    @Argument(help: ArgumentHelp("The member that is to be stopped.", valueName: "id"))
+    var member: Int
+    @OptionGroup var replica: RunningReplica
+
+    func run() throws {
+        do {
+            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            _ = try replica.ask("ok-to-stop \(member)")
+            Terminal.say("The others go on without member \(member).")
+        } catch {
+            throw fail("member ok-to-stop", error)
+        }
+    }
+}

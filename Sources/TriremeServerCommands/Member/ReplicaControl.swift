@@ -1,0 +1,145 @@
+// The socket in a running replica's directory: `trireme member` and `trireme backup` ask through it. It opens no network port.
+import Dispatch
+import Glibc
+import Trireme
+import TriremeCore
+import TriremeRuntime
+import TriremeStorage
+import TriremeTerminal
+
+final class ReplicaControl {
+    /// `nil` where there can be none: the replica runs without it.
+    private let socket: ControlSocket?
+    private let host: ReplicaHost
+    private let configuration: Configuration
+    private var changes = Tickets<SeatErrand>()
+    private var barriers = Tickets<BarrierErrand>()
+    private var images = Tickets<ImageErrand>()
+
+    init(_ host: ReplicaHost, _ configuration: Configuration, directory: String) {
+        self.host = host
+        self.configuration = configuration
+        do {
+            socket = try ControlSocket(in: directory)
+        } catch {
+            Terminal.complain("trireme serve: trireme member and trireme backup cannot reach this replica: \(error)")
+            socket = nil
+        }
+    }
+
+    /// Answers a request that comes within so long.
+    func serve(milliseconds: Int32) {
+        images.dropOld()
+        guard let socket else {
+            usleep(UInt32(milliseconds) * 1_000)
+            return
+        }
+        func words(_ request: String) -> [String] { request.split(separator: " ").map(String.init) }
+        socket.serve(milliseconds: milliseconds) {
+            try answer(words($0))
+        } follow: {
+            let request = words($0)
+            if request.count == 2, request[0] == "image-bytes" { sendImage(request[1], to: $1) }
+        }
+    }
+
+    /// On another thread, since the reader sets the pace.
+    private func sendImage(_ ticket: String, to connection: Int32) {
+        guard let image = images.remove(ticket)?.image else { return }
+        let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
+        DispatchQueue.global().async {
+            // The reader notices a backup that ends early.
+            _ = try? Backup.write(image, to: .stream(kept, name: "the control socket")) { _, _ in true }
+            close(kept)
+        }
+    }
+
+    private func answer(_ words: [String]) throws -> String {
+        let report = host.board.report
+        func yes(_ holds: Bool) -> String { holds ? "yes" : "no" }
+        switch words.first {
+        case "survival": return host.survival
+        case "ok-to-stop" where words.count == 2:
+            if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw CLIError(refusal) }
+            return "yes"
+        case "barrier":
+            try host.checkBackupSource()
+            return barriers.add(host.beginBarrier())
+        case "barrier-passed" where words.count == 2: return yes(try host.hasPassed(barriers.find(words[1])))
+        case "snapshot":
+            try host.checkBackupSource()
+            return configuration.durability == .disk
+                ? "\(host.askForSnapshot())" : "image " + images.add(try host.beginImage())
+        case "snapshot-taken" where words.count == 2: return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max))
+        case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
+        case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
+        case "readmit":
+            guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
+            host.allowReadmission()
+            return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
+        case "resync":
+            let before = try host.beginResync(from: words.count > 1 ? Int(words[1]) ?? -1 : nil)
+            return "\(before.done) \(before.givenUp)"
+        case "resynced" where words.count == 3:
+            var before = Resync.Counts()
+            (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
+            return try host.hasResynced(since: before) ? "yes" : "no"
+        case "plan" where words.count == 5, "change" where words.count == 5:
+            let change = try host.seatChange(
+                Int(words[2]) ?? -1, address: words[3] == "-" ? nil : words[3], keepsData: words[1] == "move")
+            let force = words[4] == "force"
+            do {
+                guard words[0] == "plan" else {
+                    return try host.begin(change, force: force).map { changes.add($0) } ?? "holds"
+                }
+                let plan = try host.plan(change, force: force)
+                return "\(plan.verdict.rawValue) \(plan.sentence)"
+            } catch {
+                guard words[0] == "plan", error.code == .outcomeUnknown else { throw error }
+                return "unknown \(error)"
+            }
+        case "changed" where words.count == 2, "withdraw" where words.count == 2:
+            let errand = try changes.find(words[1])
+            if words[0] == "withdraw" { errand.withdraw() }
+            do { return yes(try host.isDone(errand)) } catch {
+                return "\(error.code == .outcomeUnknown ? "unknown" : "failed") \(error)"
+            }
+        case "changes": return report.members.indices.map { place(of: $0, report) }.joined(separator: "\t")
+        case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, report))"
+        default: throw CLIError("\"\(words.joined(separator: " "))\" is not understood by this program")
+        }
+    }
+
+    private func place(of id: Int, _ report: ReplicaReport) -> String {
+        let (member, entry) = (report.members[id], configuration.members[id].address)
+        guard member.address != 0 else { return "Member \(id) has no address: this machine cannot look up \(entry)." }
+        let address = IPv4.description(member.address)
+        let isChanged = member.seat.address != 0 || (IPv4.parse(entry) ?? member.address) != member.address
+        return "Member \(id) " + (isChanged ? "is reached at \(address)" : "is at \(address)")
+            + (entry == address ? "" : " (the cluster's file says \(entry))")
+            + (member.awaitsSuccessor ? "; it was replaced, and its new machine has not started." : ".")
+    }
+
+    /// Returns who was asked to take the order over.
+    private func handOver(to wanted: Int?, _ report: ReplicaReport) throws -> Int {
+        guard report.role == .sequencer else {
+            throw CLIError(
+                "this replica does not order"
+                    + (report.sequencer.map { ": replica \($0) does, so ask there" } ?? ", and nobody does at present"))
+        }
+        let others = report.members.indices.filter { $0 != report.me && report.members[$0].isHeard }
+        if let wanted, !others.contains(wanted) {
+            throw CLIError(
+                report.members.indices.contains(wanted) && wanted != report.me
+                    ? "replica \(wanted) is not heard, so it cannot order"
+                    : "\(wanted) is no other member; there are \(others.map(String.init).joined(separator: ", "))")
+        }
+        func rank(_ id: Int) -> (Int, UInt64) {
+            (report.members[id].isSlow || report.members[id].isDeaf ? 1 : 0, report.members[id].slotsBehind)
+        }
+        guard let chosen = wanted ?? others.min(by: { rank($0) < rank($1) })
+        else { throw CLIError("no other replica is heard, so nobody can take over") }
+        host.handOver(to: chosen)
+        return chosen
+    }
+}

@@ -1,0 +1,227 @@
+// `trireme serve`: one replica with the key-value service, until it is told to end.
+import ArgumentParser
+import CTrireme
+import Dispatch
+import Glibc
+import Logging
+import Trireme
+import TriremeCLISupport
+import TriremeCore
+import TriremeRuntime
+import TriremeService
+import TriremeTerminal
+import TriremeTuning
+
+struct Serve: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Run one replica with the key-value service.",
+        discussion: """
+            Answers RESP2 and RESP3 (redis-cli, redis-benchmark, any Redis client) at the address and respPort that the cluster file \
+            gives this member, each command after it was executed in order. Ends on Ctrl-C or SIGTERM. `trireme status DIR` \
+            shows what it does.
+
+            Use --format for the first start of a new member, and repeat an interrupted first start with it. Never use it for a \
+            member that has run before: a replica that has lost its directory has also forgotten its votes. Start that one once with \
+            --join: it fetches the state from the others, and its votes count once they have readmitted it. Without \
+            either an empty directory is refused.
+            """)
+
+    @Option(help: ArgumentHelp("The cluster's JSON file, the same at every replica.", valueName: "file"))
+    var config: String
+    @Option(help: ArgumentHelp("Which member this is.", valueName: "id"))
+    var replica: Int
+    @Option(help: ArgumentHelp("This replica's directory.", valueName: "dir"))
+    var data: String
+    @Flag(help: "Prepare an absent or empty directory for a new replica.")
+    var format = false
+    @Flag(
+        help: "Prepare an absent or empty directory for a member that has run before and lost its data, or its machine."
+    )
+    var join = false
+    @Option(
+        help: ArgumentHelp(
+            "Where the reactor runs and how it idles: \(Profiles.names), or a JSON file (default: by the number of processors).",
+            valueName: "name|file"))
+    var placement: String?
+    @Flag(
+        name: .customLong("skip-lost"),
+        help: "Of a cluster of one replica: go on without commands that its disk has lost.")
+    var skipLost = false
+    @Option(help: .hidden)
+    var parent: Int32?
+    /// Whoever started it says where it answers.
+    @Flag(help: .hidden)
+    var quiet = false
+
+    func run() throws {
+        let signals = SignalWatch()
+        // A replica started by `trireme cluster` does not outlive it.
+        if let parent, trm_end_with_parent(parent, SIGTERM) != 0 { throw ExitCode(1) }
+        do {
+            try serve(signals)
+        } catch {
+            throw fail("serve: replica \(replica)", error)
+        }
+    }
+
+    func validate() throws {
+        guard !format || !join else {
+            throw ValidationError(
+                "--format is for a member that has never run, --join for one that has: give one of them")
+        }
+    }
+
+    private func serve(_ signals: SignalWatch) throws {
+        var configuration = try ClusterFile.load(config)
+        configuration.skipsLostCommands = skipLost
+        configuration.onDivergence = .refuse
+        // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
+        if let level = configuration.level, level < 7 { configuration.offeredVersion = 2 }
+        guard configuration.members.indices.contains(replica) else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "--replica is \(replica); the members in \(config) are 0 to \(configuration.members.count - 1)")
+        }
+        var member = configuration.members[replica]
+        guard let port = member.respPort else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "\(config): members.\(replica).respPort is missing; serve needs the TCP port for this replica's clients"
+            )
+        }
+        warn(configuration)
+        let placement = try chosenPlacement(&configuration)
+        let manager = ServiceManager.ofThisProcess
+        var logger = Logger(label: "trireme")
+        if quiet { logger.logLevel = .warning }
+        let admin = try startAdmin(configuration, &logger)
+        defer { admin?.server.stop() }
+        var watch = StartWatch(replica: replica, manager: manager, isQuiet: quiet)
+        let figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
+        let host: ReplicaHost
+        do {
+            host = try ReplicaHost.start(
+                configuration, replica: replica, dataDirectory: data, format: format, joins: join,
+                machine: .keyValue(configuration, figures), load: nil, countersPath: data + "/counters",
+                placement: placement, logger: logger, goesOn: { watch.goesOn($0, signals) })
+        } catch {
+            guard watch.isEnded, error.code == .stopped else { throw error }
+            if !quiet { Terminal.say("replica \(replica) was told to end while it started; nothing is lost") }
+            return
+        }
+        defer { host.stop() }
+        admin?.site.attach(host)
+        member.address = IPv4.description(host.board.report.members[replica].address)
+        guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
+        var settings = RespConfiguration()
+        settings.figures = figures
+        settings.agreedTime = { host.agreedTime }
+        settings.information = { [configuration, replica] in
+            [
+                ("cluster", "\(configuration.clusterID)"), ("replica", "\(replica)"),
+                ("durability", configuration.durability.rawValue),
+            ]
+        }
+        let provider = ReplicaSinks(
+            clients, commandBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
+        let server = try blocking { [settings, logger, member] in
+            do {
+                return try await RespServer(
+                    host: member.address, port: Int(port), provider: provider, configuration: settings, logger: logger)
+            } catch {
+                throw TriremeError(
+                    .network,
+                    "RESP cannot listen at \(member.address):\(port): \(error); free the port, or change respPort in \(config)",
+                    cause: error)
+            }
+        }
+        defer { blocking { await server.stop() } }
+        // Not before clients can connect. Whoever waits for this unit may then use it.
+        tell(manager.ready(status: "replica \(replica) serves RESP at \(member.address):\(server.port)"))
+        defer { tell(manager.stopping()) }
+        if !quiet { Terminal.say("replica \(replica) pid \(getpid()) resp \(member.address):\(server.port)") }
+        let control = ReplicaControl(host, configuration, directory: data)
+        while signals.wait(milliseconds: 0) == .none {
+            control.serve(milliseconds: 100)
+            if let failure = host.failure { throw TriremeError(.stopped, failure) }
+        }
+        blocking {
+            await host.letGo(milliseconds: 1_000)
+            // On a busy machine a client may stand still for a while between an answer and its next command.
+            await server.retire(idleMilliseconds: 250, milliseconds: 2_000)
+        }
+    }
+
+    /// Where the cluster's file gives this member an address for it.
+    private func startAdmin(
+        _ configuration: Configuration, _ logger: inout Logger
+    ) throws -> (site: AdminSite, server: ReplicaAdmin)? {
+        guard let address = configuration.members[replica].adminAddress.flatMap(HostPort.init) else { return nil }
+        let site = AdminSite(configuration, replica: replica, directory: data)
+        guard let server = try ReplicaAdmin.start(site, at: address, mustListen: !quiet) else { return nil }
+        logger = site.events.listening(to: logger)
+        return (site, server)
+    }
+
+    private func chosenPlacement(_ configuration: inout Configuration) throws -> Placement? {
+        guard let placement else { return nil }
+        let processors = Placement.processors
+        let wanted = try Profile.find(placement).placement
+        let chosen = try Placement(wanted, processors: processors, node: { Int(trm_cpu_node(Int32($0))) })
+        if let execution = wanted.execution.flatMap({ Configuration.Execution(rawValue: $0.rawValue) }) {
+            configuration.execution = execution
+        }
+        tell(chosen.warning(processors: processors, quota: ContainerLimits.here.processors))
+        return chosen
+    }
+
+    /// Something that is no reason to end.
+    private func tell(_ sentence: String?) {
+        if let sentence { Terminal.complain("trireme serve: \(sentence)") }
+    }
+
+    /// What an operator should know before trusting it.
+    private func warn(_ configuration: Configuration) {
+        if configuration.interface != "lo" {
+            Terminal.complain(
+                "trireme serve: datagrams are neither encrypted nor authenticated: whoever can send on \(configuration.interface) can pretend to be a "
+                    + "member; keep everybody else off that network")
+        }
+        guard configuration.durability == .memory else { return }
+        Terminal.complain(
+            format
+                ? "trireme serve: durability is memory: acknowledged commands are in the memory of a quorum of replicas and on no disk; if all of these replicas end, the commands are lost"
+                : "trireme serve: durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember)"
+        )
+    }
+}
+
+/// Runs asynchronous work to its end on other threads while the main thread waits.
+func blocking<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value {
+    let done = DispatchSemaphore(value: 0)
+    let box = ResultBox<Value>()
+    Task.detached {
+        do {
+            box.result = .success(try await body())
+        } catch {
+            box.result = .failure(error)
+        }
+        done.signal()
+    }
+    done.wait()
+    return try box.result!.get()
+}
+
+func blocking(_ body: @escaping @Sendable () async -> Void) {
+    let done = DispatchSemaphore(value: 0)
+    Task.detached {
+        await body()
+        done.signal()
+    }
+    done.wait()
+}
+
+/// Written before the semaphore is signalled, read after.
+private final class ResultBox<Value>: @unchecked Sendable {
+    var result: Result<Value, any Error>?
+}

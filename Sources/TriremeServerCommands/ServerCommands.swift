@@ -1,0 +1,12 @@
+// The subcommands that this module adds to `trireme`, in the order of its help.
+import ArgumentParser
+
+package enum ServerCommands {
+    /// Those that run replicas, talk to them, or prepare their data directories.
+    package static let operating: [any ParsableCommand.Type] = [
+        Serve.self, Cluster.self, Status.self, Member.self, BackupCommand.self, RestoreCommand.self,
+        RecoverCommand.self,
+    ]
+    /// Those that only read files and compute.
+    package static let inspecting: [any ParsableCommand.Type] = [LogCommand.self, QuorumsCommand.self]
+}

@@ -1,0 +1,35 @@
+// What `trireme status` says of datagrams that name a member and do not come from its address.
+import CTrireme
+import Trireme
+import TriremeRuntime
+import TriremeTerminal
+
+extension Status {
+    static func strangerWarnings(_ page: Page) -> [String] {
+        StrangerWarning.line(page.subject, { page[$0] }, now: trm_realtime_nanoseconds()).map { [$0] } ?? []
+    }
+}
+
+package enum StrangerWarning {
+    /// Later it is no warning any more: what was behind it has been mended.
+    private static let seconds: UInt64 = 600
+
+    /// - Parameters:
+    ///   - subject: whose counters they are, as a sentence begins.
+    ///   - now: in nanoseconds since 1970.
+    package static func line(_ subject: String, _ counter: (String) -> UInt64, now: UInt64) -> String? {
+        let address = counter("strangerAddress")
+        let ago = (now - min(now, counter("strangerHeardNanoseconds"))) / 1_000_000_000
+        guard address != 0, ago < seconds else { return nil }
+        let member = Int(clamping: counter("strangerMember"))
+        return
+            "\(subject) drops datagrams that \(text(address)) sends as replica \(member), whose address is another one "
+            + "(\(Format.grouped(counter("droppedAddress"))) so far, the last \(ago) s ago). "
+            + StrangerAdvice.meaning(of: member)
+    }
+
+    /// The counter `strangerAddress` as people write it.
+    static func text(_ address: UInt64) -> String {
+        address == 0 ? "none" : IPv4.description(UInt32(truncatingIfNeeded: address))
+    }
+}

@@ -1,0 +1,33 @@
+// `trireme status --watch`: how the replicas fare, written anew each second.
+import Glibc
+import TriremeRuntime
+import TriremeTerminal
+
+extension Status {
+    func showForEver() throws {
+        // In a file or a pipe one picture follows the other.
+        let isTerminal = isatty(STDOUT_FILENO) == 1
+        var earlier: [String: UInt64] = [:]
+        while true {
+            var lines: [String]
+            do {
+                let pages = try Self.pages(in: directory)
+                lines = Self.reportLines(pages) + Self.warnings(pages)
+                if pages.isEmpty { lines = ["no replica has run here yet"] }
+                for page in pages {
+                    let executed = page["executedCommands"]
+                    if let before = earlier[page.subject], before <= executed, page.reader.isLive {
+                        lines.append("\(page.subject) executes \(Format.grouped(executed - before)) commands/s")
+                    }
+                    earlier[page.subject] = executed
+                }
+            } catch let error as CountersPageError {
+                lines = [error.description]
+            }
+            let text = lines.joined(separator: "\n") + "\n"
+            // From the upper left corner, and nothing of before below it.
+            Terminal.write(isTerminal ? "\u{1B}[H\u{1B}[2J" + text : text + "\n", to: STDOUT_FILENO)
+            sleep(1)
+        }
+    }
+}

@@ -1,0 +1,183 @@
+// `trireme status`: what a running replica counts, read from the page that it keeps in its directory.
+import ArgumentParser
+import CTrireme
+import Glibc
+import Trireme
+import TriremeCLISupport
+import TriremeCore
+import TriremeRuntime
+import TriremeTerminal
+
+struct Status: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Show whether a replica serves its clients, who orders, and its counters.",
+        discussion: """
+            DIR is a replica's directory (serve --data), or that of a local cluster (cluster --data). The first lines say whether \
+            the replica serves its clients, or why not, who orders, and how the other members look from there. Then come its \
+            counters; a replica that has ended leaves its last ones. For a replica that runs, the last table says what the stages \
+            of its turns did since the start. --json has all of this.
+            """)
+
+    @Argument(help: ArgumentHelp("A replica's or a cluster's directory.", valueName: "dir"))
+    var directory = ""
+    @Flag(help: "Say what each counter means.")
+    var explain = false
+    @Flag(help: "Print JSON.")
+    var json = false
+    @Flag(
+        help:
+            "Show only the first lines. The exit code is 0 when the replica, or every replica of a cluster, is ready, else 1."
+    )
+    var ready = false
+    @Flag(help: "Show the first lines and update them each second, until Ctrl-C.")
+    var watch = false
+
+    func validate() throws {
+        if directory.isEmpty && !explain {
+            throw ValidationError("a replica's or a cluster's directory is missing: trireme status DIR")
+        }
+        if watch && (json || ready) {
+            throw ValidationError("--watch is for people and never ends: take it out, or --json and --ready")
+        }
+    }
+
+    func run() throws {
+        if explain {
+            for (name, sentence) in CounterRow.explanations { Terminal.say("\(name): \(sentence)") }
+            return
+        }
+        do {
+            if watch { try showForEver() }
+            let pages = try Self.pages(in: directory)
+            if ready && !json {
+                for line in Self.reportLines(pages) { Terminal.say(line) }
+            } else if json {
+                let all = pages.map(Self.json)
+                Terminal.say((all.count == 1 && pages[0].name == nil ? all[0] : .array(all)).text)
+            } else {
+                for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
+                for line in Self.lines(pages) { Terminal.say(line) }
+                for line in Self.warnings(pages) { Terminal.say(line) }
+                for line in Self.stageLines(pages, now: trm_realtime_nanoseconds()) { Terminal.say(line) }
+            }
+            guard ready, pages.isEmpty || pages.contains(where: { $0.report?.readiness != .ready }) else { return }
+            throw ExitCode(1)
+        } catch let code as ExitCode {
+            throw code
+        } catch {
+            throw fail("status", error)
+        }
+    }
+
+    struct Page {
+        /// In a sentence.
+        var subject: String { name.map { "replica \($0)" } ?? "this replica" }
+        subscript(counter: String) -> UInt64 { entries.first { $0.name == counter }?.value ?? 0 }
+        /// The replica's directory within a cluster's; `nil` when it was named itself.
+        var name: String?
+        var reader: CountersReader
+        var entries: [(name: String, value: UInt64)]
+        let isLive: Bool
+        let isHung: Bool
+        let stuck: StuckCall?
+
+        init(name: String?, path: String) throws(CountersPageError) {
+            self.name = name
+            reader = try CountersReader(path: path + "/counters")
+            // Before the values are read, or those of an ended process could pass for its successor's.
+            isLive = reader.isLive
+            isHung = reader.isHung()
+            stuck = CallNotes.stuckCall(in: path)
+            entries = reader.entries
+        }
+    }
+
+    static func pages(in directory: String) throws -> [Page] {
+        if access(directory + "/counters", F_OK) == 0 || access(directory + "/cluster.json", F_OK) != 0 {
+            return [try Page(name: nil, path: directory)]
+        }
+        return try (0..<15).filter { access("\(directory)/\($0)/counters", F_OK) == 0 }
+            .map { try Page(name: "\($0)", path: "\(directory)/\($0)") }
+    }
+
+    private static func text(_ name: String, _ value: UInt64) -> String {
+        switch name {
+        case "stateHash": Format.hex(value)
+        case "strangerAddress": StrangerWarning.text(value)
+        default: Format.grouped(value)
+        }
+    }
+
+    static func reportLines(_ pages: [Page]) -> [String] {
+        pages.flatMap { page in
+            guard let report = page.report else { return [String]() }
+            return ReportText.lines(page.subject, report) + (executionLine(page).map { ["  " + $0] } ?? [])
+        }
+    }
+    /// `nil` where the program that wrote the page does not say, or has ended.
+    private static func executionLine(_ page: Page) -> String? {
+        let partitions = Int(page["partitions"])
+        guard partitions > 0, page.report?.readiness != .ended, page.report?.readiness != .starting else { return nil }
+        var line =
+            "execution is "
+            + ExecutionChoice.describe(partitions: partitions, threads: Int(page["executionThreads"]))
+        let timed = page["timedCommands"]
+        if timed > 0 {
+            let nanoseconds = Double(page["executionNanoseconds"]) / Double(timed)
+            line += "; a command takes \(Format.duration(microseconds: nanoseconds / 1_000))"
+        }
+        return line
+    }
+
+    static func lines(_ pages: [Page]) -> [String] {
+        guard let first = pages.first else { return ["no replica has run here yet"] }
+        var rows = [["replica"] + pages.map { $0.name ?? "" }]
+        rows.append(["process"] + pages.map { $0.reader.isLive ? "\($0.reader.processID)" : "ended" })
+        for entry in first.entries
+        where !StageTable.isOfStages(entry.name) && !ReplicaReport.holds(entry.name) {
+            rows.append(
+                [entry.name]
+                    + pages.map { page in
+                        // Replicas of two programs do not count the same things.
+                        page.entries.first { $0.name == entry.name }.map { text(entry.name, $0.value) } ?? ""
+                    })
+        }
+        if first.name == nil { rows.removeFirst() }
+        let width = rows.map { $0[0].count }.max() ?? 0
+        let names = rows.map { $0[0] + String(repeating: " ", count: width - $0[0].count) }
+        return zip(names, Format.table(rows.map { Array($0.dropFirst()) })).map { $0 + "  " + $1 }
+    }
+
+    /// What an operator has to act upon, one sentence each.
+    static func warnings(_ pages: [Page]) -> [String] {
+        pages.flatMap { damageWarnings($0) + strangerWarnings($0) }
+    }
+
+    /// A table for each replica that runs, with rates over all of its life.
+    static func stageLines(_ pages: [Page], now: UInt64) -> [String] {
+        pages.filter { $0.reader.isLive && now > $0.reader.startNanoseconds }.flatMap { page -> [String] in
+            let seconds = Double(now - page.reader.startNanoseconds) / 1e9
+            let table = StageTable(Counted(page.entries)).lines(seconds: seconds)
+            guard !table.isEmpty else { return [] }
+            let name = page.name.map { "replica \($0), " } ?? ""
+            return ["", "\(name)\(Format.significant(seconds)) s:"] + table
+        }
+    }
+
+    static func json(_ page: Page) -> JSON {
+        var members: [JSON.Member] = []
+        if let name = page.name { members.append(.init(name: "replica", value: .integer(Int(name) ?? 0))) }
+        members.append(.init(name: "processID", value: .integer(Int(page.reader.processID))))
+        members.append(.init(name: "isLive", value: .bool(page.reader.isLive)))
+        members.append(.init(name: "startNanoseconds", value: .unsigned(page.reader.startNanoseconds)))
+        if let report = page.report { members += ReportText.json(report) }
+        for entry in page.entries where !ReplicaReport.holds(entry.name) {
+            let isNumber = entry.name != "stateHash" && entry.name != "strangerAddress"
+            members.append(
+                .init(
+                    name: entry.name, value: isNumber ? .unsigned(entry.value) : .string(text(entry.name, entry.value)))
+            )
+        }
+        return .object(members)
+    }
+}
