@@ -23,6 +23,8 @@ bench "light load in memory" --rate 2000 --durability memory
 # One allocation for each of the replicas' reports would make 150.
 grep -Eq '"allocationsPerThousandCommands": [0-4]?[0-9][.,]' "$WORK/result.json" \
     || die "replicas allocate under a light load: $(grep allocationsPer "$WORK/result.json")"
+# Only the benchmark's replicas count. A binary that defined malloc would make every server do so.
+! grep -qw malloc <(nm --dynamic --defined-only "$TRIREME") || die "the binary has a malloc of its own"
 bench "one lane" --lanes one --durability memory
 bench "key-value" --service kv
 bench "clients in threads" --clients threads --durability memory

@@ -3,6 +3,8 @@ import Glibc
 import Testing
 
 @Suite struct AllocationTests {
+    init() { trm_count_allocations() }
+
     /// Every way to the heap is counted, by the thread that goes it and for the process; giving back is not.
     @Test func everyAllocationIsCounted() {
         guard trm_allocations() != .max else { return }  // Under a sanitizer nothing is.
@@ -30,6 +32,7 @@ import Testing
             _ = posix_memalign(&memory, 4_096, 100)
             return memory
         }
+        counted("inside the C library") { UnsafeMutableRawPointer(getcwd(nil, 4_096)) }
         let before = trm_thread_allocations()
         free(nil)
         #expect(trm_thread_allocations() == before)

@@ -26,6 +26,7 @@ struct BenchReplicaCommand: ParsableCommand {
 
     func run() throws {
         guard let service = BenchServices.named(service, Labour(steps: labour)) else { throw ExitCode(2) }
+        trm_count_allocations()
         do {
             var replica = BenchReplica(
                 configuration: try ClusterFile.load(config), replica: replica, dataDirectory: data, pagePath: page,

@@ -1,19 +1,21 @@
-// Counts this program's heap allocations, so that "nothing is allocated in steady state" is a figure and no promise.
+// Counts this process's heap allocations, so that "nothing is allocated in steady state" is a figure and no promise.
 //
-// Linking this target puts malloc and its relatives in front of the C library's: each adds one to a word of the calling
-// thread's and goes on to the C library. That is about a nanosecond an allocation; freeing costs nothing. Only the command
-// line links it: a service that embeds Trireme keeps the allocator it has.
+// Linking this target changes nothing: a process keeps its allocator until it calls trm_count_allocations. Only the
+// benchmark's replicas do, so `trireme serve` calls malloc directly although it is the same binary.
 #ifndef TRM_ALLOCATIONS_H
 #define TRM_ALLOCATIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
-/// Allocations of all threads since the start. UINT64_MAX where nothing is counted: under a sanitizer, which brings an
-/// allocator of its own, and on C libraries other than glibc.
+/// From now on, each call of malloc and its relatives, by the binary or by a library that is loaded by now, adds one to a
+/// counter of the calling thread. That costs about a nanosecond; freeing costs nothing. Further calls do nothing.
+void trm_count_allocations(void);
+
+/// Allocations of all threads since trm_count_allocations. UINT64_MAX where nothing is counted: before that call, under a
+/// sanitizer, and anywhere but with glibc on x86-64 or arm64.
 uint64_t trm_allocations(void);
 
-/// Those of the calling thread, as long as the process has had no more than 64 threads.
+/// Those of the calling thread, as long as no more than 64 threads have allocated.
 uint64_t trm_thread_allocations(void);
 
 #endif

@@ -119,7 +119,7 @@ package final class BenchPage: @unchecked Sendable {
         set { self[word: 25] = newValue }
     }
 
-    /// Heap allocations of the replica's process since its start; `UInt64.max`: they are not counted.
+    /// Heap allocations of the replica's process so far; `UInt64.max`: they are not counted.
     package var allocations: UInt64 {
         get { self[word: 32] }
         set { self[word: 32] = newValue }
