@@ -33,7 +33,7 @@ CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 -include Benchmarks/benchmarks.mk
 -include Tuning/install.mk
 
-.PHONY: help setup test-setup build bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs-check tables fresh-machine-test numa-test mutants mutants-check clean
+.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs-check tables fresh-machine-test numa-test mutants mutants-check clean
 
 help:
 	@sed -n '2,5s/^# *//p' Makefile
@@ -48,11 +48,15 @@ test-setup:
 build: setup
 	swift build -c release --product trireme
 
+# `trireme simulate` and `trireme explore` exec a second executable beside trireme.
+simulator: build
+	swift build -c release --product trireme-simulator
+
 bench: build
 	$(BINARY) bench $(ARGS)
 
 # The first seeds of each mix are among the unit tests.
-simulate: build
+simulate: simulator
 	$(BINARY) simulate --seed 61 --seeds $(SEEDS)
 	$(BINARY) simulate --seed 61 --seeds $(WIDE_SEEDS) --mix wide
 	$(BINARY) simulate --seed 151 --seeds $(MIXED_SEEDS) --mix mixed
@@ -64,12 +68,12 @@ simulate: build
 	$(BINARY) simulate --seed 13 --seeds $(DISCORDANT_SEEDS) --mix discordant
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
-search: build
+search: simulator
 	$(BINARY) simulate --crash-points
 	$(BINARY) simulate --link-sets
 
 # Every interleaving of the configurations of docs/TESTING.md: some minutes, one thread.
-explore: build
+explore: simulator
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 3 --crashes 0 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1 --gather
@@ -88,7 +92,7 @@ explore: build
 	$(BINARY) explore --replicas 3 --quorums 3,1,2 --candidacies 2 --crashes 0 --batches 1 --announce 1 --states 5000000
 
 # Random walks through the explorer's model, on all cores: make walks SECONDS=3600 [SEED=N]. A minute goes through every combination.
-walks: build
+walks: simulator
 	$(BINARY) explore --seconds $(or $(SECONDS),600) --seed $(or $(SEED),1)
 
 # The long forms of tests, then new seeds on all cores for HOURS or SECONDS (600); those that fail are added to the corpus, which make test
@@ -160,7 +164,7 @@ embedding-test: test-setup
 	Tests/Embedding/run
 
 # The files of Tuning under the tools that read them; sets nothing.
-tuning-test: build test-setup
+tuning-test: simulator test-setup
 	Tests/Tuning/check.sh
 
 # Formatting and plain mistakes, in every language of the tree.
@@ -177,11 +181,11 @@ lint: test-setup
 	  -I Sources/CTrireme/include -I Sources/CTrireme Sources/CTrireme Tests/CTriremeTests
 
 # The files, commands, options, counters and settings that the documents name.
-docs-check: build test-setup
+docs-check: simulator test-setup
 	Tests/names-in-docs.py
 
 # The tables of docs/tables, made anew.
-tables: build
+tables: simulator
 	{ sed '/^| /,$$d' docs/tables/delays.md; $(BINARY) simulate --delays; } >.build/table && cp .build/table docs/tables/delays.md
 	{ sed '/^| /,$$d' docs/tables/quorums.md; $(BINARY) quorums --table; } >.build/table && cp .build/table docs/tables/quorums.md
 

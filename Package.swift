@@ -19,6 +19,7 @@ let package = Package(
         .library(name: "Trireme", targets: ["Trireme"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
         .executable(name: "trireme", targets: ["TriremeCLI"]),
+        .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
     ],
     traits: [
@@ -87,9 +88,8 @@ let package = Package(
         .executableTarget(
             name: "TriremeCLI",
             dependencies: [
-                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeCore",
-                "TriremeExplorer", "TriremeRuntime", "TriremeServerCommands", "TriremeService", "TriremeSimulator",
-                "TriremeTerminal", "TriremeTuning",
+                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeRuntime",
+                "TriremeServerCommands", "TriremeService", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
             ], swiftSettings: settings),
 
@@ -120,6 +120,13 @@ let package = Package(
                 "CTrireme", "Trireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
             ],
             path: "Tools/TriremeSimulator", swiftSettings: settings),
+        .executableTarget(
+            name: "TriremeSimulatorCLI",
+            dependencies: [
+                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExplorer", "TriremeRuntime",
+                "TriremeSimulator", "TriremeTerminal",
+                program("ArgumentParser", "swift-argument-parser"),
+            ], path: "Tools/TriremeSimulatorCLI", swiftSettings: settings),
         .target(name: "TriremeTuning", path: "Tools/TriremeTuning", swiftSettings: settings),
 
         // Tests, and what only they use.
@@ -181,6 +188,8 @@ let package = Package(
             name: "TriremeSimulatorTests",
             dependencies: ["TriremeCore", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
             resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
+        .testTarget(
+            name: "TriremeSimulatorCLITests", dependencies: ["TriremeSimulatorCLI"], swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeTuningTests", dependencies: ["TriremeCore", "TriremeTransport", "TriremeTuning"],
             swiftSettings: unoptimized),

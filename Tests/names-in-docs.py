@@ -2,7 +2,7 @@
 """Checks that everything the documents name exists: links and headings, make targets, commands of trireme and their options, files,
 counters, settings and symbols. Prints each name that does not, and exits with 1 if there is one.
 
-    Tests/names-in-docs.py [BINARY]      default: .build/release/trireme (make build)
+    Tests/names-in-docs.py [BINARY]      default: .build/release/trireme (make simulator)
 
 A name in backticks has to be declared in the code, and `Type.member` has to be declared in that type. Comments, local variables and
 words within strings declare nothing. Settings and JSON keys are found as strings that consist of one name. A name of other
@@ -209,8 +209,12 @@ def problems(page: str, line: str, options: Options, targets: set[str], declarat
 
 def main() -> int:
     binary = sys.argv[1] if len(sys.argv) > 1 else str(ROOT / ".build/release/trireme")
-    help_text = subprocess.run([binary, "--experimental-dump-help"], stdout=subprocess.PIPE, text=True, check=True).stdout
-    options, targets, declarations = commands(json.loads(help_text)["command"]), make_targets(), Declarations()
+    options: Options = {}
+    # The second one knows the options of simulate and explore.
+    for executable in (binary, pathlib.Path(binary).resolve().with_name("trireme-simulator")):
+        help_text = subprocess.run([executable, "--experimental-dump-help"], stdout=subprocess.PIPE, text=True, check=True).stdout
+        options.update(commands(json.loads(help_text)["command"]))
+    targets, declarations = make_targets(), Declarations()
     pages = tracked("*.md")
     found = [
         f"{page}:{number}: {problem}"

@@ -1,6 +1,6 @@
 # Installing on hosts that have no Swift toolchain. Included by the top Makefile.
-#   make install [PREFIX=/usr/local] [DESTDIR=DIR]   builds and installs the binary, its unit, and the host's settings to choose from
-#   make static                                      builds that binary only; then `sudo make install` needs no toolchain
+#   make install [PREFIX=/usr/local] [DESTDIR=DIR]   builds and installs the binaries, the unit, and the host's settings to choose from
+#   make static                                      builds the binaries only; then `sudo make install` needs no toolchain
 #   make uninstall [PREFIX=…] [DESTDIR=…]            removes what was installed
 #   make install-test                                installs on an empty Debian host, up to three replicas that serve (root, mmdebstrap)
 
@@ -8,6 +8,7 @@ PREFIX ?= /usr/local
 # A build of its own: other flags would build everything in .build anew.
 STATIC_BUILD := .build/install
 STATIC_BINARY := $(STATIC_BUILD)/trireme
+STATIC_OPTIONS := -c release --static-swift-stdlib --scratch-path $(STATIC_BUILD) -Xlinker -L$(CURDIR)/$(STATIC_BUILD)/lib
 INSTALL := PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' Tuning/install.sh
 
 .PHONY: install static uninstall install-check install-test
@@ -26,7 +27,7 @@ install-test: $(STATIC_BINARY)
 	Tests/Install/run
 
 # The linker takes liburing, libnuma and libsodium from the first folder that has them, and this one has no shared ones. Function names stay in the
-# binary: crash reports and profilers show them.
+# binary: crash reports and profilers show them. trireme is written last, so it is up to date only if trireme-simulator is too.
 $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	@./run install bench
 	@mkdir -p $(STATIC_BUILD)/lib
@@ -35,5 +36,7 @@ $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 		if [ -e "$$file" ]; then ln -sf "$$file" $(STATIC_BUILD)/lib/; \
 		else echo "install: there is no lib$$library.a here, so hosts will need the shared lib$$library"; fi; \
 	done
-	swift build -c release --product trireme --static-swift-stdlib --scratch-path $(STATIC_BUILD) -Xlinker -L$(CURDIR)/$(STATIC_BUILD)/lib
+	swift build $(STATIC_OPTIONS) --product trireme
+	swift build $(STATIC_OPTIONS) --product trireme-simulator
+	strip --strip-debug -o $@-simulator $(STATIC_BUILD)/release/trireme-simulator
 	strip --strip-debug -o $@ $(STATIC_BUILD)/release/trireme

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Puts Trireme's files where a host looks for them, and takes them away again. Called by `make install` and `make uninstall`.
 #   Tuning/install.sh check            whether the folder can be written, before anything is built
-#   Tuning/install.sh install BINARY
+#   Tuning/install.sh install BINARY   with the trireme-simulator beside it
 #   Tuning/install.sh uninstall        removes what install has put there, and nothing else
 # Variables:
 #   PREFIX    the folder on the host (/usr/local)
@@ -40,6 +40,7 @@ check() {
 install_files() {
     local file
     install -D -m 755 "$1" "$TO/bin/trireme"
+    install -D -m 755 "$2" "$TO/bin/trireme-simulator"
     install -D -m 644 "$TUNING/sysusers.d/trireme.conf" "$TO/lib/sysusers.d/trireme.conf"
     for file in "${UNITS[@]}"; do
         install -D -m 644 "$TUNING/systemd/$file" "$TO/lib/systemd/system/$file"
@@ -56,7 +57,7 @@ install_files() {
 
 uninstall_files() {
     local file
-    rm -f "$TO/bin/trireme" "$TO/lib/sysusers.d/trireme.conf"
+    rm -f "$TO/bin/trireme" "$TO/bin/trireme-simulator" "$TO/lib/sysusers.d/trireme.conf"
     for file in "${UNITS[@]}"; do rm -f "$TO/lib/systemd/system/$file"; done
     while read -r file; do rm -f "$SHARE/$file"; done < <(shared)
     # A file that somebody has added stays, and so does its folder.
@@ -68,8 +69,10 @@ case ${1:-} in
     check) check install ;;
     install)
         [ -x "${2:-}" ] || die "the binary \"${2:-}\" is missing: make static builds it"
+        simulator=$(dirname "$2")/trireme-simulator
+        [ -x "$simulator" ] || die "the binary \"$simulator\" is missing: make static builds it"
         check install
-        install_files "$2"
+        install_files "$2" "$simulator"
         ;;
     uninstall)
         check uninstall

@@ -10,8 +10,15 @@ package struct TriremeCommand: ParsableCommand {
         abstract: "State machine replication over multicast: measure it, run it, look into it.",
         version: TriremeVersion.text,
         subcommands: [Bench.self, BenchCores.self, BenchRecovery.self, BenchSnapshot.self, BenchCatchUp.self]
-            + ServerCommands.operating + [Simulate.self, Explore.self] + ServerCommands.inspecting
+            + ServerCommands.operating + SimulatorExecutable.subcommands + ServerCommands.inspecting
             + [Tune.self, BenchDaemonCommand.self, Keygen.self, BenchReplicaCommand.self, BenchReceiverCommand.self])
 
     package init() {}
+
+    package static func main() {
+        let arguments = Array(CommandLine.arguments.dropFirst())
+        guard let subcommand = SimulatorExecutable.subcommand(in: arguments) else { return main(arguments) }
+        // A shell's code for a command that is not found: 1 would say that a check has failed.
+        do { try SimulatorExecutable.exec() } catch { exit(withError: fail(subcommand, error, code: 127)) }
+    }
 }

@@ -38,16 +38,6 @@ import TriremeTerminal
         #expect(sentence.hasPrefix(option[0]) && sentence.hasSuffix(" is not part of this version yet: leave it out"))
     }
 
-    /// A form that names its members says how many replicas are explored.
-    @Test func formsAreExplored() {
-        #expect(refusal("explore", "--grid", "2x2", "--ordering", "mixed") == "")
-        #expect(refusal("explore", "--groups", "2x1") == "")
-        #expect(refusal("explore", "--grid", "2x3").contains("6 replicas; 1 to 5 can be explored"))
-        #expect(refusal("explore", "--grid", "2x2", "--replicas", "3").contains("4 members"))
-        #expect(refusal("explore", "--ordering", "adaptive").contains("classic, fast or mixed"))
-        #expect(refusal("explore", "--replay", "batch@0", "--after", "batch@0").contains("leave --after out"))
-    }
-
     @Test func wrongValuesAreNamed() {
         #expect(refusal("bench", "--rate", "fast").contains("--rate is \"fast\""))
         #expect(refusal("bench", "--quorums", "2,2").contains("2,2,3"))

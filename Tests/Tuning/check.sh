@@ -98,6 +98,7 @@ installing() {
     # Its messages name the files that were installed with it.
     "$to/opt/trireme/bin/trireme" tune check --help | grep -F "$to/opt/trireme/share/trireme/profiles" >/dev/null \
         || die "install: the binary does not know where its profiles are"
+    "$to/opt/trireme/bin/trireme" simulate --seeds 1 >/dev/null || die "install: the installed trireme does not simulate"
     touch "$to/opt/trireme/share/trireme/profiles/own.json"
     "$TUNING/install.sh" uninstall >"$WORK/install.log" || die "uninstall: $(tail -1 "$WORK/install.log")"
     left=$(cd "$to/opt/trireme" && find . -type f -o -path './share/trireme/*' -type d)

@@ -1,13 +1,14 @@
 // `trireme simulate`: the production engine under virtual time, with faults, seed by seed.
 import ArgumentParser
 import CTrireme
+import TriremeCLISupport
 import TriremeRuntime
 import TriremeSimulator
 import TriremeTerminal
 
 struct Simulate: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run the engine under simulated networks, disks and faults.",
+        abstract: SimulatorAbstract.simulate,
         discussion: """
             Each seed is one story of loss, partitions, crashes and torn writes, the same every time. After it the checkers say \
             whether every slot has one entry, all replicas executed the same, nothing acknowledged is lost, what clients saw is \

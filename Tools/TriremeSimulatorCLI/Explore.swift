@@ -8,7 +8,7 @@ import TriremeTerminal
 
 struct Explore: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Try every interleaving of a small configuration of the core.",
+        abstract: SimulatorAbstract.explore,
         discussion: """
             Messages are lost, repeated and reordered without bound, logs become durable record by record, and at any moment a \
             replica may take a ballot, seal a batch, or crash and start again, as often as you allow. In every state agreement, \
