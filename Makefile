@@ -103,9 +103,11 @@ soak: test-build
 	$(BINARY) simulate --soak $(if $(HOURS),$$(awk 'BEGIN { print $(HOURS) * 3600 }'),$(or $(SECONDS),600)) --corpus $(CORPUS) $(ARGS)
 
 # After a change, in three minutes at most: what compiles in debug, formatting, and the suites that need no long runs.
+# FILTER=X runs those tests instead, and builds only their targets and what these depend on; `swift test` would build every product too.
 quick: test-setup
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
-	swift test --scratch-path .build_debug --filter '$(or $(FILTER),$(QUICK))'
+	TRIREME_TEST_TARGETS=$$(Tests/targets-for '$(or $(FILTER),$(QUICK))') swift build --scratch-path .build_debug --product triremePackageTests
+	.build_debug/debug/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(QUICK))'
 
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 race-test: test-setup

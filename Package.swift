@@ -196,6 +196,11 @@ let package = Package(
     ]
 )
 
+// `make quick`. SwiftPM links all test targets into one bundle, so the only way to build fewer is to declare fewer.
+if let wanted = Context.environment["TRIREME_TEST_TARGETS"]?.split(whereSeparator: \.isWhitespace), !wanted.isEmpty {
+    package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
+}
+
 // Everything in it is built with libFuzzer's counters: `make fuzz`.
 if Context.environment["TRIREME_FUZZ"] != nil {
     package.targets.append(
