@@ -40,6 +40,7 @@ let package = Package(
         // What ships.
         .target(name: "CTrireme"),
         .target(name: "TriremeCore", swiftSettings: settings),
+        .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(
@@ -48,7 +49,8 @@ let package = Package(
         .target(
             name: "Trireme",
             dependencies: [
-                "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
+                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStorage",
+                "TriremeTransport",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(
@@ -70,7 +72,8 @@ let package = Package(
         .target(
             name: "TriremeCLISupport",
             dependencies: [
-                "Trireme", "TriremeRuntime", "TriremeTerminal", program("ArgumentParser", "swift-argument-parser"),
+                "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal",
+                program("ArgumentParser", "swift-argument-parser"),
             ], swiftSettings: settings),
         .target(
             name: "TriremeServerCommands",

@@ -2,15 +2,6 @@
 import TriremeCore
 import TriremeRuntime
 
-extension Configuration {
-    public enum OnDivergence: String, Sendable, CaseIterable {
-        /// The log, ``ReplicaStatus/divergence`` and the metrics tell of it, and the replica goes on.
-        case alarm
-        /// The replica also refuses its clients, and gives no snapshot and no backup, until ``Replica/resync(from:)``. It goes on voting.
-        case refuse
-    }
-}
-
 extension Replica {
     /// Replaces this replica's state by another member's, when ``ReplicaStatus/divergence`` says that it differs. Returns when that is done.
     /// The replica executes nothing meanwhile.

@@ -1,6 +1,6 @@
 // A configuration as the cluster file that `--config` reads.
 import Glibc
-import Trireme
+import TriremeConfiguration
 import TriremeTerminal
 
 package enum ClusterFileText {

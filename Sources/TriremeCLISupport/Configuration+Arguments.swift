@@ -1,6 +1,6 @@
 // Settings that options take by their names.
 import ArgumentParser
-import Trireme
+import TriremeConfiguration
 
 extension Configuration.Durability: ExpressibleByArgument {}
 extension Configuration.Way: ExpressibleByArgument {}

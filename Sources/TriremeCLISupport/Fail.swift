@@ -1,6 +1,6 @@
 // How a subcommand ends with an error.
 import ArgumentParser
-import Trireme
+import TriremeConfiguration
 import TriremeTerminal
 
 /// Prints what went wrong, in the one form that all subcommands share, and ends with the code.

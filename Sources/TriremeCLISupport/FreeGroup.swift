@@ -1,6 +1,6 @@
 // A multicast group and ports that nobody on this machine uses, so that several runs do not meet.
 import Glibc
-import Trireme
+import TriremeConfiguration
 import TriremeTerminal
 
 package enum FreeGroup {

@@ -1,6 +1,6 @@
 // Listening and connecting at an address of the cluster's file.
 import Glibc
-import Trireme
+import TriremeConfiguration
 import TriremeTerminal
 
 extension HostPort {

@@ -1,6 +1,6 @@
 // The quorums that bench, cluster, explore and quorums take on the command line.
 import ArgumentParser
-import Trireme
+import TriremeConfiguration
 
 package struct QuorumOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Sizes of the quorums.", valueName: "Q1,Q2,QF"))

@@ -1,5 +1,5 @@
 // A quorum system as the cluster file and the reports write it; TriremeService reads it back.
-import Trireme
+import TriremeConfiguration
 import TriremeTerminal
 
 extension Configuration.QuorumSystem {

@@ -35,8 +35,6 @@ package struct StateMachines {
 class PartitionRouter {
     /// In the place of a partition: the command touches several.
     static let several = UInt8.max
-    /// Partitions of a state at most: a byte names one of them, and no machine has processors for more.
-    static let partitionsMaximum = 64
 
     /// Writes the partition of each command that can be read, and returns how many there are.
     func route(_ batch: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>) -> Int {

@@ -59,7 +59,7 @@ package enum HostName {
     }
 
     /// Labels of letters, digits, `-` and `_` with points between; the last one is no number, so that a mistyped address is no name.
-    static func isValid(_ text: String) -> Bool {
+    package static func isValid(_ text: String) -> Bool {
         let labels = text.split(separator: ".", omittingEmptySubsequences: false)
         guard text.utf8.count <= 253, let last = labels.last, !last.utf8.allSatisfy({ (48...57).contains($0) }) else {
             return false
@@ -80,7 +80,7 @@ package enum HostName {
     /// The one address that a member is reached at.
     ///
     /// - Parameter subject: what the name belongs to, as a refusal begins.
-    static func onlyAddress(
+    package static func onlyAddress(
         _ name: String, _ subject: String, _ lookUp: (String) throws(Failure) -> [UInt32] = addresses
     ) throws(TriremeError) -> UInt32 {
         if let address = IPv4.parse(name) { return address }
@@ -110,7 +110,7 @@ package enum HostName {
     }
 
     /// The kernel refuses to connect a socket to such an address. Nothing is sent.
-    static func isBroadcast(_ address: UInt32) -> Bool {
+    package static func isBroadcast(_ address: UInt32) -> Bool {
         let probe = socket(AF_INET, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         defer { close(probe) }
         var target = sockaddr_in()
@@ -121,7 +121,7 @@ package enum HostName {
         }
     }
 
-    static func isNeeded(_ address: String?) -> Bool { address.map { IPv4.parse($0) == nil } ?? false }
+    package static func isNeeded(_ address: String?) -> Bool { address.map { IPv4.parse($0) == nil } ?? false }
 
     /// A name's IPv4 addresses, each once, as the machine's resolver knows them.
     package static func addresses(_ name: String) throws(Failure) -> [UInt32] {

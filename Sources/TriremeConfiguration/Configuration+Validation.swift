@@ -12,6 +12,8 @@ extension Configuration {
     static let refuseAfterMillisecondsAllowed = 0...3_600_000
     /// From what every IPv4 host carries to the longest datagram.
     static let mtuAllowed = 576...65_535
+    /// A byte names a partition, and no machine has CPUs for more.
+    static let partitionsAllowed = 1...64
 
     /// Checks every rule.
     /// - Throws: ``TriremeError/Code/invalidConfiguration`` for the first one that is broken.
@@ -33,7 +35,7 @@ extension Configuration {
         }
         if let windowBatches { try Self.check("windowBatches", windowBatches, Self.windowBatchesAllowed) }
         try Self.check("refuseAfterMilliseconds", refuseAfterMilliseconds, Self.refuseAfterMillisecondsAllowed)
-        try Self.check("partitions", partitions, 1...PartitionRouter.partitionsMaximum)
+        try Self.check("partitions", partitions, Self.partitionsAllowed)
         try Self.check("maximumReplyBytes", maximumReplyBytes, 1...1 << 31)
         if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)

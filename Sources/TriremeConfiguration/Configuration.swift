@@ -123,6 +123,13 @@ public struct Configuration: Sendable, Equatable {
         case manual
     }
 
+    public enum OnDivergence: String, Sendable, CaseIterable {
+        /// The log, ``ReplicaStatus/divergence`` and the metrics tell of it, and the replica goes on.
+        case alarm
+        /// The replica also refuses its clients, and gives no snapshot and no backup, until ``Replica/resync(from:)``. It goes on voting.
+        case refuse
+    }
+
     /// Where the sequencer should be. Wherever that is, a sequencer that is slow hands over.
     public enum Sequencer: Sendable, Equatable {
         /// It stays where an election has put it.
@@ -154,7 +161,7 @@ public struct Configuration: Sendable, Equatable {
 
         public init() {}
 
-        var suspicionMilliseconds: (min: Int, max: Int) {
+        package var suspicionMilliseconds: (min: Int, max: Int) {
             (suspicionMinMilliseconds, suspicionMaxMilliseconds ?? max(250, suspicionMinMilliseconds))
         }
     }
