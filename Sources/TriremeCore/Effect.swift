@@ -11,28 +11,22 @@ public enum FreeMessage: Equatable, Sendable {
     case reject(Reject)
     case close(Close)
     case entryRequest(EntryRequest)
-    /// Decided entries first … last: the engine asks ``ReplicaCore/encodeEntries(first:count:into:)``.
+    /// Decided entries first … last.
     case entries(first: UInt64, count: Int)
     case handOver(HandOver)
-    /// The engine asks ``ReplicaCore/encodeMembers(into:)``.
     case members
-    /// The engine asks ``ReplicaCore/encodeMeasurements(into:)``.
     case measurements
     case clock(ClockReading)
     case recall(Recall)
-    /// The engine asks ``ReplicaCore/encodeMemory(of:asked:into:)``.
     case memory(of: ReplicaID, asked: Generation)
     case readmit(Readmit)
-    /// The engine asks ``ReplicaCore/readmitAnswer(to:_:)``, with the destination for the asker.
     case readmitAnswer(Readmit)
 }
 
 /// Messages that report a vow: they leave only when the log is durable up to the vow's record (PROTOCOL §2 ◆).
 public enum BindingMessage: Equatable, Sendable {
     case prepare(Prepare)
-    /// The engine asks ``ReplicaCore/encodePromise(ballot:from:part:into:)`` when the time has come.
     case promise(ballot: Ballot, from: UInt64)
-    /// The engine asks ``ReplicaCore/readmitAnswer(to:_:)``, with the destination for the asker.
     case readmitAnswer(Readmit)
 }
 

@@ -2,13 +2,11 @@
 
 /// When statuses leave, and what the engine adds to them.
 public struct StatusReports {
-    /// Whether others are told that their executed batches are released up to ``releaseLimit`` only: the engine slows them down so.
-    public var limitsRelease = false
-    public var releaseLimit = Cut()
-    /// The highest sequence sent on this replica's own lane; the engine sets it.
-    public var sentSequence: UInt64 = 0
-    /// Set by the engine: whether own batches go along a ring.
-    public var usesRing = false
+    // See ``Fact``.
+    public internal(set) var limitsRelease = false
+    public internal(set) var releaseLimit = Cut()
+    var sentSequence: UInt64 = 0
+    var usesRing = false
     /// This replica ends.
     var isLast = false
     var counter: UInt64 = 0
@@ -180,7 +178,7 @@ extension ReplicaCore {
         return peer.pointee.heardAt - peer.pointee.hearsAt <= nanoseconds
             || peer.pointee.status.flags.contains(.observes)
     }
-    public func encodeMeasurements(into writer: inout WireWriter) {
+    func encodeMeasurements(into writer: inout WireWriter) {
         placement.own.encode(into: &writer, members: members)
     }
     public func heardAt(_ member: ReplicaID) -> UInt64 { peers[member.index].heardAt }

@@ -10,18 +10,15 @@ public struct ReplicaCore: ~Copyable {
     var me: ReplicaID { configuration.me }
     var timing: Timing { configuration.timing }
 
-    /// Whether the log has room for votes, promises and notes; the engine sets it. An acceptor may always wait (PROTOCOL §12).
-    public var logHasRoom = true
-    /// How far apart this replica keeps its votes, positions and new cuts, in nanoseconds, while links are full: batches need the room. The engine
-    /// sets it.
-    public var fullLinkWait: UInt64 = 0
+    // See ``Fact``.
+    var logHasRoom = true
+    var fullLinkWait: UInt64 = 0
 
     // Time and chance.
     public internal(set) var now: UInt64 = 0
     public internal(set) var clock: AgreedClock
     var random: CoreRandom
-    /// The engine adds the disks' times.
-    public var timeouts: Timeouts
+    public internal(set) var timeouts: Timeouts
     var placement: SequencerPlacement
 
     // The log: how much was appended, how much is durable.
@@ -38,16 +35,16 @@ public struct ReplicaCore: ~Copyable {
     // By role: what each keeps stands in the file of its functions.
     public internal(set) var acceptor: Acceptor
     public internal(set) var learner: Learner
-    public var snapshot = CoveredState()
+    public internal(set) var snapshot = CoveredState()
     public internal(set) var recalling: Recalling
-    public var readmission = Readmission()
+    public internal(set) var readmission = Readmission()
     public internal(set) var epochs: Epochs
-    public var election = Election()
+    public internal(set) var election = Election()
     var candidacy: Candidacy
     var sequencing = Sequencing()
     public internal(set) var fast: FastRound
     public internal(set) var executor: Executor
-    public var reports = StatusReports()
+    public internal(set) var reports = StatusReports()
     /// No slot above is proposed: where the explorer's smaller rings end.
     let lastSlot: UInt64
 
@@ -105,8 +102,28 @@ public struct ReplicaCore: ~Copyable {
         election.notePause(paused, now: self.now)
     }
 
+    @inline(__always)
+    public mutating func note(_ fact: Fact) {
+        switch fact {
+        case .logHasRoom(let hasRoom): logHasRoom = hasRoom
+        case .fullLinkWait(let nanoseconds): fullLinkWait = nanoseconds
+        case .sent(let sequence): reports.sentSequence = sequence
+        case .usesRing(let usesRing): reports.usesRing = usesRing
+        case .limitsRelease(let limits):
+            reports.limitsRelease = limits
+            if limits { reports.releaseLimit = executor.cut }
+        case .releaseLimit(let lane, let position): reports.releaseLimit[lane] = position
+        case .disk(let member, let nanoseconds, let isWriting):
+            timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
+        case .rejectsState(let isRejected): snapshot.isRejected = isRejected
+        case .mayAskForReadmission(let isAllowed): readmission.isAllowed = isAllowed
+        }
+    }
+
     /// Takes one event and adds what has to be done to `effects`, in order.
     public mutating func step(_ event: @_addressable Event, into effects: inout Effects) {
+        let milestones = Milestones(self)
+        defer { milestones.check(self) }
         switch event {
         case .tick(let now, let wallClock):
             advanceClock(now: now, wallClock: wallClock)
@@ -153,6 +170,8 @@ public struct ReplicaCore: ~Copyable {
     ///
     /// - Parameter isLogBusy: no write can begin now. Classic votes then wait for the turn in which one can, and share a page of it.
     public mutating func endTurn(into effects: inout Effects, isLogBusy: Bool = false) {
+        let milestones = Milestones(self)
+        defer { milestones.check(self) }
         propose(into: &effects)
         proposeFast(into: &effects)
         if !isLogBusy { vote(into: &effects) }

@@ -119,7 +119,7 @@ extension ReplicaCore {
         epochs.toldAt = now
         effects.add(.immediate(.members, .all))
     }
-    public func encodeMembers(into w: inout WireWriter) {
+    func encodeMembers(into w: inout WireWriter) {
         w.put(epochs.current.slot)
         w.put(epochs.current, members: members)
     }

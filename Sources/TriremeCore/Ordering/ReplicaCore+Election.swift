@@ -31,8 +31,9 @@ public struct Election {
     /// From this slot on nothing is decided in a ballot below `currentBallot`, where that is announced; 0: unknown.
     var openFrom: UInt64 = 0
     var suspectedAt: UInt64?
-    /// Of the last suspicion. Whoever has told it sets it back.
-    public var cause = ElectionCause.handOver
+    /// Of the last suspicion, and how many there were.
+    public internal(set) var cause = ElectionCause.handOver
+    public internal(set) var suspicions: UInt64 = 0
     var suspicionNumber = StatusNumber.none
     /// The random wait after a failed candidacy.
     var wait: UInt64 = 0

@@ -358,7 +358,7 @@ extension ReplicaCore {
         }
     }
 
-    public func encodeEntries(first: UInt64, count: Int, into w: inout WireWriter) {
+    func encodeEntries(first: UInt64, count: Int, into w: inout WireWriter) {
         EntriesHeader(first: first, count: UInt8(count)).encode(into: &w)
         for slot in first..<first + UInt64(count) {
             guard let entry = decidedEntry(slot) else { preconditionFailure("an entry was promised and is forgotten") }

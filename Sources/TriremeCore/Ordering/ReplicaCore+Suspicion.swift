@@ -97,6 +97,7 @@ extension ReplicaCore {
         }
         election.suspectedAt = now
         election.cause = cause
+        election.suspicions += 1
         election.suspicionNumber = StatusNumber(generation, reports.counter + 1)
         let hasFailed = election.failures > 0 && members > 1
         election.wait = hasFailed ? random.below(timeouts.backoff) << UInt64(min(election.failures - 1, 5)) : 0

@@ -135,6 +135,7 @@ extension Election {
         w.visit(&openFrom)
         w.leaveOut(time: &suspectedAt)
         w.leaveOut(&cause, as: .handOver)
+        w.leaveOut(&suspicions, as: 0)
         w.leaveOut(&suspicionNumber, as: .none)
         w.leaveOut(&wait, as: 0)
         w.leaveOut(time: &readyAt)

@@ -58,7 +58,7 @@ struct Ring {
                 now: now, copies: network.unicastMembers.nonzeroBitCount, isFull: network.linkBytesPerSecond > 0,
                 ownBytes: counters.ownPayloadBytes, receivedBytes: counters.receivedPayloadBytes)
         }
-        core.reports.usesRing = way == .ring || choice.isRing
+        core.note(.usesRing(way == .ring || choice.isRing))
     }
 
     /// How far apart votes, positions and cuts are kept: three batches' time on a full link into this replica or out of it. If they left as soon as

@@ -36,7 +36,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func considerReadmission() {
         guard core.recalling.mayHaveLostVows, let time = core.clock.time else { return }
         let seconds = time / 1_000_000
-        core.readmission.isAllowed = mayAskForReadmission(seconds)
+        core.note(.mayAskForReadmission(mayAskForReadmission(seconds)))
         guard core.readmission.step == .recorded, !readmission.isWritten else { return }
         guard log.isForgetful else { return becameWhole() }
         readmission.isWritten = true

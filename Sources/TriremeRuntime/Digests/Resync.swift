@@ -26,7 +26,7 @@ public struct Resync {
         self.donors = donors
         (hadDonorAt, progress) = (now, (0, now))
         longestStall = Self.stallNanoseconds + stateBytes * Self.nanosecondsPerByte
-        core.snapshot.isRejected = true
+        core.note(.rejectsState(true))
     }
 
     /// Returns a line for the log when it ends.
@@ -49,7 +49,7 @@ public struct Resync {
         guard now - hadDonorAt > Self.timeoutNanoseconds || now - progress.at > longestStall else { return nil }
         self.donors = nil
         counts.givenUp += 1
-        core.snapshot.isRejected = false
+        core.note(.rejectsState(false))
         return "state: " + Self.failure
     }
 

@@ -74,7 +74,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private mutating func seal(_ submission: Submission) {
         let batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)
-        core.reports.sentSequence = batch.sequence
+        core.note(.sent(sequence: batch.sequence))
         tally.counters.ownBatches += 1
         tally.counters.ownCommands += UInt64(submission.count)
         tally.counters.ownPayloadBytes += UInt64(submission.payloadBytes)

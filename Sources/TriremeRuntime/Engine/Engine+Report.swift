@@ -17,6 +17,8 @@ struct Reporting {
     var target: UInt64 = 0
     var targetMetAt: UInt64 = 0
     var sequencerKnownAt: UInt64 = 0
+    /// Suspicions that a report with a sequencer has followed. They explain no later change.
+    var toldSuspicions: UInt64 = 0
     /// How long the own disk took, for other threads.
     var diskTimes: TimeBuckets?
 }
@@ -82,8 +84,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // One in memory is no news.
         report.snapshotBytes = log.device.isDurable ? log.snapshotDescription?.lengthBytes ?? 0 : 0
         (report.progressBytes, report.progressTotalBytes) = fetcher.progress(log)
-        report.electionCause = core.election.cause
-        if core.sequencer != nil { core.election.cause = .handOver }
+        report.electionCause = core.election.suspicions > reporting.toldSuspicions ? core.election.cause : .handOver
+        if core.sequencer != nil { reporting.toldSuspicions = core.election.suspicions }
         report.readiness = readiness(knowsSequencer: report.sequencer != nil)
         // An idle replica that nobody hears would otherwise find out with its next command.
         var hearing = MemberSet()
@@ -191,8 +193,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 reporting.disks[index].forget()
             }
             let disk = reporting.disks[index]
-            core.timeouts.noteDisk(
-                of: member, nanoseconds: disk.expectedNanoseconds(now: now), isWriting: disk.isWriting(now: now))
+            core.note(
+                .disk(of: member, nanoseconds: disk.expectedNanoseconds(now: now), isWriting: disk.isWriting(now: now)))
         }
     }
     /// At the end of a turn, when records have gone to the disk.

@@ -40,8 +40,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         self.now = now
         tally.counters.turns += 1
         network.level = min(core.versions.level, Versions.newestLevel)
-        core.logHasRoom = log.canAppendItems
-        core.fullLinkWait = ring.fullLinkWait(network: network, core: core, now: now)
+        core.note(.logHasRoom(log.canAppendItems))
+        core.note(.fullLinkWait(ring.fullLinkWait(network: network, core: core, now: now)))
         outbox.followMembers(core: core, network: &network)
         stages.end(.tick, work: 0)
         var arrivals = 0

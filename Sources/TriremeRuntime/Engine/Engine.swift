@@ -167,13 +167,13 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             switch effects[i] {
             case .append(let item): retention.append(item, core: core, log: &log)
             case .immediate(let message, let destination):
-                outbox.send(message, to: destination, core: &core, network: &network, counters: &tally.counters)
+                outbox.send(message, to: destination, core: core, network: &network, counters: &tally.counters)
             case .afterDurable(let index, let message, let destination):
                 outbox.hold(message, to: destination, until: index)
             }
         }
         effects.removeAll()
-        if outbox.isHolding { outbox.release(core: &core, network: &network, counters: &tally.counters) }
+        if outbox.isHolding { outbox.release(core: core, network: &network, counters: &tally.counters) }
     }
     mutating func sendStatus() { outbox.sendStatus(core: &core, network: &network, counters: &tally.counters) }
 

@@ -32,92 +32,28 @@ struct Outbox: ~Copyable {
     var isHolding: Bool { gate.isWaiting }
     /// Lets messages go whose records are durable.
     mutating func release<Wire: Network & ~Copyable>(
-        core: inout ReplicaCore, network: inout Wire, counters: inout EngineCounters
+        core: borrowing ReplicaCore, network: inout Wire, counters: inout EngineCounters
     ) {
-        while let (message, destination) = gate.release(durable: core.durable) {
-            send(message, to: destination, core: &core, network: &network, counters: &counters)
+        while let (binding, destination) = gate.release(durable: core.durable) {
+            let parts = binding.parts(from: core)
+            for part in 0..<parts {
+                var writer = WireWriter(message, level: network.level)
+                binding.encode(part: part, of: parts, from: core, to: destination, into: &writer)
+                if binding.kind == .prepare { counters.elections = core.election.candidacies }
+                transmit(binding.kind, writer, to: destination, &network)
+            }
         }
     }
 
     func send<Wire: Network & ~Copyable>(
-        _ free: FreeMessage, to destination: Destination, core: inout ReplicaCore, network: inout Wire,
+        _ free: FreeMessage, to destination: Destination, core: borrowing ReplicaCore, network: inout Wire,
         counters: inout EngineCounters
     ) {
         var writer = WireWriter(message, level: network.level)
-        let kind: DatagramKind
-        switch free {
-        case .propose(let proposal):
-            proposal.encode(into: &writer, members: members)
-            kind = .propose
-            counters.proposalsSent += 1
-        case .reject(let reject):
-            reject.encode(into: &writer)
-            kind = .reject
-        case .close(let close):
-            close.encode(into: &writer)
-            kind = .close
-        case .entryRequest(let request):
-            request.encode(into: &writer)
-            kind = .entryRequest
-        case .entries(let first, let count):
-            core.encodeEntries(first: first, count: count, into: &writer)
-            kind = .entries
-        case .handOver(let handOver):
-            handOver.encode(into: &writer)
-            kind = .handOver
-        case .members:
-            core.encodeMembers(into: &writer)
-            kind = .members
-        case .measurements:
-            core.encodeMeasurements(into: &writer)
-            kind = .measurements
-        case .clock(let reading):
-            reading.encode(into: &writer)
-            kind = .clock
-        case .recall(let recall):
-            recall.encode(into: &writer)
-            kind = .recall
-        case .memory(let member, let asked):
-            core.encodeMemory(of: member, asked: asked, into: &writer)
-            kind = .memory
-        case .readmit(let question):
-            question.encode(into: &writer)
-            kind = .readmit
-        case .readmitAnswer(let question): return answer(question, to: destination, core: &core, network: &network)
-        }
+        free.encode(from: core, to: destination, into: &writer)
+        let kind = free.kind
+        if kind == .propose { counters.proposalsSent += 1 }
         transmit(kind, writer, to: destination, &network)
-    }
-
-    private func send<Wire: Network & ~Copyable>(
-        _ binding: BindingMessage, to destination: Destination, core: inout ReplicaCore, network: inout Wire,
-        counters: inout EngineCounters
-    ) {
-        switch binding {
-        case .prepare(let prepare):
-            // It may have become forgetful while its promise was on the way to the disk (PROTOCOL §9 ◆).
-            guard !core.isForgetful else { return }
-            var writer = WireWriter(message, level: network.level)
-            prepare.encode(into: &writer)
-            counters.elections = core.election.candidacies
-            transmit(.prepare, writer, to: destination, &network)
-        case .promise(let ballot, let from):
-            let parts = core.promiseParts(ballot: ballot, from: from)
-            for part in 0..<parts {
-                var writer = WireWriter(message, level: network.level)
-                core.encodePromise(ballot: ballot, from: from, part: part, parts: parts, into: &writer)
-                transmit(.promise, writer, to: destination, &network)
-            }
-        case .readmitAnswer(let question): answer(question, to: destination, core: &core, network: &network)
-        }
-    }
-
-    private func answer<Wire: Network & ~Copyable>(
-        _ question: Readmit, to destination: Destination, core: inout ReplicaCore, network: inout Wire
-    ) {
-        guard case .one(let asker) = destination else { return }
-        var writer = WireWriter(message, level: network.level)
-        core.readmitAnswer(to: asker, question).encode(into: &writer, members: members)
-        transmit(.readmitAnswer, writer, to: destination, &network)
     }
 
     private func transmit<Wire: Network & ~Copyable>(

@@ -57,14 +57,14 @@ struct LogPace {
             for lane in 0..<members where lane != me {
                 let executed = core.executor.cut[lane]
                 if core.reports.releaseLimit[lane].generation != executed.generation {
-                    core.reports.releaseLimit[lane] = executed
+                    core.note(.releaseLimit(lane: lane, executed))
                 }
                 let told = core.reports.releaseLimit[lane].sequence
                 guard told < executed.sequence else { continue }
                 let cell = store.cell(ReplicaID(lane), executed.generation, told + 1)
                 let bytes = roundedToPages(Limits.headerBytes + Int(cell?.pointee.batch.payloadBytes ?? 0))
                 guard writes.mayRelease(bytes: bytes) else { return }
-                core.reports.releaseLimit[lane].sequence = told + 1
+                core.note(.releaseLimit(lane: lane, Position(executed.generation, told + 1, digest: 0)))
                 isHeld = true
             }
         }

@@ -170,8 +170,7 @@ struct SnapshotTaker {
         inFlight = (slot, cut)
         guard exchange(&isForOthers, with: false) || log.device.isDurable else { return false }
         // Without a disk no pace goes on from there.
-        core.reports.limitsRelease = log.device.isDurable
-        core.reports.releaseLimit = cut
+        core.note(.limitsRelease(log.device.isDurable))
         states.beginSnapshot(slot: slot, versions: cut.versions)
         do {
             try application.beginSnapshot()
@@ -293,7 +292,7 @@ struct SnapshotTaker {
         if isAskedFor(core) { asked = (0, failures.failRequests()) }
         if let warning = failures.fail(error, slot: inFlight?.slot ?? 0, now: now) { tally.note(warning) }
         hasAbandonedBlocks = true
-        core.reports.limitsRelease = false
+        core.note(.limitsRelease(false))
         if isTaking { log.abandonSnapshot() } else { application.endSnapshot() }
         giveUp()
     }
@@ -334,7 +333,7 @@ struct SnapshotTaker {
         if tally.counters.turns % 16 == 0, isLogSmall(log) { pace.pack(now: now) }
         guard inFlight != nil else {
             pace.writes.rest(now: now, end: log.endOffset)
-            core.reports.limitsRelease = false
+            core.note(.limitsRelease(false))
             return
         }
         pace.turn(

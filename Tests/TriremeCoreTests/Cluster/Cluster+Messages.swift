@@ -20,23 +20,20 @@ extension Cluster {
     func openGate(_ node: Node) {
         while let first = node.gate.first, first.index <= node.core.durable {
             node.gate.removeFirst()
-            switch first.message {
-            case .prepare(let prepare):
-                send(
-                    .prepare, from: node.id, first.destination, Packet.bytes { prepare.encode(into: &$0) },
-                    "prepare \(prepare.ballot) from \(prepare.from)")
-            case .promise(let ballot, let from):
-                let parts = node.core.promiseParts(ballot: ballot, from: from)
-                for part in 0..<parts {
-                    let body = Packet.bytes {
-                        node.core.encodePromise(ballot: ballot, from: from, part: part, parts: parts, into: &$0)
-                    }
-                    send(
-                        .promise, from: node.id, first.destination, body,
-                        "promise \(ballot)\(parts > 1 ? " part \(part + 1)/\(parts)" : "") votes "
-                            + votes(body) + " commit \(node.core.learner.commitIndex)")
+            let parts = first.message.parts(from: node.core)
+            for part in 0..<parts {
+                let body = Packet.bytes {
+                    first.message.encode(part: part, of: parts, from: node.core, to: first.destination, into: &$0)
                 }
-            case .readmitAnswer(let question): answer(question, from: node, first.destination)
+                let text =
+                    switch first.message {
+                    case .prepare(let prepare): "prepare \(prepare.ballot) from \(prepare.from)"
+                    case .promise(let ballot, _):
+                        "promise \(ballot)\(parts > 1 ? " part \(part + 1)/\(parts)" : "") votes " + votes(body)
+                            + " commit \(node.core.learner.commitIndex)"
+                    case .readmitAnswer(let question): answer(question, from: node, first.destination)
+                    }
+                send(first.message.kind, from: node.id, first.destination, body, text)
             }
         }
     }
@@ -51,62 +48,32 @@ extension Cluster {
     }
 
     private func send(_ message: FreeMessage, from node: Node, _ destination: Destination) {
-        switch message {
-        case .propose(let p):
-            send(
-                .propose, from: node.id, destination, Packet.bytes { p.encode(into: &$0, members: members) },
-                "propose \(p.ballot)\(p.half == .fast ? " half 0" : "") slot \(p.slot) \(p.entry.text(members))")
-        case .close(let close):
-            send(
-                .close, from: node.id, destination, Packet.bytes { close.encode(into: &$0) },
-                "closes \(close.ballot) slots \(close.first)…\(close.last)")
-        case .reject(let reject):
-            send(
-                .reject, from: node.id, destination, Packet.bytes { reject.encode(into: &$0) },
-                "reject \(reject.ballot), promised \(reject.promise)")
-        case .entryRequest(let request):
-            send(
-                .entryRequest, from: node.id, destination, Packet.bytes { request.encode(into: &$0) },
-                "asks for slots \(request.first)…\(request.last)")
-        case .entries(let first, let count):
-            let body = Packet.bytes { node.core.encodeEntries(first: first, count: count, into: &$0) }
-            send(
-                .entries, from: node.id, destination, body, "entries of slots \(first)…\(first + UInt64(count) - 1)")
-        case .handOver(let handOver):
-            send(
-                .handOver, from: node.id, destination, Packet.bytes { handOver.encode(into: &$0) },
-                "hands \(handOver.ballot) over to \(handOver.successor)")
-        // The exchange of a start goes on beside what a transcript tells.
-        case .recall(let recall):
-            let body = Packet.bytes { recall.encode(into: &$0) }
-            for to in targets(destination, node.id) {
-                send(Packet(kind: .recall, from: node.id, to: to, body: body, text: "recall"))
+        let body = Packet.bytes { message.encode(from: node.core, to: destination, into: &$0) }
+        let text =
+            switch message {
+            case .propose(let p):
+                "propose \(p.ballot)\(p.half == .fast ? " half 0" : "") slot \(p.slot) \(p.entry.text(members))"
+            case .close(let close): "closes \(close.ballot) slots \(close.first)…\(close.last)"
+            case .reject(let reject): "reject \(reject.ballot), promised \(reject.promise)"
+            case .entryRequest(let request): "asks for slots \(request.first)…\(request.last)"
+            case .entries(let first, let count): "entries of slots \(first)…\(first + UInt64(count) - 1)"
+            case .handOver(let handOver): "hands \(handOver.ballot) over to \(handOver.successor)"
+            case .members: "tells of \(node.core.epochs.current)"
+            case .readmit(let question): "asks to \(question.question)"
+            case .readmitAnswer(let question): answer(question, from: node, destination)
+            case .recall, .memory, .clock, .measurements: "\(message.kind)"
             }
-        case .memory(let member, let asked):
-            let body = Packet.bytes { node.core.encodeMemory(of: member, asked: asked, into: &$0) }
-            send(Packet(kind: .memory, from: node.id, to: member, body: body, text: "memory"))
-        case .clock(let reading):
-            send(.clock, from: node.id, destination, Packet.bytes { reading.encode(into: &$0) }, "clock")
-        case .measurements:
-            let body = Packet.bytes { node.core.encodeMeasurements(into: &$0) }
-            send(.measurements, from: node.id, destination, body, "measurements")
-        case .members:
-            send(
-                .members, from: node.id, destination, Packet.bytes { node.core.encodeMembers(into: &$0) },
-                "tells of \(node.core.epochs.current)")
-        case .readmit(let question):
-            send(
-                .readmit, from: node.id, destination, Packet.bytes { question.encode(into: &$0) },
-                "asks to \(question.question)")
-        case .readmitAnswer(let question): answer(question, from: node, destination)
+        guard message.kind == .recall || message.kind == .memory else {
+            return send(message.kind, from: node.id, destination, body, text)
+        }
+        // The exchange of a start goes on beside what a transcript tells.
+        for to in targets(destination, node.id) {
+            send(Packet(kind: message.kind, from: node.id, to: to, body: body, text: text))
         }
     }
-    private func answer(_ question: Readmit, from node: Node, _ destination: Destination) {
-        guard case .one(let asker) = destination else { return }
-        let answer = node.core.readmitAnswer(to: asker, question)
-        send(
-            .readmitAnswer, from: node.id, destination, Packet.bytes { answer.encode(into: &$0, members: members) },
-            "answers \(question.question): promised \(answer.promise), slot \(answer.slot)")
+    private func answer(_ question: Readmit, from node: Node, _ destination: Destination) -> String {
+        let answer = node.core.readmitAnswer(to: targets(destination, node.id)[0], question)
+        return "answers \(question.question): promised \(answer.promise), slot \(answer.slot)"
     }
 
     func send(

@@ -146,7 +146,7 @@ final class Cluster {
         let batch = BatchDescriptor(
             lane: node.id, generation: node.generation, sequence: node.sealed, payloadBytes: 64,
             payloadChecksum: checksum, count: 1, stride: 64, digest: node.digest)
-        node.core.reports.sentSequence = node.sealed
+        node.core.note(.sent(sequence: node.sealed))
         send(batch, from: node.id, .all)
         append(batch, node)
         finish(node)

@@ -7,7 +7,7 @@ import TriremeCore
 
     @Test(arguments: [0, wait]) func votesKeepApart(_ wait: UInt64) {
         let voter = Single()
-        voter.core.fullLinkWait = wait
+        voter.core.note(.fullLinkWait(wait))
         _ = voter.core.takeStatus()
         voter.propose(b(2, 1), slot: 1, .nothing)
         voter.turn()
@@ -25,7 +25,7 @@ import TriremeCore
         _ = sequencer.stand()
         sequencer.durable()
         for member in 1...2 { sequencer.sendPromise(sequencer.core.election.currentBallot, from: member) }
-        sequencer.core.fullLinkWait = wait
+        sequencer.core.note(.fullLinkWait(wait))
         sequencer.append(batch(0, 1))
         #expect(sequencer.turn().proposals.count == 1)
         sequencer.append(batch(0, 2))

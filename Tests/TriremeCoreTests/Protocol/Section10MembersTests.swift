@@ -33,7 +33,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
         let node = cluster.nodes[i]
         (node.log, node.durable, node.snapshot, node.joined, node.starts) = ([], 0, nil, epoch, 0)
         cluster.restart(i, forgetful: true)
-        node.core.readmission.isAllowed = true
+        node.core.note(.mayAskForReadmission(true))
     }
     private func decides(_ cluster: Cluster, _ i: Int) -> Bool {
         cluster.run(milliseconds: 400)

@@ -129,7 +129,7 @@ import TriremeCore
         let replica = Single()
         func hasNoted(_ versions: Versions) -> Bool { replica.core.hasNoted(versions) }
         // It may be what makes room in the log again.
-        replica.core.logHasRoom = false
+        replica.core.note(.logHasRoom(false))
         #expect(hasNoted(.first) && !hasNoted(Self.second))
         #expect(replica.turn().items.contains(.versions(Self.second)))
         #expect(!hasNoted(Self.second))

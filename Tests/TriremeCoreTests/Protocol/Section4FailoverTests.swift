@@ -61,7 +61,7 @@ import TriremeCore
     }
     @Test func aCandidateThatIsHeardHasTheElectionTimeout() {
         let single = follower(2)
-        single.core.timeouts.noteDisk(of: ReplicaID(2), nanoseconds: 120_000_000, isWriting: true)
+        single.core.note(.disk(of: ReplicaID(2), nanoseconds: 120_000_000, isWriting: true))
         single.prepare(b(2, 1))
         var waited = 0
         while !single.core.isSuspecting, waited < 2_000 {

@@ -22,7 +22,7 @@ extension [Effect] {
 @Suite struct Section9Readmission {
     private func forgetful(members: Int = 3, q1: Int? = nil, q2: Int? = nil) -> Single {
         let single = Single(members: members, q1: q1, q2: q2, isForgetful: true)
-        single.core.readmission.isAllowed = true
+        single.core.note(.mayAskForReadmission(true))
         return single
     }
     private func answer(
@@ -209,7 +209,7 @@ extension [Effect] {
         cluster.seal(0)
         cluster.run(milliseconds: 20)
         cluster.restart(1, forgetful: true)
-        cluster.nodes[1].core.readmission.isAllowed = true
+        cluster.nodes[1].core.note(.mayAskForReadmission(true))
         cluster.run(milliseconds: 400)
         let isForgetful = cluster.nodes[1].core.isForgetful
         #expect(isForgetful == false)

@@ -40,7 +40,7 @@ extension Node {
 
     func send(_ free: FreeMessage, to destination: Destination) {
         let to = targets(destination)
-        let members = bounds.members
+        func fill(_ writer: inout WireWriter) { free.encode(from: core, to: destination, into: &writer) }
         switch free {
         case .propose(let proposal):
             checkProposal(proposal)
@@ -48,57 +48,33 @@ extension Node {
             let owner = proposal.half == .fast ? id : proposal.ballot.owner
             let isBack = to.contains(owner)
             let from = isBack ? ReplicaID(others(than: owner).members[0]) : owner
-            var message = vocabulary.message(.propose, from: from, to: isBack ? to : others(than: owner)) {
-                proposal.encode(into: &$0, members: members)
-            }
+            var message = vocabulary.message(.propose, from: from, to: isBack ? to : others(than: owner), fill)
             message.proposal = Proposed(
                 ballot: proposal.ballot, half: proposal.half, slot: proposal.slot,
                 entry: vocabulary.number(proposal.entry))
             send(message)
-        case .close(let close): send(.close, to: to) { close.encode(into: &$0) }
-        case .reject(let reject): send(.reject, to: to) { reject.encode(into: &$0) }
         // It asks one after another, by chance: each may be the one.
-        case .entryRequest(let request): send(.entryRequest, to: others) { request.encode(into: &$0) }
-        case .entries(let first, let count):
+        case .entryRequest: send(.entryRequest, to: others, fill)
+        case .entries:
             // Nor does it matter who gives what is decided.
             let giver = others(than: ReplicaID(to.members[0])).members[0]
-            send(
-                vocabulary.message(.entries, from: ReplicaID(giver), to: to) {
-                    core.encodeEntries(first: first, count: count, into: &$0)
-                })
-        case .handOver(let handOver): send(.handOver, to: to) { handOver.encode(into: &$0) }
-        case .members: send(.members, to: to) { core.encodeMembers(into: &$0) }
-        case .measurements: send(.measurements, to: to) { core.encodeMeasurements(into: &$0) }
-        case .clock(let reading): send(.clock, to: to) { reading.encode(into: &$0) }
-        case .recall(let recall): send(.recall, to: to) { recall.encode(into: &$0) }
-        case .memory(let member, let asked):
-            send(.memory, to: to) { core.encodeMemory(of: member, asked: asked, into: &$0) }
-        case .readmit(let question): send(.readmit, to: to) { question.encode(into: &$0) }
-        case .readmitAnswer(let question): answer(question, to: destination)
+            send(vocabulary.message(.entries, from: ReplicaID(giver), to: to, fill))
+        default: send(free.kind, to: to, fill)
         }
     }
 
     func send(_ binding: BindingMessage, to destination: Destination) {
+        let parts = binding.parts(from: core)
+        guard parts > 0 else { return }
         switch binding {
-        case .prepare(let prepare):
-            guard !core.isForgetful else { return }
-            checkReported(prepare.ballot, in: "prepare")
-            send(.prepare, to: targets(destination)) { prepare.encode(into: &$0) }
-        case .promise(let ballot, let from):
-            let parts = core.promiseParts(ballot: ballot, from: from)
-            if parts > 0 { checkReported(ballot, in: "promise") }
-            for part in 0..<parts {
-                send(.promise, to: targets(destination)) {
-                    core.encodePromise(ballot: ballot, from: from, part: part, parts: parts, into: &$0)
-                }
-            }
-        case .readmitAnswer(let question): answer(question, to: destination)
+        case .prepare(let prepare): checkReported(prepare.ballot, in: "prepare")
+        case .promise(let ballot, _): checkReported(ballot, in: "promise")
+        case .readmitAnswer: break
         }
-    }
-    private func answer(_ question: Readmit, to destination: Destination) {
-        guard case .one(let asker) = destination else { return }
-        send(.readmitAnswer, to: targets(destination)) {
-            core.readmitAnswer(to: asker, question).encode(into: &$0, members: bounds.members)
+        for part in 0..<parts {
+            send(binding.kind, to: targets(destination)) {
+                binding.encode(part: part, of: parts, from: core, to: destination, into: &$0)
+            }
         }
     }
 

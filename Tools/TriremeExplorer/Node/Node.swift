@@ -94,7 +94,7 @@ final class Node {
             }
         }
         if isForgetful { core.becomeForgetful() }
-        core.readmission.isAllowed = hasLostDisk
+        core.note(.mayAskForReadmission(hasLostDisk))
         core.finishRecovery(generation: generation)
     }
 
