@@ -138,7 +138,7 @@ extension ReactorOptions {
 
     private static func address(_ text: String) throws(TriremeError) -> UInt32 {
         guard let address = IPv4.parse(text) else {
-            throw TriremeError(.invalidConfiguration, "address: \"\(text)\" is no IPv4 address such as 10.0.0.1")
+            throw TriremeError(.invalidConfiguration, "address: \"\(text)\" is not an IPv4 address such as 10.0.0.1")
         }
         return address
     }

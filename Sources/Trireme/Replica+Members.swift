@@ -101,8 +101,8 @@ extension ReplicaHost {
         guard plan.verdict == .holds || report.versions.level >= Versions.membershipLevel else {
             throw TriremeError(
                 .unavailable,
-                "the cluster has level \(report.versions.level), and members can be changed from level \(Versions.membershipLevel) on: it rises once "
-                    + "every member is up with a program that knows it")
+                "the cluster version (level) is \(report.versions.level), and members can be changed from version \(Versions.membershipLevel) on: it rises once "
+                    + "every member is up with a release that knows it")
         }
         return plan
     }
@@ -157,7 +157,8 @@ extension ReplicaHost {
     package func refusalToStop(_ member: Int) throws(TriremeError) -> String? {
         let report = board.report
         guard report.members.indices.contains(member) else {
-            throw TriremeError(.invalidArgument, "\(member) is no member; they are 0 to \(report.members.count - 1)")
+            throw TriremeError(
+                .invalidArgument, "\(member) is not a member; the members are 0 to \(report.members.count - 1)")
         }
         guard !report.isUnresponsive, report.readiness != .ended else {
             return "this replica cannot tell, since \(report.reason): ask another one"
@@ -166,7 +167,7 @@ extension ReplicaHost {
         rest.remove(ReplicaID(member))
         guard !Survival.goesOn(quorums, rest) else { return nil }
         return
-            "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are no quorum: do not stop it yet"
+            "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet"
     }
 
     /// What a member has told of its admin address.

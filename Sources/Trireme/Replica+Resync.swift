@@ -40,7 +40,9 @@ extension ReplicaHost {
         let others = report.members.indices.filter { $0 != report.me }
         func list(_ members: [Int]) -> String { members.map(String.init).joined(separator: ", ") }
         let outvoted = others.filter { report.members[$0].isOutvoted }
-        if let donor, !others.contains(donor) { return "\(donor) is no other member; there are \(list(others))" }
+        if let donor, !others.contains(donor) {
+            return "\(donor) is not one of the other members, which are \(list(others))"
+        }
         if let donor, outvoted.contains(donor) {
             return
                 "a majority has outvoted the state of replica \(donor), so nothing was changed: resync that replica instead"

@@ -16,7 +16,7 @@ extension ReplicaHost {
                     + "on a disk, or set durability to memory; allowMemoryFileSystem permits it all the same")
         }
         logger.warning(
-            "data directory \(dataDirectory) lies in memory (\(found)): when this machine ends, so does everything that this replica stored"
+            "data directory \(dataDirectory) is in memory (\(found)): when this machine ends, so does everything that this replica stored"
         )
     }
 }

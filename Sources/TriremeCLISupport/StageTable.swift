@@ -83,7 +83,7 @@ package struct StageTable {
 
     private var occupancy: String {
         "batches per log write \(Format.significant(ratio("logBatchesWritten", "logWrites"))) "
-            + "(\(Format.significant(ratio("logBytesWritten", "logWrites") / 1_024)) KiB), own batches under way "
+            + "(\(Format.significant(ratio("logBytesWritten", "logWrites") / 1_024)) KiB), own batches in flight "
             + "\(Format.significant(ratio("windowSum", "turns"))), records waiting for the log "
             + "\(Format.significant(ratio("logQueueSum", "turns")))"
     }

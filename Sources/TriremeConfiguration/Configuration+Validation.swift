@@ -67,7 +67,7 @@ extension Configuration {
         }
         guard (quorums.classic...quorums.members).contains(announced) else {
             throw QuorumError(
-                "announcedMembers is \(announced); it must lie in \(quorums.classic) ... \(quorums.members), from the smallest Q2 to all "
+                "announcedMembers is \(announced); it must be in \(quorums.classic) ... \(quorums.members), from the smallest Q2 to all "
                     + "members, or be 0")
         }
         guard ordering != .fast else {
@@ -166,7 +166,7 @@ extension Configuration {
 
     private static func check(_ name: String, _ value: Int, _ allowed: ClosedRange<Int>) throws(TriremeError) {
         guard allowed.contains(value) else {
-            throw invalid("\(name) is \(value); it must lie in \(allowed.lowerBound) ... \(allowed.upperBound)")
+            throw invalid("\(name) is \(value); it must be in \(allowed.lowerBound) ... \(allowed.upperBound)")
         }
     }
 

@@ -7,7 +7,7 @@ extension ReplicaCore {
             + "voting \(acceptor.votingBallot) run \(acceptor.runFirst)…\(acceptor.runDurable) next \(acceptor.nextVote) voted \(acceptor.highestVoted) "
             + "proposed \(election.proposedFirst == .max ? "?" : "\(election.proposedFirst)")…\(election.proposedLast)"
         if election.role == .sequencer {
-            line += " reign \(sequencing.firstSlot)…\(sequencing.nextSlot) optimism \(sequencing.optimism)"
+            line += " term \(sequencing.firstSlot)…\(sequencing.nextSlot) optimism \(sequencing.optimism)"
         }
         if election.role == .candidate || election.role == .learning {
             line += " promised \(candidacy.promised) to learn \(candidacy.commitIndex)"

@@ -52,11 +52,11 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public func refusal(of inForce: Self) -> String? {
         let needed =
             level < inForce.level
-            ? "the cluster has level \(inForce.level), and this program knows level \(level)"
+            ? "the cluster version (level) is \(inForce.level), and this binary knows version \(level)"
             : machine < inForce.machine
-                ? "the cluster executes version \(inForce.machine) of the state machine, and this program knows version \(machine)"
+                ? "the cluster executes version \(inForce.machine) of the state machine, and this binary knows version \(machine)"
                 : nil
-        return needed.map { "\($0): start the newer program here" }
+        return needed.map { "\($0): start the newer release here" }
     }
 }
 

@@ -9,7 +9,7 @@ struct Cluster: ParsableCommand {
         abstract: "Run a local cluster of serve processes, for development.",
         discussion: """
             Replica i answers RESP2 at 127.0.0.1, port --resp-port + i. The first start writes DIR/cluster.json and prepares \
-            DIR/0, DIR/1 and so on; later ones go on from what lies there. Nothing is restarted by itself: from another \
+            DIR/0, DIR/1 and so on; later ones go on from what is stored there. Nothing is restarted by itself: from another \
             terminal, `trireme cluster --data DIR --restart 1` starts replica 1 again after it has ended. Ctrl-C or SIGTERM \
             ends all.
             """)

@@ -40,7 +40,7 @@ struct Serve: ParsableCommand {
     var join = false
     @Option(
         help: ArgumentHelp(
-            "Where the reactor runs and how it idles: \(Profiles.names), or a JSON file (default: by the number of processors).",
+            "Where the reactor runs and how it idles: \(Profiles.names), or a JSON file (default: by the number of CPUs).",
             valueName: "name|file"))
     var placement: String?
     @Flag(

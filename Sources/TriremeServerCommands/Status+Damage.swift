@@ -20,10 +20,11 @@ extension Status {
         }
         if page["isForgetful"] != 0 {
             lines.append(
-                "\(page.subject) is forgetful: it may have lost a promise or a vote. It executes commands and serves its clients, but its votes do not "
+                "\(page.subject) is non-voting: it may have lost a promise or a vote. It executes commands and serves its clients, but its votes do not "
                     + "count; \(Advice.forgottenMember)"
                     + (page["readmissionSlot"] > 0
-                        ? ". They have told it what binds it: it has to execute slot \(page["readmissionSlot"])" : ""))
+                        ? ". They have told it what may depend on its lost promises and votes: it has to execute slot \(page["readmissionSlot"])"
+                        : ""))
         }
         let damaged = page["damagedBatches"]
         if damaged > 0 {
@@ -37,7 +38,7 @@ extension Status {
         if segments + snapshots > 0 {
             lines.append(
                 "\(page.subject) found damage in \(Format.grouped(segments)) segments of its log and in \(Format.grouped(snapshots)) "
-                    + "snapshots, and writes anew what it needs of them: its disk loses data")
+                    + "snapshots, and rewrites what it needs of them: its disk loses data")
         }
         return lines
     }

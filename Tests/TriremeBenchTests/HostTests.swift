@@ -138,7 +138,7 @@ import TriremeCLISupport
         let changed = greeting.clusterFile.replacing("1500", with: "9000")
         #expect(
             BenchHosts.refusal("host 1", greeting, 1, changed)
-                == "host 1 has another cluster's file (there \"mtu\": 1500, here \"mtu\": 9000): copy the same one to every host, and start "
+                == "host 1 has a different cluster file (there \"mtu\": 1500, here \"mtu\": 9000): copy the same one to every host, and start "
                 + "its daemon again")
     }
 
@@ -186,7 +186,8 @@ import TriremeCLISupport
             #expect(!lines.contains { $0.hasPrefix("turns") })
             try Data("{}".utf8).write(to: URL(fileURLWithPath: after))
             #expect(
-                refusal { _ = try ReportDifference(before, after) } == "\(after) is no report of trireme bench --json")
+                refusal { _ = try ReportDifference(before, after) }
+                    == "\(after) is not a report of trireme bench --json")
         }
     }
 }

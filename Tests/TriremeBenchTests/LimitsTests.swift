@@ -11,16 +11,16 @@ import TriremeBench
     }
 
     @Test func theHighestShareBinds() {
-        let found = limits([("processors", 0.93), ("multicast", 0.4), ("disk", 0.94)])
-        #expect(found.binds?.name == "disk" && found.verdict.contains("disk binds: 94 %"))
-        #expect(limits([("processors", 0.9)]).verdict.contains("processors bind: 90 %"))
+        let found = limits([("CPUs", 0.93), ("multicast", 0.4), ("disk", 0.94)])
+        #expect(found.binds?.name == "disk" && found.verdict.contains("disk is the bottleneck: 94 %"))
+        #expect(limits([("CPUs", 0.9)]).verdict.contains("CPUs are the bottleneck: 90 %"))
     }
 
     @Test func nothingBindsWhereThereIsRoomEverywhere() {
-        let closed = limits([("processors", 0.5), ("disk", 0.2)])
+        let closed = limits([("CPUs", 0.5), ("disk", 0.2)])
         #expect(
             closed.binds == nil && closed.verdict.contains("--window")
-                && closed.verdict.contains("processors with 50 %"))
+                && closed.verdict.contains("CPUs with 50 %"))
         #expect(limits([("disk", 0.2)], isOpenLoop: true).verdict.contains("asks for no more"))
     }
 

@@ -40,7 +40,7 @@ import TriremeTerminal
             nanoseconds: 1_900_000_000, longestNanoseconds: 23_400_000, throttledNanoseconds: 800_000_000)
         #expect(
             still.line(seconds: 10)
-                == "the machine stood still for 19 % of the time, 23.40 ms at most; its control group was throttled for 800 ms"
+                == "the machine stalled for 19 % of the time, 23.40 ms at most; its control group was throttled for 800 ms"
         )
     }
 

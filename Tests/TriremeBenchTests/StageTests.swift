@@ -37,7 +37,7 @@ import TriremeRuntime
         for stage in Stage.allCases { #expect(lines.contains { $0.contains("\(stage) ") }, "\(stage)") }
         let execute = lines.first { $0.contains("execute ") } ?? ""
         #expect(execute.split(separator: " ").map(String.init)[1...5] == ["5.00", "20.0", "4.00", "75.0", "%"])
-        #expect(lines.contains { $0.contains("batches per log write 2.50") && $0.contains("under way 5.00") })
+        #expect(lines.contains { $0.contains("batches per log write 2.50") && $0.contains("in flight 5.00") })
         #expect(StageTable.isOfStages("sealRuns") && StageTable.isOfStages("kernelTimedNanoseconds"))
         #expect(!StageTable.isOfStages("turns") && !StageTable.isOfStages("logWrites"))
         #expect(StageTable(Counted()).lines(seconds: 2).isEmpty)

@@ -14,7 +14,7 @@ struct WorkspaceTests {
         let durable = try BenchWorkspace(parent: nil, isDurable: true, usualPlaces: [memory, disk])
         defer { durable.remove() }
         #expect(durable.directory.hasPrefix(disk))
-        #expect(durable.detour == "/dev/shm lies in memory")
+        #expect(durable.detour == "/dev/shm is in memory")
         let other = try BenchWorkspace(parent: nil, isDurable: false, usualPlaces: [memory, disk])
         defer { other.remove() }
         #expect(other.directory.hasPrefix(memory))
@@ -23,7 +23,7 @@ struct WorkspaceTests {
 
     @Test func aPlaceThatTheUserNamedIsRefusedInstead() throws {
         let error = #expect(throws: CLIError.self) { try BenchWorkspace(parent: memory + "/new", isDurable: true) }
-        #expect(error?.description.contains("/dev/shm/new lies in memory (tmpfs)") == true)
+        #expect(error?.description.contains("/dev/shm/new is in memory (tmpfs)") == true)
         #expect(!FileManager.default.fileExists(atPath: memory + "/new"))
         #expect(throws: CLIError.self) { try BenchWorkspace(parent: nil, isDurable: true, usualPlaces: [memory]) }
     }

@@ -122,8 +122,8 @@ import TriremeService
                 + "them: raise |Q1| to 3, or leave announcedMembers out")
         #expect(
             refusal("[4, 2, 4]", 1)
-                == "announcedMembers is 1; it must lie in 2 ... 5, from the smallest Q2 to all members, or be 0")
-        #expect(refusal("[4, 2, 4]", 6).hasPrefix("announcedMembers is 6; it must lie in 2 ... 5"))
+                == "announcedMembers is 1; it must be in 2 ... 5, from the smallest Q2 to all members, or be 0")
+        #expect(refusal("[4, 2, 4]", 6).hasPrefix("announcedMembers is 6; it must be in 2 ... 5"))
         #expect(
             refusal("[4, 2, 4]", 2, "fast")
                 == "announcedMembers is 2, and ordering is \"fast\", whose rounds name nobody: set ordering to \"classic\" or "

@@ -33,20 +33,20 @@ import TriremeServerCommands
         var figures = LiveFigures()
         #expect(figures.binds == "Nothing is asked of it.")
         figures.executedPerSecond = 1_000
-        #expect(figures.binds == "Nothing binds: its clients ask for no more.")
+        #expect(figures.binds == "No bottleneck: its clients ask for no more.")
         // A replica that has sent little yet has a pace, too.
         figures.paceBytesPerSecond = 118_000_000
-        #expect(figures.binds == "Nothing binds: its clients ask for no more.")
+        #expect(figures.binds == "No bottleneck: its clients ask for no more.")
         figures.sentBytesPerSecond = 117_000_000
-        #expect(figures.binds == "The network binds: the links allow it 118 MB/s.")
+        #expect(figures.binds == "The network is the bottleneck: the links allow it 118 MB/s.")
         figures.processors = 1.9
         figures.threads = 2
         // It polls, and finds nothing.
-        #expect(figures.binds.hasPrefix("The network binds"))
+        #expect(figures.binds.hasPrefix("The network is the bottleneck"))
         figures.workingTurns = 0.9
-        #expect(figures.binds == "Its processors bind: it keeps 1.90 of them busy.")
+        #expect(figures.binds == "Its CPUs are the bottleneck: it keeps 1.90 of them busy.")
         figures.waitingForLog = 30
-        #expect(figures.binds == "The disk binds: 30.0 batches wait for the log.")
+        #expect(figures.binds == "The disk is the bottleneck: 30.0 batches wait for the log.")
         var report = ReplicaReport(members: 3)
         report.readiness = .noSequencer
         #expect(figures.binds(report) == "It does not serve its clients at present.")

@@ -186,14 +186,14 @@ import TriremeCore
 
     @Test func refusalsSayWhatIsWrong() {
         let cases: [(QuorumRule, String)] = [
-            (.atLeast(4, of: .first(3)), "Q2 asks for 4 members of {0, 1, 2}; it must lie in 1 ... 3"),
-            (.atLeast(0, of: .first(3)), "it must lie in 1 ... 3"),
+            (.atLeast(4, of: .first(3)), "Q2 asks for 4 members of {0, 1, 2}; it must be in 1 ... 3"),
+            (.atLeast(0, of: .first(3)), "it must be in 1 ... 3"),
             (.atLeast(1, of: MemberSet([5])), "Q2 names {5}; the members are 0 to 2"),
             (.atLeast(1, of: MemberSet()), "of which there are none"),
             (.weight(1, of: [1, 1]), "Q2 has 2 weights for 3 members"),
-            (.weight(1, of: [1, -1, 1]), "member 1 has weight -1; it must lie in 0 ... 1000000"),
-            (.weight(4, of: [1, 1, 1]), "it must lie in 1 ... 3"),
-            (.some(3, of: [.atLeast(2, of: .first(3))]), "asks for 3 parts; it must lie in 1 ... 1"),
+            (.weight(1, of: [1, -1, 1]), "member 1 has weight -1; it must be in 0 ... 1000000"),
+            (.weight(4, of: [1, 1, 1]), "it must be in 1 ... 3"),
+            (.some(3, of: [.atLeast(2, of: .first(3))]), "asks for 3 parts; it must be in 1 ... 1"),
             (.sets([]), "of which there are none"),
             ((0..<9).reduce(.atLeast(2, of: .first(3))) { rule, _ in .some(1, of: [rule]) }, "nested more than 8"),
         ]

@@ -52,8 +52,8 @@ import TriremeExplorer
     }
 
     @Test func whatCannotBeFollowedIsRefused() throws {
-        #expect(try refusal("jump@0").hasPrefix("jump@0 is no step; there are durable, crash, "))
-        #expect(try refusal("durable") == "durable is no step; steps look like durable@1, or 3>0 for a message")
+        #expect(try refusal("jump@0").hasPrefix("jump@0 is not a step; there are durable, crash, "))
+        #expect(try refusal("durable") == "durable is not a step; steps look like durable@1, or 3>0 for a message")
         #expect(try refusal("durable@2") == "durable@2 names no replica; they are 0 to 1")
         #expect(try refusal("durable@0") == "replica 0 cannot do this now: durable@0")
         #expect(try refusal("0>1") == "0>1 names no message; 0 were sent before it")

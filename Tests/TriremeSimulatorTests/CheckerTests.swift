@@ -143,7 +143,7 @@ import TriremeSimulator
         ledger.restored(count: 1, chain: 11, by: two)
         #expect(finding == "none")
         ledger.restored(count: 1, chain: 12, by: two)
-        #expect(finding.contains("no prefix of the order"))
+        #expect(finding.contains("not a prefix of the order"))
     }
     @Test func twoEntriesInOneSlot() {
         let entries = DecidedEntries(referee: referee)

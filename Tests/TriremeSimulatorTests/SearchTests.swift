@@ -79,7 +79,7 @@ import TriremeSimulator
         for i in situations.faults.indices { situations.faults[i] = 1 }
         #expect(situations.missing(of: [.wide]) == [])
         let missing = situations.missing(of: Mix.allCases)
-        for name in ["decided in half 0", "sequencers lost in collisions", "grid quorums", "QF by a rule"] {
+        for name in ["decided on the fast path", "sequencers lost in collisions", "grid quorums", "QF by a rule"] {
             #expect(missing.contains(name))
         }
         #expect(situations.lines.joined(separator: " ").contains("elections 1"))

@@ -103,7 +103,7 @@ private struct Sum: StateMachine {
         let replicas = try await diverge(cluster)
         #expect(try await status(of: replicas[1]) { $0.members[0].divergence != nil }.divergence == nil)
         #expect(await refusal { try await replicas[1].resync() }.contains("no majority"))
-        #expect(await refusal { try await replicas[1].resync(from: 7) }.contains("7 is no other member"))
+        #expect(await refusal { try await replicas[1].resync(from: 7) }.contains("7 is not one of the other members"))
         try await replicas[1].resync(from: 0)
         #expect(try await add(1, at: replicas[1]) == 6)
     }

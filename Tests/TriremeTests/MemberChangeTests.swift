@@ -32,7 +32,7 @@ import TriremeRuntime
         #expect(plan(SeatChange(two), down: [2]) == "goes")
         #expect(plan(SeatChange(two, address: spare)) == "asks")
         for keepsData in [false, true] {
-            #expect(plan(SeatChange(two, address: spare, keepsData: keepsData), down: [1]).contains("no quorum"))
+            #expect(plan(SeatChange(two, address: spare, keepsData: keepsData), down: [1]).contains("not a quorum"))
         }
         for address: UInt32 in [0xEF4D_0101, 0x7F00_0001, 0xFFFF_FFFF, 0x0A00_0002] {
             #expect(plan(SeatChange(two, address: address), down: [2]).contains("cannot be the address"))

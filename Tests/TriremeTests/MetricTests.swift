@@ -67,7 +67,7 @@ import TriremeRuntime
         let families = MetricFamily.families(entries)
         #expect(Set(families.map(\.name)).count == families.count)
         for family in families {
-            #expect(family.help != "Of a newer program than this one.", "\(family.name)")
+            #expect(family.help != "From a newer release than this one.", "\(family.name)")
             #expect(family.kind == (family.name.hasSuffix("_total") ? .counter : .gauge), "\(family.name)")
         }
     }

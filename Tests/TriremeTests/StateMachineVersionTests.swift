@@ -58,7 +58,7 @@ private struct Counting: StateMachine {
 
         let refusal = await #expect(throws: TriremeError.self) { _ = try await start(cluster, version: 1) }
         #expect(
-            refusal?.description.contains("executes version 2 of the state machine, and this program knows version 1")
+            refusal?.description.contains("executes version 2 of the state machine, and this binary knows version 1")
                 == true)
 
         // What was executed is executed again in the versions of then.

@@ -151,7 +151,7 @@ extension HotPath {
     }
 
     static let checksum = HotPath(
-        "checksum", "CRC32C of 60 KiB that lie in the cache", operations: 1_000
+        "checksum", "CRC32C of 60 KiB that are in the cache", operations: 1_000
     ) {
         var load = CounterFrames(count: 1)
         let frame = load.next()

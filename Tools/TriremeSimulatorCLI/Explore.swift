@@ -12,7 +12,7 @@ struct Explore: ParsableCommand {
         discussion: """
             Messages are lost, repeated and reordered without bound, logs become durable record by record, and at any moment a \
             replica may take a ballot, seal a batch, or crash and start again, as often as you allow. In every state agreement, \
-            possession and what promises bind to must hold. The exit code is 1 if some state breaks them; a shortest path to one is \
+            possession and what promises require must hold. The exit code is 1 if some state breaks them; a shortest path to one is \
             printed, and the command that replays it. docs/TESTING.md says what is checked, and what is not explored.
 
             With --walks or --seconds it takes random walks through the same model instead, with three to five replicas. They go \

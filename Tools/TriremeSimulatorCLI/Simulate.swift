@@ -24,7 +24,7 @@ struct Simulate: ParsableCommand {
             round trips and slow disks, and demands a failover within a bound that follows from them. The discordant mix has a wrong \
             clock that jumps, long stops, and a replica whose state changes by itself.
 
-            Some runs of the wide, the mixed and the announced mix have a circumstance that lasts: settings that change between starts, a disk that stays full \
+            Some runs of the wide, the mixed and the announced mix have a fault profile that lasts: settings that change between starts, a disk that stays full \
             for twenty restarts, another cluster with the same clusterID, and so on. With --circumstance every run has it.
 
             Examples:
@@ -49,14 +49,14 @@ struct Simulate: ParsableCommand {
     var mix: String?
     @Option(
         help: ArgumentHelp(
-            "Put every run under this: \(Circumstance.allCases.map(\.rawValue).joined(separator: ", ")).",
+            "Give every run this fault profile: \(Circumstance.allCases.map(\.rawValue).joined(separator: ", ")).",
             valueName: "name"))
     var circumstance: String?
     @Flag(help: "Print what happens in the first seed, event by event.")
     var trace = false
     @Flag(help: "Print a hash of each run: equal as long as the engine does the same in it.")
     var hashes = false
-    @Option(help: ArgumentHelp("Threads (default: one for each processor).", valueName: "n"))
+    @Option(help: ArgumentHelp("Threads (default: one for each CPU).", valueName: "n"))
     var jobs: Int?
     @Flag(help: "Go on after a seed that failed.")
     var keepGoing = false

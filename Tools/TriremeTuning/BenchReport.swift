@@ -9,7 +9,7 @@ extension RunFigures {
             report = try JSONDecoder().decode(Report.self, from: Data(contentsOf: URL(filePath: path)))
         } catch {
             throw TuningError(
-                "\(path) is no report of trireme bench: give the measurement more --seconds, and see its messages")
+                "\(path) is not a report of trireme bench: give the measurement more --seconds, and see its messages")
         }
         guard report.agreement else { throw TuningError("the replicas' states differ, so the figures mean nothing") }
         let commands = report.throughput.commandsPerSecond * report.configuration.seconds

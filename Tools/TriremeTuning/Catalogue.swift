@@ -17,10 +17,10 @@ package enum Catalogue {
             why: "a socket joins a group for each other lane, up to 14, and is refused beyond this"),
         Setting(
             "memlock", .limit(row: "Max locked memory", item: "memlock"),
-            why: "registered buffers count as locked; without, each disk write maps its pages anew"),
+            why: "registered buffers count as locked; without, each disk write maps its pages again"),
         Setting(
             "transparent_hugepage", .files("sys/kernel/mm/transparent_hugepage/enabled"),
-            why: "buffers and tables ask for huge pages, and never turns the wish down"),
+            why: "buffers and tables ask for huge pages, and the value 'never' refuses them"),
         Setting(
             "transparent_hugepage.defrag", .files("sys/kernel/mm/transparent_hugepage/defrag"),
             why: "with defer or never a start on fragmented memory gets small pages, and keeps them"),
@@ -44,10 +44,10 @@ package enum Catalogue {
             why: "the sockets of RESP clients, which epoll watches, do the same"),
         Setting(
             "haltpoll", .files("sys/module/haltpoll/parameters/guest_halt_poll_ns"),
-            why: "a guest's idle processor polls so many ns before it halts, for an exit to the host is slow"),
+            why: "a guest's idle CPU polls so many ns before it halts, for an exit to the host is slow"),
         Setting(
             "rps", .files("sys/class/net/*/queues/rx-*/rps_cpus"),
-            why: "a card with one queue gives all packets to one processor; see \(TuningFiles.folder)/irq.md"),
+            why: "a card with one queue gives all packets to one CPU; see \(TuningFiles.folder)/irq.md"),
     ]
 
     package static func named(_ name: String) -> Setting? { settings.first { $0.name == name } }

@@ -112,7 +112,7 @@ private struct Document: Decodable {
         default:
             guard let number = Int(placement.cpu.text), number >= 0 else {
                 throw TuningError(
-                    "placement.cpu is \"\(placement.cpu.text)\"; any, own or a processor's number is needed")
+                    "placement.cpu is \"\(placement.cpu.text)\"; any, own or a CPU's number is needed")
             }
             processor = .number(number)
         }

@@ -37,12 +37,12 @@ package enum Profiles {
     private static let throughput = Profile(
         name: "throughput",
         purpose:
-            "a server with four processors or more for each replica: the reactor keeps one, and polls before it sleeps",
+            "a server with four CPUs or more for each replica: the reactor keeps one, and polls before it sleeps",
         tuned: "trireme-throughput", placement: .init(.own, idle: .adaptive), settings: server)
 
     private static let latency = Profile(
         name: "latency",
-        purpose: "a server with processors to spare: the reactor never sleeps, and the kernel polls the network card",
+        purpose: "a server with CPUs to spare: the reactor never sleeps, and the kernel polls the network card",
         tuned: "trireme-latency", placement: .init(.own, idle: .spin),
         settings: server.merging(
             [

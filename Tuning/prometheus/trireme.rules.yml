@@ -75,18 +75,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "One in a hundred commands at replica {{ $labels.instance }} takes longer than 250 ms."
-          description: "The page of that replica says what binds."
+          description: "The page of that replica names the bottleneck."
       - alert: TriremeMemberSilent
         expr: max by (job, member) (trireme_member_silent_seconds) > 60
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Some replicas have not heard member {{ $labels.member }} for a minute."
-          description: "If it runs, look at the network between them: multicast, firewalls, a wrong address in the cluster's file."
+          description: "If it runs, look at the network between them: multicast, firewalls, a wrong address in the cluster file."
       - alert: TriremeStrangers
         expr: rate(trireme_refused_datagrams_total{reason=~"address|sender|cluster"}[5m]) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Replica {{ $labels.instance }} refuses datagrams of strangers ({{ $labels.reason }})."
+          summary: "Replica {{ $labels.instance }} refuses datagrams of unknown senders ({{ $labels.reason }})."
           description: "Another cluster has the same group and port, or somebody sends as a member. trireme status names the last address."

@@ -125,7 +125,7 @@ package struct ExecutionChoice {
     private func reason(isFirst: Bool) -> String {
         if hasGivenUp { return "since the system gave no thread" }
         guard wanted == .automatic else { return "as the configuration says" }
-        guard mayChange else { return "since this replica has one processor" }
+        guard mayChange else { return "since this replica has one CPU" }
         if isFirst { return "until the load calls for threads of its own" }
         if threads == 0 { return "since there is little to do" }
         func time(_ nanoseconds: Double) -> String { "\((nanoseconds / 10).rounded() / 100) µs" }

@@ -116,7 +116,7 @@ final class ExecutionCrew: @unchecked Sendable {
 
     /// Takes the oldest job back, which is finished, and shows it with its replies: as `ReplySink/executed(count:replies:)` wants them.
     func take(_ body: (ExecutionJob, UnsafeRawBufferPointer) -> Void) {
-        precondition(hasFinished, "a job is taken back that is under way")
+        precondition(hasFinished, "a job is taken back while it is in flight")
         let place = Int(taken % UInt64(Self.places))
         let answer = replies + place * repliesPerJob + (state.router == nil ? 0 : merged)
         answer.pointee.withBytes { body(jobs[place], $0) }

@@ -71,7 +71,7 @@ struct SnapshotSorter {
         let label = SnapshotLabel(current)
         guard label.partitions == partitions, label.partition < partitions else {
             throw SnapshotError.malformed(
-                "it is of a state with \(label.partitions) partitions, and this replica has \(partitions): the cluster's file must say the same "
+                "it is of a state with \(label.partitions) partitions, and this replica has \(partitions): the cluster file must say the same "
                     + "everywhere")
         }
         left = SnapshotLabel.bytes(current)

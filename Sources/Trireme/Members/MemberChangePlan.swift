@@ -42,7 +42,7 @@ package struct MemberChangePlan {
         guard force || Survival.goesOn(quorums, rest) else {
             throw TriremeError(
                 .unavailable,
-                "without member \(id), the members that vote (\(Self.list(rest))) are no quorum, so nothing was changed: check the number, and bring "
+                "without member \(id), the members that vote (\(Self.list(rest))) are not a quorum, so nothing was changed: check the number, and bring "
                     + "back those that are down; trireme member list shows them")
         }
         verdict = member.isVoting && !force ? .asks : .goes

@@ -66,7 +66,7 @@ package struct MetricFamily: Sendable, Equatable {
     private static func metric(_ counter: String, _ value: UInt64) -> (MetricFamily, Sample)? {
         guard !leftOut.contains(counter) else { return nil }
         var base = counter
-        var help = explanations[counter] ?? "Of a newer program than this one."
+        var help = explanations[counter] ?? "From a newer release than this one."
         var labels: [Label] = []
         if let member = counter.wholeMatch(of: /member(\d+)([A-Z]\w+)/) {
             base = "member" + member.2

@@ -25,29 +25,30 @@ struct Bench: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Measure the hosts of this cluster's file instead, where trireme bench-daemon runs. What no option names is as the file says.",
+            "Measure the hosts of this cluster file instead, where trireme bench-daemon runs. What no option names is as the file says.",
             valueName: "file"))
     var cluster: String?
     @Option(
         help: ArgumentHelp(
-            "With --cluster: what trireme keygen has written (default: bench.token beside the cluster's file).",
+            "With --cluster: what trireme keygen has written (default: bench.token beside the cluster file).",
             valueName: "file"))
     var token: String?
 
     @Option(help: ArgumentHelp("Replicas, 1 to 15 (default: 3, or as many as the quorums name).", valueName: "n"))
     var replicas: Int?
     @Option(
-        help: ArgumentHelp("What an acknowledged command lies on: disk or memory (default: disk).", valueName: "where"))
+        help: ArgumentHelp(
+            "What an acknowledged command is stored on: disk or memory (default: disk).", valueName: "where"))
     var durability: Configuration.Durability?
     @Option(help: ArgumentHelp("Bytes of a command.", valueName: "bytes"))
     var commandBytes = 64
     @Option(help: ArgumentHelp("Bytes of a batch at most: whole pages of 4096 (default: 61440).", valueName: "bytes"))
     var batchBytes: Int?
-    @Option(help: ArgumentHelp("Batches of a replica under way at most (default: 16).", valueName: "batches"))
+    @Option(help: ArgumentHelp("Maximum batches in flight for each replica (default: 16).", valueName: "batches"))
     var window: Int?
     @Option(
         help: ArgumentHelp(
-            "State machine: counter, or kv, the key-value service with SET and GET by turns.", valueName: "name"))
+            "State machine: counter, or kv, the key-value service with SET and GET interleaved.", valueName: "name"))
     var service = "counter"
     @Option(
         help: ArgumentHelp("Parts of the state that can execute side by side, 1 to 64 (default: 1).", valueName: "n"))
@@ -100,7 +101,7 @@ struct Bench: ParsableCommand {
     var gatherVotes: Switch?
     @Option(
         help: ArgumentHelp(
-            "How long a replica polls before it sleeps; 0: never (default: by the number of processors).",
+            "How long a replica polls before it sleeps; 0: never (default: by the number of CPUs).",
             valueName: "microseconds"))
     var poll: Int?
     @Option(help: ArgumentHelp("Who proposes the order: classic (default), fast or adaptive.", valueName: "kind"))

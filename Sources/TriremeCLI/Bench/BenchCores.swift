@@ -9,13 +9,13 @@ import TriremeTerminal
 struct BenchCores: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "bench-cores",
-        abstract: "Measure what more processors do for one replica.",
+        abstract: "Measure what more CPUs do for one replica.",
         discussion: """
             Runs one replica in memory with a state machine that computes for 0.1, 0.5, 1 and 5 µs a command: on the reactor's thread \
-            (fused), on a thread of its own (split), in as many partitions as there are processors, and as Trireme chooses by itself.
+            (fused), on a thread of its own (split), in as many partitions as there are CPUs, and as Trireme chooses by itself.
             """)
 
-    @Option(help: ArgumentHelp("Partitions, 2 to 64 (default: the processors of this process).", valueName: "n"))
+    @Option(help: ArgumentHelp("Partitions, 2 to 64 (default: the CPUs of this process).", valueName: "n"))
     var cores: Int?
     @Option(help: ArgumentHelp("How often to measure each; the medians count.", valueName: "n"))
     var rounds = 5

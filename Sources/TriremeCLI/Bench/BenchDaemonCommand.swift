@@ -11,7 +11,7 @@ struct BenchDaemonCommand: ParsableCommand {
         commandName: "bench-daemon",
         abstract: "Let this host be measured by trireme bench --cluster.",
         discussion: """
-            Listens at the benchAddress that the cluster's file gives this member, and serves whoever holds the token. For each run \
+            Listens at the benchAddress that the cluster file gives this member, and serves whoever holds the token. For each run \
             it starts a replica in a new directory below --data, which it removes afterwards; one run at a time. Ends on Ctrl-C or \
             SIGTERM. docs/BENCHMARKING.md tells how to measure three hosts.
             """)
@@ -24,10 +24,10 @@ struct BenchDaemonCommand: ParsableCommand {
     var data: String
     @Option(
         help: ArgumentHelp(
-            "What trireme keygen has written, the same at every host (default: bench.token beside the cluster's file).",
+            "What trireme keygen has written, the same at every host (default: bench.token beside the cluster file).",
             valueName: "file"))
     var token: String?
-    @Option(help: ArgumentHelp("Daemons on this machine, which share its processors.", valueName: "n"))
+    @Option(help: ArgumentHelp("Daemons on this machine, which share its CPUs.", valueName: "n"))
     var replicasHere = 1
     @Option(help: .hidden)
     var parent: Int32?

@@ -10,7 +10,7 @@ struct BenchDiff: ParsableCommand {
         abstract: "Show what differs between two reports of trireme bench --json.",
         discussion: """
             First the options and hosts that differ, then the figures with their ratio, then counters that changed much. The speed of a \
-            machine wanders: repeat both runs by turns before you believe a small difference.
+            machine wanders: repeat both runs, interleaved, before you believe a small difference.
             """)
 
     @Argument(help: ArgumentHelp("The earlier report.", valueName: "before.json"))

@@ -14,7 +14,7 @@ struct StateOptionGroup: ParsableArguments {
     var rate = "100000"
     @Option(help: ArgumentHelp("Size of a replica's log; a snapshot is due after a third of it.", valueName: "MiB"))
     var log = 1_024
-    @Option(help: ArgumentHelp("Batches of a replica under way at most.", valueName: "batches"))
+    @Option(help: ArgumentHelp("Maximum batches in flight for each replica.", valueName: "batches"))
     var window: Int?
     @Option(help: ArgumentHelp("Write the result as JSON; - is standard output.", valueName: "file"))
     var json: String?
@@ -65,7 +65,7 @@ struct BenchSnapshot: ParsableCommand {
         abstract: "Measure what snapshots of a large state do to the commands beside them.",
         discussion: """
             Writes keys and values until the state of a durable replica (or some, in this process) has the size asked for, then \
-            loads it with SET and GET by turns, and puts latencies, and the gaps between two executed batches, apart by \
+            loads it with SET and GET interleaved, and puts latencies, and the gaps between two executed batches, apart by \
             whether a snapshot was being taken.
             """)
 

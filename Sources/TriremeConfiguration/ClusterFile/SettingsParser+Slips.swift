@@ -24,7 +24,7 @@ extension SettingsParser {
             return refusal(
                 at: offset,
                 "\(found) cannot close what began in line \(line), column \(column); a \(closing) is needed before it")
-        case (.comma(_, let valueEnd, _), _): return refusal(at: valueEnd, "a comma is missing behind this value")
+        case (.comma(_, let valueEnd, _), _): return refusal(at: valueEnd, "a comma is missing after this value")
         case (.colon, "="): return refusal(at: offset, "a colon stands between a name and its value, not =")
         case (.name, _), (.value, _):
             var rest = self
@@ -43,8 +43,8 @@ extension SettingsParser {
         if ["true", "false", "null"].contains(word.lowercased()) {
             return "\(shown) is written in small letters: \(word.lowercased())"
         }
-        if word.first == "+" || word.first == "." { return "\(shown) is no number as JSON writes them, such as 1500" }
-        return "\(shown) is no number and neither true nor false; a text needs double quotes: \"\(shown)\""
+        if word.first == "+" || word.first == "." { return "\(shown) is not a JSON number, such as 1500" }
+        return "\(shown) is not a number, true or false; a text needs double quotes: \"\(shown)\""
     }
 
     /// A text without its end on the same line.

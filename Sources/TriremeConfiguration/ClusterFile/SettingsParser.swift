@@ -59,7 +59,7 @@ struct SettingsParser {
                 }
                 offset += 1
             }
-            throw refusal(at: start, "this comment has no end: write */ behind it")
+            throw refusal(at: start, "this comment has no end: write */ after it")
         default: throw refusal(at: start, "a single / means nothing here; a comment begins with //")
         }
     }
@@ -182,7 +182,7 @@ struct SettingsParser {
         let rest = word()
         guard isWritten, rest.isEmpty else {
             offset = start
-            throw refusal(at: start, "\(Self.excerpt(word())) is no number as JSON writes them, such as 1500")
+            throw refusal(at: start, "\(Self.excerpt(word())) is not a JSON number, such as 1500")
         }
         if !isFraction, !isPower, end - digits < 19 {
             let number = bytes[digits..<end].reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) }

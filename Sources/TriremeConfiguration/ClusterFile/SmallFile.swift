@@ -21,7 +21,7 @@ enum SmallFile {
             guard bytes.count <= bytesMaximum else {
                 throw TriremeError(
                     .invalidConfiguration,
-                    "\(path) has more than \(bytesMaximum >> 20) MiB, so it is no cluster file: give the cluster's JSON file"
+                    "\(path) has more than \(bytesMaximum >> 20) MiB, so it is not a cluster file: give the cluster's JSON file"
                 )
             }
         }

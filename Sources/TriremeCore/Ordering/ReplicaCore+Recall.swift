@@ -150,7 +150,7 @@ extension ReplicaCore {
         if memory.epoch < epoch, epochs.current.seats[me.index].since > .zero { memory.keepOnly(from: epoch) }
         if memory.hasForgotten, !recalling.mayHaveLostVows {
             return
-                "that an earlier start of it had lost what it reported, and only observed; its superblock does not say so"
+                "that an earlier incarnation of it had lost what it reported, and was non-voting; its superblock does not say so"
         }
         if memory.promise > recalling.promise {
             return "that it promised \(memory.promise); its log knows of \(recalling.promise)"

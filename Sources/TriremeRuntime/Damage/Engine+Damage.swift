@@ -28,7 +28,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             tally.counters.damagedSegments += 1
             note(
                 "log: segment file \(log.geometry.file(end - 1)) is damaged; what is still needed of it is appended again, and its place "
-                    + "is written anew. A disk that loses data should be replaced")
+                    + "is written again. A disk that loses data should be replaced")
         case nil: break
         }
     }
@@ -55,7 +55,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             note(loss)
         } else if core.recalling.mayHaveLostVows {
             note(
-                "this replica is forgetful: it may have lost a promise or a vote. It executes commands and serves its clients, but its votes "
+                "this replica is non-voting: it may have lost a promise or a vote. It executes commands and serves its clients, but its votes "
                     + "do not count; \(Advice.forgottenMember)")
         }
         damage.start(core: &core, tally: &tally)

@@ -138,7 +138,7 @@ public final class CountersReader {
             throw CountersPageError(
                 description: word == 0
                     ? "\(path) is empty: the replica is starting, or its disk was full"
-                    : "\(path) is no counters page of version \(CountersLayout.version): read it with the trireme "
+                    : "\(path) is not a counters page of version \(CountersLayout.version): read it with the trireme "
                         + "that wrote it")
         }
         base = page

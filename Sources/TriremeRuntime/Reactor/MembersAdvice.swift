@@ -8,7 +8,7 @@ enum MembersAdvice {
         network.members.compactMap { member in
             let seat = members.seats[member.id.index]
             guard let agreed = seat.addressText, seat.address != member.address else { return nil }
-            let found = "members[\(member.id)].address is \(Sockets.text(member.address)) in the cluster's file"
+            let found = "members[\(member.id)].address is \(Sockets.text(member.address)) in the cluster file"
             guard member.id == network.origin.me else {
                 return .info(
                     "\(found); the members have agreed on \(agreed), which is used. Correct the file when you like")

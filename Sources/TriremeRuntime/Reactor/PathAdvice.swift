@@ -10,7 +10,7 @@ enum PathAdvice {
         case .multicast(let member): "network: replica \(member) receives this replica's multicast again"
         case .mtu(let mtu, let before, let narrowest) where mtu < before:
             "network: datagrams for an MTU of \(before) do not reach replica \(narrowest); batches are cut for \(mtu) from now on. Set the "
-                + "hosts' interfaces, or \"mtu\" in the cluster's file, to what the whole path carries"
+                + "hosts' interfaces, or \"mtu\" in the cluster file, to what the whole path carries"
         case .mtu(let mtu, let before, _):
             "network: the paths carry an MTU of \(mtu) instead of \(before) again"
         }

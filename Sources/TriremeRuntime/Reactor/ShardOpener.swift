@@ -147,7 +147,7 @@ final class ShardOpener {
             if choice.answered.isEmpty {
                 options.tell(
                     .warning(
-                        "join: no other member answers, so this machine's clock alone numbers its starts; if the others refuse it as replaced, "
+                        "join: no other member answers, so this machine's clock alone numbers its incarnations; if the others refuse it as replaced, "
                             + "empty its directory, and join again while they are up"))
             }
         }

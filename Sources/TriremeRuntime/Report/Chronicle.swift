@@ -278,7 +278,7 @@ public struct Chronicle {
         guard let last, report.versions != last.versions else { return }
         say(
             .versions, now,
-            .info("level: the cluster has \(report.versions) from now on; earlier programs do not start here any more"))
+            .info("level: the cluster has \(report.versions) from now on; earlier releases do not start here any more"))
     }
 
     private mutating func noteEpoch(_ report: ReplicaReport, _ now: UInt64) {

@@ -115,7 +115,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if let damaged { foundDamaged(damaged) }
         case .scrubber:
             found(scrubber.snapshotRead(ok: ok, now: now, log: log, counters: &tally.counters))
-        case .batch: preconditionFailure("a batch lies in the log, not in a snapshot")
+        case .batch: preconditionFailure("a batch is stored in the log, not in a snapshot")
         }
     }
     /// The replica has ended: memory whose reads are over may be freed.

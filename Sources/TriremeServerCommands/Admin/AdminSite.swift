@@ -83,7 +83,7 @@ final class AdminSite: Sendable {
         ]
         return [
             MetricFamily(
-                name: "trireme_info", help: "Which replica this is, and its program.", kind: .gauge,
+                name: "trireme_info", help: "Which replica this is, and its release.", kind: .gauge,
                 samples: [.init(labels: labels, value: 1)]),
             MetricFamily(
                 name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
@@ -169,7 +169,7 @@ final class AdminSite: Sendable {
     private static func reason(_ member: Configuration.Member, isHeard: Bool) -> String {
         guard isHeard else { return "silent: this replica does not hear it" }
         return member.adminAddress == nil
-            ? "heard; it has no adminAddress in the cluster's file" : "heard, but its admin address does not answer"
+            ? "heard; it has no adminAddress in the cluster file" : "heard, but its admin address does not answer"
     }
     /// Where the others find a member's page: its own word counts more than this replica's file. One that listens everywhere is asked at the address that it has as a member.
     private func address(_ member: Configuration.Member) -> HostPort? {

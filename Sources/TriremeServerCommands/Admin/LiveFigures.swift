@@ -63,14 +63,15 @@ package struct LiveFigures: Sendable {
     package var binds: String {
         guard executedPerSecond >= 1 else { return "Nothing is asked of it." }
         if waitingForLog >= Self.manyRecords {
-            return "The disk binds: \(Format.significant(waitingForLog)) batches wait for the log."
+            return "The disk is the bottleneck: \(Format.significant(waitingForLog)) batches wait for the log."
         }
         if processors >= Self.busy * Double(threads), workingTurns >= 0.5 {
-            return "Its processors bind: it keeps \(Format.significant(processors)) of them busy."
+            return "Its CPUs are the bottleneck: it keeps \(Format.significant(processors)) of them busy."
         }
         if paceBytesPerSecond > 0, sentBytesPerSecond >= Self.busy * Double(paceBytesPerSecond) {
-            return "The network binds: the links allow it \(Format.significant(Double(paceBytesPerSecond) / 1e6)) MB/s."
+            return
+                "The network is the bottleneck: the links allow it \(Format.significant(Double(paceBytesPerSecond) / 1e6)) MB/s."
         }
-        return "Nothing binds: its clients ask for no more."
+        return "No bottleneck: its clients ask for no more."
     }
 }

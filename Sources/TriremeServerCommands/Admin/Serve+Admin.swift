@@ -18,7 +18,7 @@ final class ReplicaAdmin: Sendable {
             return ReplicaAdmin(server, site)
         } catch {
             let message =
-                "nothing can listen at adminAddress \(address) (\(error)): free the port, or change it in the cluster's file"
+                "nothing can listen at adminAddress \(address) (\(error)): free the port, or change it in the cluster file"
             guard mustListen else {
                 Terminal.complain("trireme serve: \(message)")
                 return nil

@@ -41,7 +41,7 @@ package struct ClusterDirectory {
             try check(partitions, configuration.partitions, "--partitions", file)
             guard configuration.durability == .disk || isNew else {
                 throw CLIError(
-                    "the cluster in \(path) kept its state in memory, and it went with its processes: remove \(path), and start anew"
+                    "the cluster in \(path) kept its state in memory, and it went with its processes: remove \(path), and start again"
                 )
             }
             return
@@ -92,7 +92,7 @@ package struct ClusterDirectory {
             throw CLIError("--replicas is \(replicas); 1 to 15 are possible")
         }
         guard Int(respPort) + replicas - 1 <= 65_535, respPort > 0 else {
-            throw CLIError("--resp-port is \(respPort); \(replicas) ports from it on must lie in 1 ... 65535")
+            throw CLIError("--resp-port is \(respPort); \(replicas) ports from it on must be in 1 ... 65535")
         }
         let pages = adminPorts(replicas)
         var configuration = Configuration(

@@ -9,7 +9,7 @@ struct LogCommand: ParsableCommand {
         abstract: "Look into a replica's log: records, figures, damage.",
         discussion: """
             DIR is a replica's data directory (serve --data; DIR/0, DIR/1, … of a local cluster). Nothing is written and no \
-            lock is kept, so a replica may run there: what lies behind the durable mark may then be in flight, and the output \
+            lock is kept, so a replica may run there: what comes after the durable mark may then be in flight, and the output \
             says so. Whose log it is and how it is laid out is read from its superblock.
             """,
         subcommands: [LogInspect.self, LogVerify.self, LogStat.self])

@@ -28,7 +28,7 @@ enum LogText {
         ]
         if isInUse {
             lines.append(
-                "a replica runs here: what lies behind its durable mark may be in flight, and segments may be recycled")
+                "a replica runs here: what comes after its durable mark may be in flight, and segments may be recycled")
         }
         return lines
     }
@@ -37,7 +37,7 @@ enum LogText {
         case .empty: return "empty"
         case .unreadable: return "unreadable: it does not match its checksum"
         case .readable(let s):
-            let forgetful = s.isForgetful ? ", forgetful" : ""
+            let forgetful = s.isForgetful ? ", non-voting" : ""
             return
                 "update \(s.sequence), generation \(s.generation), log from \(s.logStart), durable to \(s.durableMark)"
                 + "\(forgetful), "
@@ -49,7 +49,7 @@ enum LogText {
         switch end {
         case .clean: "the end: nothing was written here"
         case .torn: "the torn end: a write that was cut off; a start cuts it off"
-        case .leftBehind: "the end: what follows was left behind by an earlier start and is never valid again"
+        case .leftBehind: "the end: what follows was left behind by an earlier incarnation and is never valid again"
         case .full: "the end: the log is as long as its segments allow"
         case .damaged: "damaged to the end: something had been durable here, and no record follows"
         }
@@ -74,7 +74,8 @@ enum LogText {
         case .outstanding(let outstanding):
             outstanding.description
         case .versions(let versions): "in force: \(versions)"
-        case .closedStarts(let member, let generation): "closed the starts of replica \(member) before \(generation)"
+        case .closedStarts(let member, let generation):
+            "closed the incarnations of replica \(member) before \(generation)"
         case .members(let members): members.description
         case .closed(let slot, let ballot): "closed slot \(slot) in \(ballot)"
         case .decidedEntry(let slot, let value): "decided \(slot): \(entry(value))"
@@ -90,7 +91,7 @@ enum LogText {
         case .items:
             guard let items = record.items else { return "items that this version does not know" }
             return items.map(item).joined(separator: "; ")
-        case .empty: return "vouches for what is before \(record.header.durableMark)"
+        case .empty: return "marks as durable what is before \(record.header.durableMark)"
         case .filler: return "to the end of the segment"
         }
     }

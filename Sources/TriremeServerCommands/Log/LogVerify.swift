@@ -11,8 +11,8 @@ struct LogVerify: ParsableCommand {
         discussion: """
             The last line says whether everything is whole and what a start would make of it. The exit code is 0 when everything is \
             whole (a torn end is: a start cuts it off), 1 when something is damaged and a start goes on all the same, 2 when a \
-            start would refuse the directory, or it cannot be read. Bytes that do not matter, because nothing reads them: the padding behind a record's \
-            payload, what lies before the log's start and behind its end, the snapshot file that the superblock does not name.
+            start would refuse the directory, or it cannot be read. Bytes that do not matter, because nothing reads them: the padding after a record's \
+            payload, what comes before the log's start and after its end, the snapshot file that the superblock does not name.
             """)
 
     @OptionGroup var target: LogTarget
@@ -75,12 +75,12 @@ struct LogVerify: ParsableCommand {
         case .refuses: return "\(found); a start refuses this directory"
         case .starts(let start):
             if start.loss != nil || start.isForgetful {
-                return "\(found); a start goes on, but this replica only observes"
+                return "\(found); a start goes on, but this replica is non-voting"
             }
             guard start.takesAll else {
                 return "\(found); a start goes on, and fetches from other members what is missing"
             }
-            return "\(found); a start \(result.isWhole ? "takes all of it" : "mends this by itself")"
+            return "\(found); a start \(result.isWhole ? "takes all of it" : "repairs this by itself")"
         }
     }
 
@@ -98,11 +98,11 @@ struct LogVerify: ParsableCommand {
         }
         if let loss = start.loss {
             lines.append(
-                "it becomes forgetful: it executes commands and serves its clients, but its votes do not count until all others are up, since: \(loss)"
+                "it becomes non-voting: it executes commands and serves its clients, but its votes do not count until all others are up, since: \(loss)"
             )
         } else if start.isForgetful {
             lines.append(
-                "it is forgetful already: it observes; \(Advice.forgottenMember)")
+                "it is non-voting already; \(Advice.forgottenMember)")
         }
         return lines
     }

@@ -115,7 +115,7 @@ struct RestoreCommand: ParsableCommand {
         discussion: """
             Run it for every member of the new cluster, with the same backup, before any of them starts. Then start them with trireme \
             serve, without --format. The new cluster's file needs a clusterID of its own: a first run with the old file names one. \
-            Members of the old cluster are strangers to it, and no member can found it empty.
+            Members of the old cluster are unknown senders to it, and no member can found it empty.
             """)
 
     @Argument(help: ArgumentHelp("What trireme backup has written; - is standard input.", valueName: "file"))

@@ -59,7 +59,7 @@ struct MemberReadmit: ParsableCommand {
         abstract: "Let a replica take part again whose disk has forgotten what it had promised or voted for.",
         discussion: """
             Replicas do so by themselves, once the members that vote are a quorum. One waits for this command if its disk has forgotten something twice \
-            within a day, or if readmit is manual in the cluster's file. Check its disk first.
+            within a day, or if readmit is manual in the cluster file. Check its disk first.
             """)
 
     @OptionGroup var replica: RunningReplica

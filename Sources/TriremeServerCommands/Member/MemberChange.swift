@@ -27,7 +27,7 @@ struct MemberReplace: ParsableCommand {
         try change.run("replace", member, address) {
             Terminal.say(
                 "Member \(member) was replaced: all others refuse its former data directory from now on.\n\nStart the new machine, with "
-                    + (address.map { "members[\(member)].address \"\($0)\" in its copy of the cluster's file, and " }
+                    + (address.map { "members[\(member)].address \"\($0)\" in its copy of the cluster file, and " }
                         ?? "")
                     + "an empty directory:\n\n    trireme serve --config cluster.json --replica \(member) --data DIR --join"
             )
@@ -39,7 +39,7 @@ struct MemberMove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "move", abstract: "Tell all members the new address of one that keeps its data directory.",
         discussion: """
-            Stop the member, carry its directory to the new machine, and start it there with its new address in its copy of the cluster's file. \
+            Stop the member, carry its directory to the new machine, and start it there with its new address in its copy of the cluster file. \
             Ask any other member.
             """)
 

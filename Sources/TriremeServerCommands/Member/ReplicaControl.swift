@@ -116,7 +116,7 @@ final class ReplicaControl {
         let address = IPv4.description(member.address)
         let isChanged = member.seat.address != 0 || (IPv4.parse(entry) ?? member.address) != member.address
         return "Member \(id) " + (isChanged ? "is reached at \(address)" : "is at \(address)")
-            + (entry == address ? "" : " (the cluster's file says \(entry))")
+            + (entry == address ? "" : " (the cluster file says \(entry))")
             + (member.awaitsSuccessor ? "; it was replaced, and its new machine has not started." : ".")
     }
 
@@ -132,7 +132,8 @@ final class ReplicaControl {
             throw CLIError(
                 report.members.indices.contains(wanted) && wanted != report.me
                     ? "replica \(wanted) is not heard, so it cannot order"
-                    : "\(wanted) is no other member; there are \(others.map(String.init).joined(separator: ", "))")
+                    : "\(wanted) is not one of the other members, which are \(others.map(String.init).joined(separator: ", "))"
+            )
         }
         func rank(_ id: Int) -> (Int, UInt64) {
             (report.members[id].isSlow || report.members[id].isDeaf ? 1 : 0, report.members[id].slotsBehind)

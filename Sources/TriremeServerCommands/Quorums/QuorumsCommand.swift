@@ -44,7 +44,7 @@ struct QuorumsCommand: ParsableCommand {
 
     func validate() throws {
         guard failureRate >= 0, failureRate <= 1 else {
-            throw ValidationError("--failure-rate is \(failureRate); it must lie in 0 ... 1, such as 0.01")
+            throw ValidationError("--failure-rate is \(failureRate); it must be in 0 ... 1, such as 0.01")
         }
         guard config == nil || (replicas == nil && quorums.isEmpty && !allowSingleCopy && announce == 0) else {
             throw ValidationError(

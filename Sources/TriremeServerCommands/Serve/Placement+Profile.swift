@@ -40,7 +40,7 @@ extension Placement {
     package func warning(processors: [Int], quota: Int? = nil) -> String? {
         guard idle == .spin, min(processors.count, quota ?? .max) < 2 else { return nil }
         return
-            "this process may use one processor, and a reactor that never sleeps takes it from the threads that serve clients: "
-            + "choose a profile with idle block or adaptive, or give it more processors"
+            "this process may use one CPU, and a reactor that never sleeps takes it from the threads that serve clients: "
+            + "choose a profile with idle block or adaptive, or give it more CPUs"
     }
 }

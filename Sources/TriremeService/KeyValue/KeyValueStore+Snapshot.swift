@@ -108,7 +108,7 @@ extension KeyValueStore {
             guard reader.leftBytes >= 20 || reader.isLast else { return }
             let format = try reader.read(UInt32.self)
             guard Self.formats.contains(format) else {
-                throw SnapshotError.malformed("format \(format); this program reads \(Self.formats.upperBound) at most")
+                throw SnapshotError.malformed("format \(format); this binary reads \(Self.formats.upperBound) at most")
             }
             restoring.format = format
             restoring.left = try reader.read(UInt64.self)
@@ -119,7 +119,7 @@ extension KeyValueStore {
             guard let sizes = reader.peek(UInt64.self) else { break }
             let (keyBytes, word) = (Int(sizes & 0xFFFF_FFFF), UInt32(sizes >> 32))
             guard let (valueBytes, form) = KeyValueRecord.value(word), form.isEmpty || restoring.format > 1 else {
-                throw SnapshotError.malformed("a value of a form that this program does not know")
+                throw SnapshotError.malformed("a value of a form that this binary does not know")
             }
             // Version 2 lets a hash pass the limit, by an HSET that names a field twice.
             let fits =

@@ -112,7 +112,7 @@ struct DirectoryPreparation {
             try DataDirectory.makeFile(name, bytes: 0)
             afterStep()
             tell(
-                "data directory \(path): the file snapshot/\(i) was missing, and was made anew, empty; "
+                "data directory \(path): the file snapshot/\(i) was missing, and was created again, empty; "
                     + (superblock.snapshot?.file == i
                         ? "it held the snapshot that this replica needs" : "nothing in it was needed"))
         }

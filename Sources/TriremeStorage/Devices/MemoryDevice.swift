@@ -17,7 +17,7 @@ public struct MemoryDevice: StorageDevice, ~Copyable {
     public var isDurable: Bool { false }
 
     private mutating func complete(_ token: UInt64, _ result: Int) {
-        precondition(count < Self.capacity, "more operations under way than a log has")
+        precondition(count < Self.capacity, "more operations in flight than a log has")
         (completions + (first + count) % Self.capacity).initialize(to: StorageCompletion(token: token, result: result))
         count += 1
     }

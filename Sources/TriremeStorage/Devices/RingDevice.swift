@@ -74,7 +74,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
     // MARK: asynchronous
 
     private mutating func begin(_ file: StorageFile, _ offset: UInt64, _ token: UInt64) -> Int {
-        precondition(freeCount > 0, "more operations under way than a log allows itself")
+        precondition(freeCount > 0, "more operations in flight than a log allows itself")
         precondition(token >> 48 == 0)
         freeCount -= 1
         let slot = Int(free[freeCount])

@@ -32,7 +32,7 @@ public struct SegmentLoss: Equatable, Sendable {
         guard losses.count == geometry.segments, losses.allSatisfy(\.isMissing) else { return nil }
         return StorageError(
             .io,
-            "data directory \(path): none of the \(geometry.segments) files of its log is there. If they lie on another disk mount it and "
+            "data directory \(path): none of the \(geometry.segments) files of its log is there. If they are on another disk mount it and "
                 + "start again; if they are lost: mkdir -p \(path)/log && touch \(path)/log/\(DataDirectory.segmentName(0)), after "
                 + "which this replica starts, executes commands and serves its clients, but its votes do not count until all others are up"
         )

@@ -80,7 +80,7 @@ public struct LogInspection<Device: StorageDevice & ~Copyable>: ~Copyable {
                 ? StorageError(.unformatted, "superblock: empty, this directory was never formatted")
                 : StorageError(
                     .tooFewSuperblocks,
-                    "superblock: none of 4 copies is readable, so nothing is known of the log behind it")
+                    "superblock: none of 4 copies is readable, so nothing is known of its log")
         }
         return LogInspection(device, copies, newest)
     }

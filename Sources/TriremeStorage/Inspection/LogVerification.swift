@@ -85,11 +85,11 @@ extension LogInspection where Device: ~Copyable {
             case .readable(let superblock) where superblock.identity != self.superblock.identity:
                 what = "superblock copy \(i) is of another replica"
             case .readable: continue
-            case .empty: what = "superblock copy \(i) is empty; the next start writes it anew"
+            case .empty: what = "superblock copy \(i) is empty; the next start writes it again"
             case .unreadable:
                 what =
                     "superblock copy \(i) does not match its checksum (an interrupted update looks the same); the next start "
-                    + "writes it anew"
+                    + "writes it again"
             }
             result.problems.append(
                 LogProblem(

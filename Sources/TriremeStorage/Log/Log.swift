@@ -209,7 +209,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
         recordAt offset: UInt64, bytes: Int, into frame: UnsafeMutableRawPointer, for reader: DiskReader
     ) {
         precondition(bytes % Limits.pageBytes == 0 && bytes > 0 && bytes <= stream.geometry.room(offset))
-        precondition(canRead, "too many reads under way")
+        precondition(canRead, "too many reads in flight")
         readsInFlight += 1
         device.read(
             .segment(stream.geometry.file(offset)), at: stream.geometry.place(offset),

@@ -117,13 +117,13 @@ extension Superblock {
             throw StorageError(
                 .settings,
                 "log: its cluster was created with \(quorums.partitions) partition\(quorums.partitions == 1 ? "" : "s"), but the configuration "
-                    + "says \(wanted.partitions). Their number cannot be changed, because it says where the state of each command lies: set "
-                    + "`partitions` back in the cluster's file, or begin a new cluster in new directories")
+                    + "says \(wanted.partitions). Their number cannot be changed, because it says where the state of each command is stored: set "
+                    + "`partitions` back in the cluster file, or begin a new cluster in new directories")
         }
         throw StorageError(
             .settings,
             "log: its cluster was created with \(quorums), but the configuration says \(wanted). They cannot be changed, because the "
-                + "cluster could then reverse its decisions: set `members` and `quorums` back in the cluster's file, or begin a "
+                + "cluster could then reverse its decisions: set `members` and `quorums` back in the cluster file, or begin a "
                 + "new cluster in new directories")
     }
 }

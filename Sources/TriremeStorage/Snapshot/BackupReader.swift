@@ -83,7 +83,7 @@ final class BackupReader {
         defer { page.deallocate() }
         let got = try read(into: page)
         guard got >= 4, UInt32(littleEndian: page.load(as: UInt32.self)) == SnapshotHeader.magic else {
-            let found = got == 0 ? "is empty" : "is no backup, or its beginning is damaged"
+            let found = got == 0 ? "is empty" : "is not a backup, or its beginning is damaged"
             throw StorageError(
                 .damaged, "\(place) \(found): name what trireme backup has written, and unpack it if it is compressed")
         }

@@ -25,7 +25,7 @@ extension SuperblockCopies {
         if readable.count < 2, let version = Superblock.laterVersion(pages) {
             throw StorageError(
                 .version,
-                "superblock: it has version \(version), and this program reads version \(Superblock.version): start the program that "
+                "superblock: it has version \(version), and this binary reads version \(Superblock.version): start the release that "
                     + "wrote it. Nothing was changed")
         }
         guard readable.count >= 2, let newest = readable.max(by: { $0.sequence < $1.sequence }) else {

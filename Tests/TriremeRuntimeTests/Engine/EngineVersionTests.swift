@@ -41,9 +41,9 @@ import TriremeStorage
     @Test(arguments: [
         (
             Versions(level: 2, machine: 4),
-            "the cluster executes version 4 of the state machine, and this program knows version 3"
+            "the cluster executes version 4 of the state machine, and this binary knows version 3"
         ),
-        (Versions(level: 3, machine: 1), "the cluster has level 3, and this program knows level 2"),
+        (Versions(level: 3, machine: 1), "the cluster version (level) is 3, and this binary knows version 2"),
     ])
     func itRefusesVersionsThatItDoesNotKnow(versions: Versions, sentence: String) throws {
         let decided: [LogItem] = [.decidedEntry(slot: 1, entry: Entry(versions)), .decided(first: 1, last: 1)]
@@ -54,7 +54,7 @@ import TriremeStorage
             let error = #expect(throws: StorageError.self) {
                 _ = try alone.start(disk, Scripted(), alone.pool(settings), settings)
             }
-            #expect(error?.message == sentence + ": start the newer program here")
+            #expect(error?.message == sentence + ": start the newer release here")
             #expect(disk.files == before)
         }
     }

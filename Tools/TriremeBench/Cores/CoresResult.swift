@@ -68,7 +68,7 @@ package struct CoresResult: Sendable {
     }
     package static let largerMachines = [8, 16, 64]
     package var derivedTable: [[String]] {
-        [["a command costs"] + Self.largerMachines.map { "\($0) processors" }]
+        [["a command costs"] + Self.largerMachines.map { "\($0) CPUs" }]
             + costs.map { cost in
                 [inMicroseconds(cost)]
                     + Self.largerMachines.map {
@@ -79,9 +79,9 @@ package struct CoresResult: Sendable {
             }
     }
     package var derivedNote: String {
-        "Derived, not measured: commands a second at which one replica would be bound, and by what. The reactor's thread takes "
+        "Derived, not measured: commands a second at which one replica would reach its limit, and the bottleneck. The reactor's thread takes "
             + "\(Format.significant(orderNanoseconds)) ns for a command here, and each thread that executes \(Format.significant(routeNanoseconds)) ns "
-            + "to find its partition. The network, the disk and the other replicas may bind sooner."
+            + "to find its partition. The network, the disk and the other replicas may become the bottleneck sooner."
     }
 
     package var lines: [String] {
@@ -119,13 +119,13 @@ package struct CoresResult: Sendable {
         return """
             <!DOCTYPE html>
             <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-            <meta name="color-scheme" content="light dark"><title>Trireme: one order, \(cores) processors</title>
+            <meta name="color-scheme" content="light dark"><title>Trireme: one order, \(cores) CPUs</title>
             <style>\(HTMLStyle.text)</style></head><body><main>
-            <header><h1>One order, \(cores) processors</h1>
+            <header><h1>One order, \(cores) CPUs</h1>
             <p>One replica in memory, 64-byte commands of the counter service with computing added.</p></header>
             <div class="charts">\(chart.text)</div>
             <h2>Measured: commands a second</h2>\(HTML.table(table))
-            <h2>Derived: where larger machines would be bound</h2>\(HTML.table(derivedTable))
+            <h2>Derived: the limits of larger machines</h2>\(HTML.table(derivedTable))
             <p class="dim">\(HTML.escaped(derivedNote))</p>
             </main></body></html>\n
             """

@@ -38,11 +38,11 @@ package struct BenchDaemon {
     package func run(_ signals: SignalWatch, isReady: (HostPort) -> Void) throws {
         guard configuration.members.indices.contains(replica) else {
             throw CLIError(
-                "--replica is \(replica); the cluster's file has the members 0 to \(configuration.members.count - 1)")
+                "--replica is \(replica); the cluster file has the members 0 to \(configuration.members.count - 1)")
         }
         guard let address = configuration.members[replica].benchAddress.flatMap(HostPort.init) else {
             throw CLIError(
-                "members.\(replica).benchAddress is missing in the cluster's file: it says where this daemon listens, such as "
+                "members.\(replica).benchAddress is missing in the cluster file: it says where this daemon listens, such as "
                     + "\"\(configuration.members[replica].address):7500\"")
         }
         // A daemon that a test started does not outlive it.

@@ -28,7 +28,7 @@ package final class BenchHosts {
         for member in options.configuration.members {
             guard let address = member.benchAddress.flatMap(HostPort.init) else {
                 throw CLIError(
-                    "members.\(member.id).benchAddress is missing in the cluster's file: it says where that host's bench-daemon listens"
+                    "members.\(member.id).benchAddress is missing in the cluster file: it says where that host's bench-daemon listens"
                 )
             }
             let replica = try RemoteReplica(
@@ -53,7 +53,7 @@ package final class BenchHosts {
         }
         if greeting.replica != id {
             return
-                "\(name) was started with --replica \(greeting.replica), and the cluster's file has member \(id) at its address"
+                "\(name) was started with --replica \(greeting.replica), and the cluster file has member \(id) at its address"
         }
         guard greeting.clusterFile != clusterFile else { return nil }
         let theirs = greeting.clusterFile.split(separator: "\n")
@@ -65,7 +65,7 @@ package final class BenchHosts {
         let (there, here) = (only(theirs, mine), only(mine, theirs))
         let difference = there == here ? "its values stand in other places" : "there \(there), here \(here)"
         return
-            "\(name) has another cluster's file (\(difference)): copy the same one to every host, and start its daemon again"
+            "\(name) has a different cluster file (\(difference)): copy the same one to every host, and start its daemon again"
     }
     private static func trimmed(_ line: Substring) -> String {
         String(line.drop(while: \.isWhitespace).reversed().drop { $0 == "," }.reversed())

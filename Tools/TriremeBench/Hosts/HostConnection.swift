@@ -115,7 +115,7 @@ package final class HostConnection {
         }
         guard length <= bodyMaximum, let kind = Kind(rawValue: received[4]) else {
             throw CLIError(
-                "\(peer) does not speak as this program's benchmark does: is it a daemon of the same build?")
+                "\(peer) does not speak this binary's benchmark protocol: is it a daemon of the same build?")
         }
         guard received.count >= Self.headBytes + length else { return nil }
         let body = Array(received[Self.headBytes..<Self.headBytes + length])
@@ -169,7 +169,7 @@ package final class HostConnection {
             throw CLIError("\(peer) refuses this run: \(String(decoding: frame.body, as: UTF8.self))")
         }
         guard frame.kind == .proof, frame.body.count == BenchProof.bytes else {
-            throw CLIError("\(peer) is no trireme bench-daemon of this build")
+            throw CLIError("\(peer) is not a trireme bench-daemon of this build")
         }
         return frame.body
     }

@@ -82,7 +82,7 @@ package struct HostFacts: Codable, Sendable, Equatable {
 
     /// One line for people.
     package var sentence: String {
-        var parts = ["\(processors) processors" + (processor.map { " (\($0))" } ?? ""), "Linux \(kernel)"]
+        var parts = ["\(processors) CPUs" + (processor.map { " (\($0))" } ?? ""), "Linux \(kernel)"]
         if let card = networkCard {
             var text = card.interface
             if let driver = card.driver { text += " (\(driver))" }

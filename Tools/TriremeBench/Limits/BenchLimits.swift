@@ -52,13 +52,13 @@ package struct BenchLimits: Sendable {
     package var verdict: String {
         if let binds {
             return
-                "\(binds.name) bind\(binds.name.hasSuffix("s") ? "" : "s"): \(Format.fixed(binds.share * 100, 0)) % of what there is"
+                "\(binds.name) \(binds.name.hasSuffix("s") ? "are" : "is") the bottleneck: \(Format.fixed(binds.share * 100, 0)) % of what there is"
         }
         let closest = limits.max { $0.share < $1.share }
         let most = closest.map { "; closest is \($0.name) with \(Format.fixed($0.share * 100, 0)) %" } ?? ""
         return isOpenLoop
-            ? "none of these binds: the load asks for no more\(most)"
-            : "none of these binds: the clients wait for replies, so the window (--window) and latency set the limit\(most)"
+            ? "none of these is the bottleneck: the load asks for no more\(most)"
+            : "none of these is the bottleneck: the clients wait for replies, so the window (--window) and latency set the limit\(most)"
     }
 
     package var lines: [String] {

@@ -57,7 +57,7 @@ extension BenchRun {
         var note = "replicas \(Format.fixed(result.processorsUsed, 2)), all work \(Format.fixed(use.busy, 2))"
         if use.stolen >= 0.05 { note += ", taken by the hypervisor \(Format.fixed(use.stolen, 2))" }
         return BenchLimit(
-            key: "processors", name: "processors", unit: "processors", machine: Double(use.count),
+            key: "processors", name: "CPUs", unit: "CPUs", machine: Double(use.count),
             used: result.processorsUsed, share: max(use.busy, result.processorsUsed) / available, note: note)
     }
 
@@ -104,6 +104,6 @@ extension BenchRun {
         return BenchLimit(
             key: "wakeUpMicroseconds", usedKey: "sleepsPerSecond", name: "wake-up", unit: "µs", machine: microseconds,
             used: sleeps, share: sleeps * microseconds / 1e6 / Double(result.processors.count),
-            note: "share of all processors' time")
+            note: "share of all CPUs' time")
     }
 }

@@ -50,7 +50,7 @@ extension BenchRun {
         let addresses = ([sender] + others).compactMap { IPv4.parse(cluster.members[$0].address) }
         let chosen = hosts == nil ? try FreeGroup.choose(members: options.replicas) : cluster.group
         guard let group = IPv4.parse(chosen.address), addresses.count == options.replicas else {
-            throw CLIError("the members' addresses are no IPv4 addresses")
+            throw CLIError("the members' addresses are not IPv4 addresses")
         }
         var plan = MulticastPlan(
             interface: cluster.interface, addresses: addresses, group: group, port: chosen.port,

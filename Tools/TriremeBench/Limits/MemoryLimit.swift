@@ -56,7 +56,7 @@ enum MemoryLimit {
         }
         guard !rates.contains(nil) else {
             throw CLIError(
-                "\(memoryBytes >> 20) MiB for each processor could not be mapped: free memory, or leave --limits out")
+                "\(memoryBytes >> 20) MiB for each CPU could not be mapped: free memory, or leave --limits out")
         }
         return rates.reduce(0) { $0 + $1! }
     }

@@ -56,7 +56,7 @@ package struct HTMLReport {
     private var tiles: String {
         let p = { (fraction: Double) in Format.duration(microseconds: result.percentiles.microseconds(at: fraction)) }
         var all: [(String, String)] = [
-            ("median latency", p(0.5)), ("99 %", p(0.99)), ("99.9 %", p(0.999)),
+            ("p50 latency", p(0.5)), ("p99", p(0.99)), ("p99.9", p(0.999)),
             ("longest gap", Format.duration(microseconds: result.longestGapMilliseconds * 1_000)),
             ("megabytes/s", Format.significant(result.megabytesPerSecond)),
             ("system calls for 1,000", Format.significant(result.systemCallsPerThousandCommands)),
@@ -89,7 +89,7 @@ package struct HTMLReport {
 
     private var sweep: String {
         let fractions: [(name: String, style: String, at: Double)] = [
-            ("median", "a", 0.5), ("99 %", "b", 0.99), ("99.9 %", "c", 0.999),
+            ("p50", "a", 0.5), ("p99", "b", 0.99), ("p99.9", "c", 0.999),
         ]
         let curve = SVGChart(
             title: "Latency against throughput", xName: "answered commands/s",
@@ -112,7 +112,7 @@ package struct HTMLReport {
                     name: "\(Int((point.fraction * 100).rounded())) % load", style: style,
                     points: Self.percentilePoints(point.result), hasMarks: false)
             }, xText: Self.percent, yText: Self.latency)
-        var rows = [["offered/s", "answered/s", "50 %", "90 %", "99 %", "99.9 %", "max", "processors"]]
+        var rows = [["offered/s", "answered/s", "p50", "p90", "p99", "p99.9", "max", "CPUs"]]
         for point in report.sweep {
             let p = { (at: Double) in Format.duration(microseconds: point.result.percentiles.microseconds(at: at)) }
             rows.append([
@@ -159,8 +159,8 @@ package struct HTMLReport {
         let latency = SVGChart(
             title: "Latency, second by second", xName: "seconds", yName: "latency", yScale: .logarithmic,
             lines: [
-                .init(name: "median", style: "a", points: result.series.map { ($0.endSeconds, $0.p50Microseconds) }),
-                .init(name: "99 %", style: "b", points: result.series.map { ($0.endSeconds, $0.p99Microseconds) }),
+                .init(name: "p50", style: "a", points: result.series.map { ($0.endSeconds, $0.p50Microseconds) }),
+                .init(name: "p99", style: "b", points: result.series.map { ($0.endSeconds, $0.p99Microseconds) }),
             ], xText: seconds, yText: Self.latency)
         return throughput.text + latency.text
     }
@@ -186,7 +186,7 @@ package struct HTMLReport {
     }
 
     private var replicas: String {
-        var rows = [["replica", "commands/s", "processor s", "resident", "commit", "state hash"]]
+        var rows = [["replica", "commands/s", "CPU s", "resident", "commit", "state hash"]]
         for replica in result.replicas {
             rows.append([
                 "\(replica.id)" + (replica.isSequencer ? " (sequencer)" : ""),

@@ -11,7 +11,7 @@ struct HostTable {
         return rows
     }
     private var names: [String] {
-        var names = ["processors busy", "stood still"]
+        var names = ["CPUs busy", "stalled"]
         if hosts[0].limits != nil { names += ["memory copy", "durable writes"] }
         if hosts[0].multicastBytesPerSecond != nil { names.append("multicast") }
         return names

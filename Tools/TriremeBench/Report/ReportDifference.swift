@@ -27,7 +27,7 @@ package struct ReportDifference {
         }
         guard let report = try? JSONDecoder().decode(JSON.self, from: data),
             report["schema"] == .string("trireme-bench/1")
-        else { throw CLIError("\(path) is no report of trireme bench --json") }
+        else { throw CLIError("\(path) is not a report of trireme bench --json") }
         return report
     }
 
@@ -102,12 +102,12 @@ package struct ReportDifference {
             value("p99, µs") { $0["latencyMicroseconds"]["p99"].double },
             value("p99.9, µs") { $0["latencyMicroseconds"]["p999"].double },
             value("longest gap, ms") { $0["counters"]["longestGapMilliseconds"].double },
-            value("processor µs a command") { report in
+            value("CPU µs a command") { report in
                 guard case .array(let replicas) = report["replicas"] else { return nil }
                 let seconds = replicas.reduce(0) { $0 + ($1["cpuSeconds"].double ?? 0) }
                 return seconds * 1e6 / max(1, Self.commands(report))
             },
-            value("machine stood still, ms") { $0["machine"]["standstillMilliseconds"].double },
+            value("machine stalled, ms") { $0["machine"]["standstillMilliseconds"].double },
         ].compactMap { $0 }
     }
 

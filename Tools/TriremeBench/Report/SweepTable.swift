@@ -3,7 +3,7 @@ import TriremeTerminal
 
 package enum SweepTable {
     package static func lines(_ points: [SweepPoint]) -> [String] {
-        var rows = [["offered/s", "answered/s", "p50", "p90", "p99", "p99.9", "max", "processors", ""]]
+        var rows = [["offered/s", "answered/s", "p50", "p90", "p99", "p99.9", "max", "CPUs", ""]]
         for point in points {
             let percentiles = point.result.percentiles
             let p = { (fraction: Double) in Format.duration(microseconds: percentiles.microseconds(at: fraction)) }

@@ -192,7 +192,7 @@ extension BenchRun {
     /// Stops the load, waits until all have executed everything, and compares.
     private func settle(_ result: inout BenchResult) throws {
         for page in pages { page.phase = .drain }
-        try wait(seconds: 60, for: "the replies that were still out") {
+        try wait(seconds: 60, for: "the replies that were still in flight") {
             self.alive.allSatisfy { self.pages[$0].isDrained }
         }
         // The counters are published a hundred times a second: agreement must stand for several of those.

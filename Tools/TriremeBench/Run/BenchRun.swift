@@ -259,10 +259,12 @@ package final class BenchRun {
     private var standing: String {
         let words = alive.filter { $0 < counters.count }.map { replica in
             let values = Dictionary(counters[replica].entries.map { ($0.name, $0.value) }) { first, _ in first }
-            let notes = [("isSequencer", "sequencer"), ("isForgetful", "forgetful"), ("isStranded", "stranded")]
+            let notes = [
+                ("isSequencer", "sequencer"), ("isForgetful", "non-voting"), ("isStranded", "needs a snapshot"),
+            ]
             return
                 "replica \(replica) has decided \(values["commitIndex"] ?? 0) slots, executed \(values["executedSlot"] ?? 0), "
-                + "\(values["ownBatchesInFlight"] ?? 0) own batches under way"
+                + "\(values["ownBatchesInFlight"] ?? 0) own batches in flight"
                 + notes.filter { values[$0.0] == 1 }.map { ", " + $0.1 }.joined()
         }
         return words.isEmpty ? "" : "; " + words.joined(separator: "; ")

@@ -41,7 +41,7 @@ package struct BenchWorkspace {
                 "no directory for the replicas' files could be made in \(parents.joined(separator: ", ")) "
                     + "(\(String(cString: strerror(failure)))); give a writable one on a disk with --data")
         }
-        let verb = inMemory.count > 1 ? "lie" : "lies"
+        let verb = inMemory.count > 1 ? "are" : "is"
         detour = inMemory.isEmpty ? nil : "\(inMemory.joined(separator: " and ")) \(verb) in memory"
         self.directory = directory
         pages = Self.make("/dev/shm") ?? directory
@@ -51,7 +51,7 @@ package struct BenchWorkspace {
     package static func requireDisk(_ directory: String) throws(CLIError) {
         guard let found = FileSystem.inMemory(beneath: directory) else { return }
         throw CLIError(
-            "\(directory) lies in memory (\(found)), and durable replicas need a disk: name a directory on one with --data"
+            "\(directory) is in memory (\(found)), and durable replicas need a disk: name a directory on one with --data"
         )
     }
 

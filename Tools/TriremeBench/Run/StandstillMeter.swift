@@ -25,7 +25,7 @@ package struct MachineStandstill: Codable, Sendable, Equatable {
         var parts: [String] = []
         if share >= 0.5 {
             parts.append(
-                "the machine stood still for \(Format.fixed(share, 0)) % of the time, "
+                "the machine stalled for \(Format.fixed(share, 0)) % of the time, "
                     + "\(Format.duration(microseconds: Double(longestNanoseconds) / 1e3)) at most")
         }
         if throttledNanoseconds > 0 {

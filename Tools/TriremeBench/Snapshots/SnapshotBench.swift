@@ -109,11 +109,11 @@ extension SnapshotBench.Result {
             ]
         }
         return Format.table([
-            ["", "p50", "p99", "p99.9", "max", "gap p99.9", "longest gap", "longest batch (processor)"],
+            ["", "p50", "p99", "p99.9", "max", "gap p99.9", "longest gap", "longest batch (CPU)"],
             row("no snapshot", quiet), row("snapshot", during),
         ]) + [
             "\(snapshots) snapshots, each of \(options.stateMebibytes) MiB in \(Format.fixed(secondsPerSnapshot, 1)) s; at most "
-                + "\(setAsideBytes >> 10) KiB set aside; in processor time the longest begin \(Format.duration(microseconds: longestBeginMicroseconds)), "
+                + "\(setAsideBytes >> 10) KiB set aside; in CPU time the longest begin \(Format.duration(microseconds: longestBeginMicroseconds)), "
                 + "piece \(Format.duration(microseconds: longestPieceMicroseconds)), "
                 + "end \(Format.duration(microseconds: longestEndMicroseconds)); \(residentBytes >> 20) MiB resident"
         ]

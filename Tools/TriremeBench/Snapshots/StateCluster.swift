@@ -106,7 +106,7 @@ package final class StateCluster {
     }
     package func drain() throws {
         for page in pages { page.phase = .drain }
-        try wait(seconds: 60, for: "the replies that were still out") {
+        try wait(seconds: 60, for: "the replies that were still in flight") {
             self.pages.indices.allSatisfy { self.hosts[$0] == nil || self.pages[$0].isDrained }
         }
     }

@@ -37,7 +37,7 @@ struct Judge {
         for proposal in all where !proposals.contains(proposal) {
             let epoch = epoch(of: proposal.slot, decided)
             guard proposal.ballot.epoch <= epoch else {
-                return "ballot \(proposal.ballot) proposes slot \(proposal.slot), which lies before its epoch"
+                return "ballot \(proposal.ballot) proposes slot \(proposal.slot), which is before its epoch"
             }
             // §10: what a ballot proposes above the end of its epoch is void.
             for other in proposals where other.ballot.epoch == epoch && proposal.ballot.epoch == epoch {

@@ -131,7 +131,7 @@ extension Node {
     func checkCore() {
         if let fatal = core.fatal, !isReplaced { find("ends itself: \(fatal)") }
         if core.isForgetful, !isForgetful {
-            find("takes itself for a forgetful one: \(core.recalling.exposure?.sentence ?? "no reason")")
+            find("considers itself non-voting: \(core.recalling.exposure?.sentence ?? "no reason")")
         }
         for slot in snapshotSlot..<core.learner.commitIndex where core.decidedEntry(slot + 1) == nil {
             find("has slot \(core.learner.commitIndex) decided and does not know the entry of slot \(slot + 1)")

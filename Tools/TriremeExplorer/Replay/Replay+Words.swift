@@ -53,13 +53,13 @@ extension Replay {
             guard let choice = Choice.named.first(where: { $0.0 == name })?.1 else {
                 throw ReplayError(
                     description:
-                        "\(word) is no step; there are \(Choice.named.map(\.0).joined(separator: ", ")), and N>R for a message"
+                        "\(word) is not a step; there are \(Choice.named.map(\.0).joined(separator: ", ")), and N>R for a message"
                 )
             }
             return Step(try replica(word[word.index(after: mark)...]), choice)
         }
         guard let mark = word.firstIndex(of: ">") else {
-            throw ReplayError(description: "\(word) is no step; steps look like durable@1, or 3>0 for a message")
+            throw ReplayError(description: "\(word) is not a step; steps look like durable@1, or 3>0 for a message")
         }
         let target = try replica(word[word.index(after: mark)...])
         guard let place = Int(word[..<mark]), underWay.indices.contains(place) else {

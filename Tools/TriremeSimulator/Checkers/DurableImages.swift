@@ -169,7 +169,7 @@ package final class DurableImages {
         if !isQuorum(set) { set = holders(batch, slot: slot) }
         referee.demand(
             isQuorum(set),
-            "replica \(replica) answers the clients of batch \(batch.name) of slot \(slot), which lies on the disks of \(set) "
+            "replica \(replica) answers the clients of batch \(batch.name) of slot \(slot), which is stored on the disks of \(set) "
                 + "alone" + (copies > 0 ? "; they wanted \(copies)" : ""))
         holdings[name, default: Holding()].slot = slot
     }

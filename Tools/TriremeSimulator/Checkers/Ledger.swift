@@ -37,7 +37,7 @@ package final class Ledger {
     ) {
         let item = Item(batch: batch, slot: slot, timestamp: timestamp, payloadHash: hashed(payload), chain: chain)
         guard count <= items.count else {
-            referee.report("replica \(replica) executes \(Self.describe(item)) behind batches that nobody executed")
+            referee.report("replica \(replica) executes \(Self.describe(item)) after batches that nobody executed")
             return
         }
         guard count == items.count else {
@@ -94,7 +94,8 @@ package final class Ledger {
     /// `replica` has taken over a snapshot.
     package func restored(count: Int, chain: UInt64, by replica: ReplicaID) {
         guard count <= items.count, self.chain(at: count) == chain else {
-            referee.report("replica \(replica) restores a snapshot of \(count) batches that is no prefix of the order")
+            referee.report(
+                "replica \(replica) restores a snapshot of \(count) batches that is not a prefix of the order")
             return
         }
     }

@@ -35,7 +35,7 @@ package final class EngineParticipant: Participant {
         engine.start()
         birth.endpoint.wire.demand(
             !hidesVersions || birth.scenario.frail.contains(birth.replica),
-            "replica \(birth.replica) starts an older program on a newer snapshot")
+            "replica \(birth.replica) starts an older release on a newer snapshot")
     }
 
     private static func openLog(_ birth: Birth, into recovered: inout RecoveredState) throws -> Log<SimulatedDisk> {

@@ -31,7 +31,7 @@ package struct Program: Equatable, Sendable {
     func read(_ event: RecoveryEvent) throws(StorageError) -> RecoveryEvent {
         switch event {
         case .item(let item) where !reads(item):
-            throw StorageError(.version, "an item that this program does not know")
+            throw StorageError(.version, "an item that this binary does not know")
         case .snapshot(var snapshot) where knows.level == 1:
             snapshot.cut.versions = .first
             return .snapshot(snapshot)
@@ -74,6 +74,6 @@ extension World {
     func refusesVersions(_ node: Node, _ sentence: String) {
         situations.refusedVersions += 1
         node.needsNewest = true
-        trace.note(queue.now, node.replica.index, "its program is too old: \(sentence)")
+        trace.note(queue.now, node.replica.index, "its release is too old: \(sentence)")
     }
 }

@@ -35,7 +35,7 @@ extension World {
         guard let application = node.application else { return "is down" }
         return
             "has executed \(application.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
-            + (node.wasStranded ? ", stranded)" : ")")
+            + (node.wasStranded ? ", needs a snapshot)" : ")")
     }
 
     private func heal() {

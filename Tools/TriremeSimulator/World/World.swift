@@ -231,13 +231,14 @@ package final class World {
             trace.note(queue.now, node.replica.index, "promises \(node.promise)")
         }
         if participant.isForgetful, !isFrail(node) {
-            referee.report("replica \(node.replica) takes itself for forgetful, and its disk has kept everything")
+            referee.report("replica \(node.replica) considers itself non-voting, and its disk has kept everything")
         }
         node.hasForgotten = participant.isForgetful
         if participant.isStranded != node.wasStranded {
             node.wasStranded = participant.isStranded
             if node.wasStranded { situations.stranded += 1 }
-            trace.note(queue.now, node.replica.index, node.wasStranded ? "is stranded" : "is stranded no more")
+            trace.note(
+                queue.now, node.replica.index, node.wasStranded ? "needs a snapshot" : "no longer needs a snapshot")
         }
         ended(node, participant)
     }

@@ -5,7 +5,7 @@ import Trireme
 private func answer(_ line: String, _ replica: Replica) async -> String {
     let words = line.split(separator: " ")
     guard words.count == 2, let account = UInt64(words[0]), let amount = Int64(words[1]) else {
-        return "\"\(line)\" is no account and amount, such as: 7 100"
+        return "\"\(line)\" is not an account and an amount, such as: 7 100"
     }
     let command = withUnsafeBytes(of: (account.littleEndian, amount.littleEndian)) { Array($0) }
     do {

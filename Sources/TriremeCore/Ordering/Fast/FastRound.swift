@@ -92,7 +92,8 @@ public struct FastCounts: Equatable, Sendable {
 
     /// Every count with its name.
     public nonisolated(unsafe) static let all: [(name: String, count: WritableKeyPath<FastCounts, UInt64>)] = [
-        ("decided in half 0", \.decided), ("decided in half 1", \.decidedInHalf1), ("choosable picks", \.choosable),
+        ("decided on the fast path", \.decided), ("decided on the slow path", \.decidedInHalf1),
+        ("choosable picks", \.choosable),
         ("joins", \.joins), ("empty slots", \.empty), ("closes", \.closes), ("vows", \.vows),
         ("choosable in phase 1", \.phase1Choosable), ("joins in phase 1", \.phase1Joins),
         ("decided in phase 1", \.phase1Decided), ("changes of kind", \.changes),

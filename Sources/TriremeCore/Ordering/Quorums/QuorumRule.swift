@@ -50,7 +50,7 @@ public indirect enum QuorumRule: Hashable, Sendable {
             }
             for (member, weight) in weights.enumerated() where !(0...Limits.quorumWeight).contains(weight) {
                 throw QuorumError(
-                    "quorums: member \(member) has weight \(weight); it must lie in 0 ... \(Limits.quorumWeight)")
+                    "quorums: member \(member) has weight \(weight); it must be in 0 ... \(Limits.quorumWeight)")
             }
             try Self.check(name, least, "of the weight \(weights)", weights.reduce(0, +))
         case .some(let least, let rules):
@@ -62,7 +62,7 @@ public indirect enum QuorumRule: Hashable, Sendable {
     private static func check(_ name: String, _ least: Int, _ what: String, _ most: Int) throws(QuorumError) {
         guard most > 0 else { throw QuorumError("quorums: \(name) asks for \(least) \(what), of which there are none") }
         guard (1...most).contains(least) else {
-            throw QuorumError("quorums: \(name) asks for \(least) \(what); it must lie in 1 ... \(most)")
+            throw QuorumError("quorums: \(name) asks for \(least) \(what); it must be in 1 ... \(most)")
         }
     }
 }

@@ -36,7 +36,7 @@ public struct Quorums: Hashable, Sendable {
         }
         for (name, size) in [("Q1", phase1), ("Q2", classic), ("QF", fast)] where !(1...n).contains(size) {
             throw QuorumError(
-                "quorums: |\(name)| = \(size) with \(n) members; it must lie in 1 ... \(n)")
+                "quorums: |\(name)| = \(size) with \(n) members; it must be in 1 ... \(n)")
         }
         guard phase1 + classic > n else {
             let q1 = MemberSet.first(phase1)

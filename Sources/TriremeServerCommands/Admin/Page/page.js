@@ -50,12 +50,12 @@ function figures(status) {
   };
   add("commands executed/s", whole(status.executedCommandsPerSecond));
   add("of its own clients/s", whole(status.ownCommandsPerSecond));
-  add("answered within, half", duration(status.answerMicroseconds.p50));
-  add("answered within, 99 %", duration(status.answerMicroseconds.p99));
+  add("latency p50", duration(status.answerMicroseconds.p50));
+  add("latency p99", duration(status.answerMicroseconds.p99));
   add("last slot decided", whole(status.commitIndex));
   add("last slot executed", whole(status.executedSlot));
-  add("its lane: batches under way", whole(status.ownBatchesInFlight));
-  add("disk write, half within", duration(status.diskMicroseconds.p50));
+  add("its lane: batches in flight", whole(status.ownBatchesInFlight));
+  add("disk write p50", duration(status.diskMicroseconds.p50));
   add("suspicion timeout", duration(status.suspicionTimeoutNanoseconds / 1000 || null));
   return list;
 }
@@ -69,7 +69,7 @@ function card(member) {
     box.append(element("h3", `Replica ${member.id}`), element("p", status?.reason ?? member.reason, "bad"));
     return box;
   }
-  const role = status.role === "observer" ? "follows, its votes do not count" : status.role;
+  const role = status.role === "observer" ? "non-voting" : status.role;
   box.append(element("h3", `Replica ${member.id}: ${role}`));
   box.append(element("p", status.isReady ? "ready" : `not ready: ${status.reason}`, status.isReady ? "good" : "bad"));
   for (const other of status.members ?? []) {
