@@ -21,7 +21,7 @@ COMBINED_SEEDS ?= 100
 DISTANT_SEEDS ?= 100
 DISCORDANT_SEEDS ?= 100
 # Scripts with type annotations: every new one belongs here.
-TYPED_PYTHON = Benchmarks/compare/failover Benchmarks/network/sites_table.py
+TYPED_PYTHON = Tests/names-in-docs.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.

@@ -1,5 +1,4 @@
-// Every setting that Trireme has an opinion on. Tuning/README.md has the values, the reasons at length, and what they did in
-// measurements; a test compares it with this list.
+// Every setting that Trireme has an opinion on. Tuning/README.md has the values and the reasons; a test compares it with this list.
 
 package enum Catalogue {
     package static let settings: [Setting] = [
