@@ -211,7 +211,7 @@ def main() -> int:
     binary = sys.argv[1] if len(sys.argv) > 1 else str(ROOT / ".build/release/trireme")
     options: Options = {}
     # The second one knows the options of simulate and explore.
-    for executable in (binary, pathlib.Path(binary).resolve().with_name("trireme-simulator")):
+    for executable in (binary, str(pathlib.Path(binary).resolve().with_name("trireme-simulator"))):
         help_text = subprocess.run([executable, "--experimental-dump-help"], stdout=subprocess.PIPE, text=True, check=True).stdout
         options.update(commands(json.loads(help_text)["command"]))
     targets, declarations = make_targets(), Declarations()
