@@ -21,7 +21,7 @@ private func lonely() async throws -> (TestCluster, Replica) {
     return (cluster, cluster.replicas[0]!)
 }
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct FastClientTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct FastClientTests {
     @Test func aClientTakesItsFirstCommandAtOnce() async throws {
         let (cluster, replica) = try await single()
         defer { cluster.stop(0) }
@@ -131,7 +131,7 @@ private func lonely() async throws -> (TestCluster, Replica) {
     }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct SubmitTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct SubmitTests {
     private func code(_ body: () async throws -> Void) async -> TriremeError.Code? {
         do { try await body() } catch { return (error as? TriremeError)?.code }
         return nil

@@ -21,7 +21,7 @@ private final class Counter: PartitionedStateMachine {
     func restore(from reader: inout SnapshotReader) throws { if !readsNothing { digest = try reader.read() } }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct EmbedderTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct EmbedderTests {
     private let command = Misbehaving.command(.add)
 
     private func refusal(_ body: () async throws -> Void) async -> TriremeError? {

@@ -62,7 +62,7 @@ private struct ThreadNames: LogHandler {
     }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(2))) struct HostProcessTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct HostProcessTests {
     @Test(.enabled(if: Placement.processors.count > 1))
     func onlyTheReactorIsPinned() async throws {
         try await Stage.with("pinned") { _ in

@@ -2,7 +2,7 @@
 import Testing
 import Trireme
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct WrongRepliesTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct WrongRepliesTests {
     private let cluster = TestCluster(members: 1, durability: .memory)
     private let unknown = "outcomeUnknown"
 

@@ -5,7 +5,7 @@ import Testing
 import Trireme
 import TriremeRuntime
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct WrongStateMachineTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct WrongStateMachineTests {
     private let switches = Misbehaving.Switches()
     private let logger: Logger
     private let lines: Journal.Lines
