@@ -86,8 +86,8 @@ public struct CoreConfiguration: Sendable {
         self.ordering = ordering
         self.announced = announced
     }
+    /// How many members found the cluster. It sizes tables; ``ReplicaCore/membership`` says who the members are.
     public var members: Int { quorums.members }
-    public var others: [ReplicaID] { (0..<members).map(ReplicaID.init).filter { $0 != me } }
 }
 
 /// A small deterministic generator (SplitMix64): the core's waits come from its seed alone.

@@ -14,7 +14,7 @@ extension ReplicaCore {
         }
         if election.suspectedAt != nil { line += " suspects" }
         if let fatal { line += " fatal: \(fatal)" }
-        for lane in 0..<members {
+        for lane in 0..<width {
             line += " lane \(lane)"
             lanes.forEach(ReplicaID(lane)) { track in
                 line += " \(track.generation):\(track.durable)/\(track.appended)/\(track.wanted)"

@@ -19,20 +19,20 @@ extension ReplicaCore {
     /// Whether so many members have lost what they promised that the others decide nothing any more, or can elect nobody who would.
     /// Those that only observe for now are missing, too, if nothing is decided for long.
     public var isQuorumLost: Bool {
-        guard members > 1 else { return false }
+        guard !membership.isAlone else { return false }
         let lastProgress = max(learner.lastCommitAt, recalling.startedAt ?? now)
         let isStandingStill = now - lastProgress > patienceNanoseconds
         var able = MemberSet()
-        for member in 0..<members {
-            let flags = status(of: ReplicaID(member)).pointee.flags
+        for member in membership.all {
+            let flags = status(of: member).pointee.flags
             let isLost =
-                member == me.index
+                member == me
                 ? recalling.mayHaveLostVows || (isStandingStill && isForgetful)
                 : flags.contains(.hasForgotten) || (isStandingStill && flags.contains(.observes))
-            if !isLost { able.insert(ReplicaID(member)) }
+            if !isLost { able.insert(member) }
         }
-        guard able.count < members else { return false }
-        if !configuration.quorums.isClassic(able) { return true }
+        guard able != membership.all else { return false }
+        if !membership.quorums.isClassic(able) { return true }
         let reigns = election.role == .sequencer || now - election.heardSequencerAt <= timeouts.stuck
         return !reigns && !mayElect(able)
     }
@@ -70,7 +70,7 @@ extension ReplicaCore {
         guard recalling.gaps.hasUnreadable else { return }
         for cell in 0..<UInt64(acceptor.votes.capacity) { acceptor.votes[cell].index = 0 }
         // Others know what was decided.
-        guard members == 1 else { return }
+        guard membership.isAlone else { return }
         let before = learner.noted
         let last = highestKnown
         takeAsDecided { core, slot in core.knownEntry(slot) ?? core.lostEntry(slot, last) }
@@ -132,9 +132,7 @@ extension ReplicaCore {
         let vow = acceptor.vows[slot]
         // A later vote may lie in records that could not be read.
         guard isLast(vote), vow.slot != slot || vow.ballot <= vote.ballot else { return false }
-        var others = MemberSet.first(members)
-        others.remove(me)
-        return vote.half == .classic || !configuration.quorums.isFast(others)
+        return vote.half == .classic || !membership.quorums.isFast(membership.others)
     }
 }
 

@@ -15,10 +15,9 @@ extension ReplicaCore {
         acceptor.runFirst = slot + 1
         acceptor.runDurable = slot
         acceptor.highestVoted = slot
-        executor = Executor(
-            members: members, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
+        executor = Executor(width: width, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
         lanes.executed(cut)
-        for lane in 0..<members { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: cut[lane]) }
+        for lane in 0..<width { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: cut[lane]) }
     }
 
     /// A batch that the log holds. Those that the snapshot covers, or whose generation it has passed, are of no more use to

@@ -18,7 +18,7 @@ extension ReplicaCore {
         guard slot > snapshot.slot else { return }
         snapshot.slot = slot
         snapshot.cut = cut
-        for lane in 0..<members { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: learner.committed[lane]) }
+        for lane in 0..<width { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: learner.committed[lane]) }
         // The segments that hold the promise may go now: it is carried forward first (PROTOCOL §8 ◆).
         carryPromise(into: &effects)
     }
@@ -72,8 +72,7 @@ extension ReplicaCore {
         // Neither entries nor batches up to the slot need be here.
         learner.oldestEntry = max(learner.oldestEntry, slot + 1)
         acceptor.highestVoted = max(acceptor.highestVoted, slot)
-        executor = Executor(
-            members: members, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
+        executor = Executor(width: width, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
         lanes.executed(cut)
         learner.lacksEntries = false
         learner.lackedSlot = 0
@@ -84,7 +83,7 @@ extension ReplicaCore {
         snapshot.isRejected = false
         snapshot.slot = slot
         snapshot.cut = cut
-        for lane in 0..<members { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: learner.committed[lane]) }
+        for lane in 0..<width { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: learner.committed[lane]) }
         carryPromise(into: &effects)
         statusDue(in: 0)
     }

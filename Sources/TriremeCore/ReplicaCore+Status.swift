@@ -41,7 +41,7 @@ extension ReplicaCore {
     public var nextDue: UInt64 {
         var due =
             recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + timing.heartbeatNanoseconds) : .max
-        if recalling.answered.count < members { due = min(due, recalling.dueAt) }
+        if recalling.answered != membership.all { due = min(due, recalling.dueAt) }
         // The 100 µs keep a request that has nobody to ask from spinning.
         if let at = learner.fetch.dueAt { due = min(due, max(at, now + 100_000)) }
         if sequencing.nextCutAt > now { due = min(due, sequencing.nextCutAt) }
@@ -62,7 +62,7 @@ extension ReplicaCore {
     /// - Parameter isForAll: false for one that only the sequencer gets.
     public mutating func writeStatus(isForAll: Bool, into writer: inout WireWriter) {
         prepareStatus(isForAll: isForAll)
-        leaving.pointee.encode(into: &writer, members: members)
+        leaving.pointee.encode(into: &writer, members: width)
     }
 
     /// Fills ``leaving``. Everything in it that binds is durable (PROTOCOL §2 ◆, §4 ◆). The memory still holds the last status, so this sets
@@ -120,7 +120,7 @@ extension ReplicaCore {
         status.pointee.decideSamples = fast.sample.count
         // A forgetful replica echoes nothing (PROTOCOL §9 ◆).
         let (echoes, isWhole) = (!isForgetful, mayPromise)
-        for lane in 0..<members {
+        for lane in 0..<width {
             let received = lanes.received(ReplicaID(lane))
             status.pointee.received[lane] = received
             status.pointee.durable[lane] = lanes.durable(ReplicaID(lane))
@@ -179,7 +179,7 @@ extension ReplicaCore {
             || peer.pointee.status.flags.contains(.observes)
     }
     func encodeMeasurements(into writer: inout WireWriter) {
-        placement.own.encode(into: &writer, members: members)
+        placement.own.encode(into: &writer, members: width)
     }
     public func heardAt(_ member: ReplicaID) -> UInt64 { peers[member.index].heardAt }
 }

@@ -6,7 +6,9 @@ public struct ReplicaCore: ~Copyable {
     public let configuration: CoreConfiguration
     /// Of this start; durable before ``finishRecovery(generation:)``, above all earlier ones (PROTOCOL §2 ◆).
     public internal(set) var generation = Generation.zero
-    var members: Int { configuration.members }
+    /// Who the members of the present epoch are, and what a quorum is.
+    @inlinable public var membership: ActiveMembership { epochs.active }
+    var width: Int { membership.width }
     var me: ReplicaID { configuration.me }
     var timing: Timing { configuration.timing }
 
@@ -64,25 +66,26 @@ public struct ReplicaCore: ~Copyable {
     ) {
         self.configuration = configuration
         recalling = Recalling(isForgetful: isForgetful)
-        epochs = Epochs(epoch: configuration.epoch)
+        epochs = Epochs(founding: configuration)
         clock = AgreedClock(configuration)
         random = CoreRandom(seed: seed)
-        timeouts = Timeouts(configuration.timing, me: configuration.me, members: configuration.members)
+        timeouts = Timeouts(configuration.timing, me: configuration.me)
         placement = SequencerPlacement(configuration)
-        lanes = Lanes(members: configuration.members)
-        peers = .allocate(capacity: configuration.members)
-        peers.initialize(repeating: Peer(), count: configuration.members)
+        // Tables have a row for each founding member.
+        let capacity = configuration.members
+        lanes = Lanes(laneCapacity: capacity)
+        peers = .allocate(capacity: capacity)
+        peers.initialize(repeating: Peer(), count: capacity)
         arrived = .allocate(capacity: 1)
         arrived.initialize(to: StatusMessage())
         leaving = .allocate(capacity: 1)
         leaving.initialize(to: StatusMessage())
         acceptor = Acceptor(windowSlots: windowSlots)
-        fast = FastRound(members: configuration.members, windowSlots: windowSlots)
+        fast = FastRound(members: capacity, windowSlots: windowSlots)
         lastSlot = windowSlots < Limits.votingWindowSlots ? UInt64(windowSlots) - 1 : Limits.slotMaximum
-        learner = Learner(historySlots: configuration.entryHistorySlots, members: configuration.members)
-        candidacy = Candidacy(members: configuration.members, windowSlots: windowSlots)
-        executor = Executor(
-            members: configuration.members, timestampStep: configuration.timing.timestampStepMicroseconds)
+        learner = Learner(historySlots: configuration.entryHistorySlots, laneCapacity: capacity)
+        candidacy = Candidacy(memberCapacity: capacity, windowSlots: windowSlots)
+        executor = Executor(width: epochs.active.width, timestampStep: configuration.timing.timestampStepMicroseconds)
     }
     deinit {
         peers.deallocate()
@@ -196,26 +199,26 @@ public struct ReplicaCore: ~Copyable {
     private mutating func receive(
         _ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer, into effects: inout Effects
     ) {
-        guard from.index < members, from != me else { return }
+        guard membership.others.contains(from) else { return }
         switch kind {
         case .status:
-            if StatusMessage.decode(body, members: members, into: arrived) {
+            if StatusMessage.decode(body, members: width, into: arrived) {
                 // What it holds counts in every epoch. As an acceptor it has no part in this one ◆.
                 if arrived.pointee.epoch != epoch { arrived.pointee.flags.insert(.observes) }
                 received(UnsafePointer(arrived), from: from)
             }
-        case .propose: if let proposal = Propose.decode(body, members: members) { received(proposal, from: from) }
+        case .propose: if let proposal = Propose.decode(body, members: width) { received(proposal, from: from) }
         case .prepare:
-            if let prepare = Prepare.decode(body, members: members) { received(prepare, from: from, into: &effects) }
+            if let prepare = Prepare.decode(body, members: width) { received(prepare, from: from, into: &effects) }
         case .promise: receivedPromise(body, from: from)
         case .close:
-            if let close = Close.decode(body, members: members) { received(close, from: from, into: &effects) }
-        case .reject: if let reject = Reject.decode(body, members: members) { saw(reject.promise) }
+            if let close = Close.decode(body, members: width) { received(close, from: from, into: &effects) }
+        case .reject: if let reject = Reject.decode(body, members: width) { saw(reject.promise) }
         case .entryRequest:
             if let request = EntryRequest.decode(body) { received(request, from: from, into: &effects) }
         case .entries: receivedEntries(body)
         case .handOver:
-            if let handOver = HandOver.decode(body, members: members) { received(handOver, into: &effects) }
+            if let handOver = HandOver.decode(body, members: width) { received(handOver, into: &effects) }
         case .recall:
             if let recall = Recall.decode(body) { received(recall, from: from, into: &effects) }
         case .memory: receivedMemory(body, from: from)
@@ -223,7 +226,7 @@ public struct ReplicaCore: ~Copyable {
         case .readmitAnswer: receivedReadmitAnswer(body, from: from)
         case .members: receivedMembers(body)
         case .measurements:
-            if let measured = Measurements.decode(body, members: members) {
+            if let measured = Measurements.decode(body, members: width) {
                 placement.take(measured, from: from, now: now)
             }
         case .clock:
@@ -241,24 +244,24 @@ public struct ReplicaCore: ~Copyable {
     mutating func reviewClock(into effects: inout Effects) {
         let isInForce = versions.level >= Versions.clockLevel
         var (partners, hasOlder) = (MemberSet(), false)
-        for index in 0..<members where index != me.index && peers[index].heardAt > 0 {
-            if !isInForce, peers[index].status.knows.level < Versions.clockLevel {
+        for member in membership.others where peers[member.index].heardAt > 0 {
+            if !isInForce, peers[member.index].status.knows.level < Versions.clockLevel {
                 hasOlder = true
-            } else if isPresent(ReplicaID(index)) {
-                partners.insert(ReplicaID(index))
+            } else if isPresent(member) {
+                partners.insert(member)
             }
         }
         let exchanges = isInForce || configuration.offers.level >= Versions.clockLevel
         // A low level alone is no reason to stamp without readings: this replica's log may be behind.
         let own = MemberSet(bits: 1 << me.rawValue)
-        let needsNobody = configuration.quorums.isPhase1(own) && configuration.quorums.isClassic(own)
+        let needsNobody = membership.quorums.isPhase1(own) && membership.quorums.isClassic(own)
         clock.review(
-            orderTime: executor.cut.timestamp, partners: exchanges ? partners : nil,
+            orderTime: executor.cut.timestamp, members: membership.all, partners: exchanges ? partners : nil,
             mayStampAlone: hasOlder || (needsNobody && partners.isEmpty))
-        guard recalling.isProven, clock.takeTurnToTell() else { return }
+        guard recalling.isProven, !membership.isAlone, clock.takeTurnToTell() else { return }
         guard !isInForce else { return tellClock(to: .all, into: &effects) }
-        for index in 0..<members where partners.contains(ReplicaID(index)) {
-            tellClock(to: .one(ReplicaID(index)), into: &effects)
+        for member in partners {
+            tellClock(to: .one(member), into: &effects)
         }
     }
     func tellClock(to destination: Destination, into effects: inout Effects) {

@@ -35,12 +35,13 @@ import TriremeExplorer
         let excused: Set = [
             // Without state, or the same for as long as a core lives.
             "ReplicaCore.pinned", "ReplicaCore.leaving", "ReplicaCore.configuration", "ReplicaCore.arrived",
-            "Lanes.pinned", "Lanes.members",
+            "Lanes.pinned", "Lanes.laneCapacity", "Epochs.active",
             // Grows only while a log is read.
             "Lanes.tracksPerLane",
             "ReplicaCore.lastSlot", "FastProposals.alternatives", "Candidacy.window", "Candidacy.reported",
             "Candidacy.stamps",
-            "LaneTrack.isLive", "Candidacy.members", "Executor.members", "Executor.step", "EntryHistory.members",
+            "LaneTrack.isLive", "Candidacy.memberCapacity", "Executor.width", "Executor.step",
+            "EntryHistory.laneCapacity",
             // Memory of rings: their cells are walked by who owns them.
             "Lanes.rings", "EntryHistory.positions",
             // Inside of what is left out as a whole.

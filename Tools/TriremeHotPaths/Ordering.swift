@@ -70,7 +70,7 @@ extension HotPath {
         "cut", "a decided cut that is two batches further in each of three lanes becomes its three ranges of batches",
         operations: 10_000
     ) {
-        var executor = Executor(members: members, timestampStep: 1_000_000)
+        var executor = Executor(width: members, timestampStep: 1_000_000)
         var sequence: UInt64 = 0
         var hash: UInt64 = 0
         return { operations in

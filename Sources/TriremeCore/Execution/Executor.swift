@@ -14,15 +14,15 @@ public struct Executor {
     public private(set) var slot: UInt64
     /// `C(slot)`, with the timestamp as execution sees it.
     public private(set) var cut: Cut
-    private let members: Int
+    private let width: Int
     private let step: UInt64
     /// The slot being handed out, its cut, and how many of its lanes are done.
     private var next = Cut()
     private var hasNext = false
     private var lanesDone = 0
 
-    public init(members: Int, timestampStep: UInt64, slot: UInt64 = 0, cut: Cut = Cut()) {
-        self.members = members
+    public init(width: Int, timestampStep: UInt64, slot: UInt64 = 0, cut: Cut = Cut()) {
+        self.width = width
         self.step = timestampStep
         self.slot = slot
         self.cut = cut
@@ -46,9 +46,9 @@ public struct Executor {
             lanesDone = 0
         }
         let current = slot + 1
-        while lanesDone < members {
+        while lanesDone < width {
             // Rotated, so that no lane always goes first.
-            let lane = Int((current + UInt64(lanesDone)) % UInt64(members))
+            let lane = Int((current + UInt64(lanesDone)) % UInt64(width))
             lanesDone += 1
             let from = cut[lane]
             let to = next[lane]

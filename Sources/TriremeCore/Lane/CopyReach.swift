@@ -27,9 +27,8 @@ extension ReplicaCore {
     /// nothing of this one's batches (PROTOCOL §4 ◆). Cost: an insertion sort of as many numbers as there are members.
     public func copyReach() -> CopyReach {
         var reach = CopyReach()
-        for member in 0..<members {
-            let id = ReplicaID(member)
-            let durable = id == me ? lanes.durable(me) : status(of: id).durable(me.index)
+        for member in membership.all {
+            let durable = member == me ? lanes.durable(me) : status(of: member).durable(me.index)
             if durable.generation == generation { reach.add(durable.sequence) }
         }
         return reach

@@ -29,11 +29,11 @@ public struct Lanes: ~Copyable {
     public static let span: UInt64 = 4_096
     /// Places for generations. There are more where a start finds more of them above its snapshot, or where other members report more.
     private var tracksPerLane = Limits.generationsPerLane
-    private let members: Int
+    private let laneCapacity: Int
     private var tracks: UnsafeMutablePointer<LaneTrack>
     /// The memory of all rings.
     private var rings: [UnsafeMutablePointer<UInt64>] = []
-    private var count: Int { members * tracksPerLane }
+    private var count: Int { laneCapacity * tracksPerLane }
     /// Per lane, how far execution has come: lower generations are of no more use.
     private var executed = InlineArray<16, Position>(repeating: .empty)
     /// What tracks that were given up had reached: a reported position never falls.
@@ -45,9 +45,9 @@ public struct Lanes: ~Copyable {
     /// Per lane, what the durable snapshot reaches.
     private var covered = InlineArray<16, Position>(repeating: .empty)
 
-    init(members: Int) {
-        self.members = members
-        tracks = .allocate(capacity: members * tracksPerLane)
+    init(laneCapacity: Int) {
+        self.laneCapacity = laneCapacity
+        tracks = .allocate(capacity: laneCapacity * tracksPerLane)
         let rings = Self.makeRings(count)
         for i in 0..<count { (tracks + i).initialize(to: Self.track(i, in: rings)) }
         self.rings = [rings]
@@ -79,9 +79,9 @@ public struct Lanes: ~Copyable {
     /// Adds places to every lane.
     private mutating func grow() {
         let added = Limits.generationsPerLane
-        let larger = UnsafeMutablePointer<LaneTrack>.allocate(capacity: members * (tracksPerLane + added))
-        let rings = Self.makeRings(members * added)
-        for lane in 0..<members {
+        let larger = UnsafeMutablePointer<LaneTrack>.allocate(capacity: laneCapacity * (tracksPerLane + added))
+        let rings = Self.makeRings(laneCapacity * added)
+        for lane in 0..<laneCapacity {
             let new = larger + lane * (tracksPerLane + added)
             new.initialize(from: tracks + lane * tracksPerLane, count: tracksPerLane)
             for i in 0..<added { (new + tracksPerLane + i).initialize(to: Self.track(lane * added + i, in: rings)) }
@@ -161,7 +161,7 @@ public struct Lanes: ~Copyable {
     /// Execution has reached `cut`: what it passed of earlier generations is abandoned for good (PROTOCOL §5). What is only
     /// decided still has to be executed, so its generations stay open.
     mutating func executed(_ cut: @_addressable Cut) {
-        for lane in 0..<members { executed[lane] = cut[lane] }
+        for lane in 0..<laneCapacity { executed[lane] = cut[lane] }
     }
 
     /// Whether a lane takes no more generations from its owner: so many are held that execution has not passed.
@@ -276,7 +276,7 @@ public struct Lanes: ~Copyable {
     /// The log is durable up to `index`. Returns whether any position moved.
     mutating func advanceDurable(_ index: LogIndex) -> Bool {
         var moved = false
-        for lane in 0..<members {
+        for lane in 0..<laneCapacity {
             for i in inUse(ReplicaID(lane)) where tracks[i].isLive {
                 var sequence = tracks[i].durable
                 while sequence < tracks[i].appended, tracks[i].indexes[Self.ring(sequence + 1)] <= index {
@@ -328,7 +328,7 @@ public struct Lanes: ~Copyable {
         -> Possession
     {
         var result = Possession.held
-        for lane in 0..<members {
+        for lane in 0..<laneCapacity {
             let position = cut[lane]
             // Looked up here: within `||` each would be a copy of the whole cut.
             let (durable, passed) = (snapshot[lane], passed[lane].generation)
@@ -355,7 +355,7 @@ extension Lanes {
             w.visit(&tracks[i].isLive)
             if tracks[i].isLive { tracks[i].walk(&w) }
         }
-        if w.isReading { for lane in 0..<members { placesInUse[lane] = tracksPerLane } }
+        if w.isReading { for lane in 0..<laneCapacity { placesInUse[lane] = tracksPerLane } }
         w.visit(&executed)
         w.visit(&receivedFloor)
         w.visit(&durableFloor)

@@ -17,6 +17,8 @@ public struct SeatChange: Equatable, Sendable {
 public struct Epochs {
     /// Whose ballots, votes and promises count here.
     public internal(set) var current: Membership
+    /// The set of members and the quorums of ``current``. No entry changes them yet, so every epoch has the founding ones.
+    public let active: ActiveMembership
     /// Whether this replica holds everything up to the slot with which the epoch began. It takes no part in it before ◆.
     var isEntered = true
     /// The last members that the order decided, and the last that another replica told: one that installs a snapshot learns them no other way.
@@ -37,8 +39,9 @@ public struct Epochs {
     /// How often this incarnation has proposed members while an operator's wish was open.
     public internal(set) var wishProposals: UInt64 = 0
 
-    init(epoch: UInt32) {
-        current = Membership(epoch: epoch)
+    init(founding configuration: CoreConfiguration) {
+        current = Membership(epoch: configuration.epoch)
+        active = ActiveMembership(founding: configuration.quorums, me: configuration.me)
         decided = current
         told = current
         proposal = current

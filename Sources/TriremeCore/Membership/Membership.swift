@@ -12,7 +12,7 @@ public struct Seat: BitwiseCopyable, Hashable, Sendable {
     }
 }
 
-/// All members of one epoch. Their number and the quorums are those of the cluster's file.
+/// All members of one epoch. ``ActiveMembership`` has their set and their quorums.
 public struct Membership: Sendable {
     public var epoch: UInt32
     /// The slot whose entry began the epoch; 0: the cluster's file did.
@@ -49,28 +49,6 @@ extension Seat {
     public var addressText: String? {
         address == 0
             ? nil : "\(address >> 24).\(address >> 16 & 255).\(address >> 8 & 255).\(address & 255)"
-    }
-}
-
-extension Entry {
-    /// Seats lie where a cut has its positions, so that no entry takes more room for them.
-    public init(_ membership: Membership) {
-        kind = .members
-        cut = Cut(epoch: membership.epoch)
-        for member in 0..<Limits.members {
-            let seat = membership.seats[member]
-            cut[member] = Position(seat.since, UInt64(seat.address), digest: 0)
-        }
-    }
-    /// What an entry of this kind says that a slot has decided.
-    public func membership(at slot: UInt64) -> Membership {
-        precondition(kind == .members)
-        var membership = Membership(epoch: cut.epoch, slot: slot)
-        for member in 0..<Limits.members {
-            membership.seats[member] = Seat(
-                since: cut[member].generation, address: UInt32(truncatingIfNeeded: cut[member].sequence))
-        }
-        return membership
     }
 }
 

@@ -76,12 +76,12 @@ extension ReplicaCore {
         // Otherwise a late status could open the former epoch's fast round again, and this replica would vote in it ◆.
         if election.currentBallot.epoch < next.epoch { election.currentBallot = .none }
         election.proposedLast = 0
-        for member in 0..<members {
-            let peer = peers + member
+        for member in membership.all {
+            let peer = peers + member.index
             peer.pointee.heardVoting = min(peer.pointee.heardVoting, slot)
-            guard next.seats[member].since != epochs.current.seats[member].since else { continue }
+            guard next.seats[member.index].since != epochs.current.seats[member.index].since else { continue }
             // What its earlier starts have said binds it no more, and none of it is taken any more ◆.
-            peer.pointee.learn(start: next.seats[member].since, members: members)
+            peer.pointee.learn(start: next.seats[member.index].since, members: width)
             peer.pointee.memory.keepOnly(from: next.epoch)
         }
         if let wish = epochs.wish, next.seats[wish.member.index] != epochs.current.seats[wish.member.index] {
@@ -121,12 +121,12 @@ extension ReplicaCore {
     }
     func encodeMembers(into w: inout WireWriter) {
         w.put(epochs.current.slot)
-        w.put(epochs.current, members: members)
+        w.put(epochs.current, members: width)
     }
     mutating func receivedMembers(_ body: UnsafeRawBufferPointer) {
         var r = WireReader(body)
         let slot: UInt64 = r.take()
-        let told = r.takeMembership(members: members, slot: slot)
+        let told = r.takeMembership(members: width, slot: slot)
         guard r.isComplete, slot > 0, slot <= Limits.slotMaximum, told.epoch > epochs.newest.epoch else { return }
         epochs.told = told
         if told.seats[me.index].since > generation { wasReplaced() }

@@ -35,8 +35,8 @@ extension ReplicaCore {
         var next = Membership(epoch: epoch + 1)
         next.seats = epochs.current.seats
         var able = voters
-        for member in 0..<members where member != me.index && isWaitingInVain(member) {
-            next.seats[member].since = status(of: ReplicaID(member)).pointee.number.generation
+        for member in membership.others where isWaitingInVain(member) {
+            next.seats[member.index].since = status(of: member).pointee.number.generation
         }
         if let wish = epochs.wish, wish.member != me {
             if !wish.keepsData {
@@ -45,35 +45,35 @@ extension ReplicaCore {
             }
             if wish.address != 0 { next.seats[wish.member.index].address = wish.address }
         }
-        for member in 0..<members where member != me.index && !isNear(member) { able.remove(ReplicaID(member)) }
+        for member in membership.others where !isNear(member) { able.remove(member) }
         // There is no way back, so those who go on are able to elect and to decide ◆.
-        guard !next.hasSeats(of: epochs.current), mayElect(able), configuration.quorums.isClassic(able) else { return }
+        guard !next.hasSeats(of: epochs.current), mayElect(able), membership.quorums.isClassic(able) else { return }
         epochs.proposal = next
         epochs.proposes = true
     }
 
     private var hasForgetfulMember: Bool {
-        for member in 0..<members where status(of: ReplicaID(member)).pointee.flags.contains(.hasForgotten) {
+        for member in membership.all where status(of: member).pointee.flags.contains(.hasForgotten) {
             return true
         }
         return false
     }
 
     /// Whether a member has executed about as much as this replica.
-    private func isNear(_ member: Int) -> Bool {
-        let executed = status(of: ReplicaID(member)).pointee.executedSlot
+    private func isNear(_ member: ReplicaID) -> Bool {
+        let executed = status(of: member).pointee.executedSlot
         return learner.commitIndex - min(learner.commitIndex, executed) <= UInt64(Limits.votesAheadSlots)
     }
 
     /// Whether a replica that has forgotten something asks to take part again, holds what is decided, and still is not readmitted: some other
     /// member is down, or has forgotten something, too.
-    private func isWaitingInVain(_ member: Int) -> Bool {
-        let peer = peers + member
-        let status = status(of: ReplicaID(member))
+    private func isWaitingInVain(_ member: ReplicaID) -> Bool {
+        let peer = peers + member.index
+        let status = status(of: member)
         let isWaiting =
             status.pointee.flags.contains(.hasForgotten) && now - peer.pointee.heardAt <= timeouts.absence
             && peer.pointee.closed.isAsked && peer.pointee.closed.before == status.pointee.number.generation
-            && epochs.current.seats[member].since != status.pointee.number.generation && isNear(member)
+            && epochs.current.seats[member.index].since != status.pointee.number.generation && isNear(member)
         guard isWaiting else {
             peer.pointee.waitsSince = nil
             return false

@@ -29,14 +29,14 @@ struct Candidacy: ~Copyable {
         var outstanding = Outstanding()
     }
     private var answers = InlineArray<16, Answer>(repeating: Answer())
-    private let members: Int
+    private let memberCapacity: Int
 
-    init(members: Int, windowSlots: Int) {
-        self.members = members
+    init(memberCapacity: Int, windowSlots: Int) {
+        self.memberCapacity = memberCapacity
         window = windowSlots
-        reported = .allocate(capacity: members * window)
-        stamps = .allocate(capacity: members * window)
-        stamps.initialize(repeating: Stamp(), count: members * window)
+        reported = .allocate(capacity: memberCapacity * window)
+        stamps = .allocate(capacity: memberCapacity * window)
+        stamps.initialize(repeating: Stamp(), count: memberCapacity * window)
     }
     deinit {
         reported.deallocate()
@@ -88,54 +88,56 @@ struct Candidacy: ~Copyable {
         if answers[member.index].count == Int(header.parts) { promised.insert(member) }
     }
 
-    private func hasVote(_ slot: UInt64, _ member: Int) -> Bool {
-        promised.contains(ReplicaID(member)) && stamps[place(slot, member)] == Stamp(slot: slot, rank: ballot.rank)
+    private func hasVote(_ slot: UInt64, _ member: ReplicaID) -> Bool {
+        promised.contains(member) && stamps[place(slot, member.index)] == Stamp(slot: slot, rank: ballot.rank)
     }
 
     /// Whether the answers are enough to propose: those of a `Q1`, or, where ballots are announced, of a majority that meets all who may
     /// have decided in lower ones (PROTOCOL §14 ◆).
-    func isComplete(_ configuration: CoreConfiguration) -> Bool {
-        if configuration.quorums.isPhase1(promised) { return true }
-        guard configuration.announced > 0 else { return false }
+    func isComplete(_ quorums: Quorums, announces: Bool) -> Bool {
+        if quorums.isPhase1(promised) { return true }
+        guard announces else { return false }
         var known = Outstanding()
-        for member in 0..<members where promised.contains(ReplicaID(member)) {
-            known.ended = max(known.ended, answers[member].outstanding.ended)
+        for member in promised {
+            known.ended = max(known.ended, answers[member.index].outstanding.ended)
         }
-        for member in 0..<members where promised.contains(ReplicaID(member)) {
-            known.join(answers[member].outstanding)
+        for member in promised {
+            known.join(answers[member.index].outstanding)
         }
-        return known.areMet(by: promised, configuration.quorums)
+        return known.areMet(by: promised, quorums)
     }
 
     /// The highest (ballot, half) with a vote for a slot in the promise set, and who voted in it for which entry; an entry is named by
     /// a member that voted for it. Nil where nobody voted.
-    private func highest(_ slot: UInt64, into count: inout VoteCount) -> (ballot: Ballot, half: Half)? {
+    private func highest(_ slot: UInt64, among members: MemberSet, into count: inout VoteCount) -> (
+        ballot: Ballot, half: Half
+    )? {
         var best: (ballot: Ballot, half: Half)?
-        for member in 0..<members where hasVote(slot, member) {
-            let vote = reported[place(slot, member)]
+        for member in members where hasVote(slot, member) {
+            let vote = reported[place(slot, member.index)]
             if best == nil || best! < (vote.ballot, vote.half) { best = (vote.ballot, vote.half) }
         }
         guard let best else { return nil }
-        for member in 0..<members where hasVote(slot, member) {
-            let vote = reported[place(slot, member)]
+        for member in members where hasVote(slot, member) {
+            let vote = reported[place(slot, member.index)]
             guard (vote.ballot, vote.half) == best else { continue }
-            var key = UInt64(member)
+            var key = UInt64(member.index)
             for i in 0..<count.count where reported[place(slot, Int(count.key(i)))].entry == vote.entry {
                 key = count.key(i)
             }
-            count.add(ReplicaID(member), key)
+            count.add(member, key)
         }
         return best
     }
 
     /// The entry to propose for a slot (PROTOCOL §6 ◆). Cost: a pass over the members.
-    func pick(_ slot: UInt64, _ quorums: Quorums) -> Pick {
+    func pick(_ slot: UInt64, _ membership: ActiveMembership) -> Pick {
         var count = VoteCount()
-        guard let best = highest(slot, into: &count) else { return .free }
+        guard let best = highest(slot, among: membership.all, into: &count) else { return .free }
         func entry(_ i: Int) -> Entry { reported[place(slot, Int(count.key(i)))].entry }
         // All votes in one classic half agree: one owner proposed it.
         guard best.half == .fast else { return .classic(entry(0)) }
-        if let i = count.choosable(promised: promised, quorums) { return .choosable(entry(i)) }
+        if let i = count.choosable(promised: promised, membership.quorums) { return .choosable(entry(i)) }
         var join = Entry.nothing
         for i in 0..<count.count { join.join(entry(i)) }
         return .join(join)
@@ -143,9 +145,10 @@ struct Candidacy: ~Copyable {
 
     /// The entry that the answers show to be decided already: a quorum of them voted for it in one ballot and half, durably, since an
     /// answer leaves when what came before it in the log is durable. It needs no phase 2 (Howard, revision B).
-    func decided(_ slot: UInt64, _ quorums: Quorums) -> Entry? {
+    func decided(_ slot: UInt64, _ membership: ActiveMembership) -> Entry? {
         var count = VoteCount()
-        guard let best = highest(slot, into: &count) else { return nil }
+        guard let best = highest(slot, among: membership.all, into: &count) else { return nil }
+        let quorums = membership.quorums
         for i in 0..<count.count {
             let voters = count.voters(i)
             guard best.half == .fast ? quorums.isFast(voters) : quorums.isClassic(voters, in: best.ballot) else {
@@ -157,27 +160,19 @@ struct Candidacy: ~Copyable {
     }
 }
 
-extension Entry {
-    /// Takes up what another entry orders: a cut joins, nothing adds nothing.
-    mutating func join(_ other: @_addressable Entry) {
-        guard other.kind == .cut else { return }
-        if kind == .cut { cut.join(other.cut) } else { self = other }
-    }
-}
-
 extension Candidacy {
     /// Without a candidacy or a reign nothing of it is read any more; in a reign only what is still to be proposed again.
     mutating func walk(_ w: inout StateWalk, _ role: Role) {
         if w.isReading {
             begin(.none, from: 1)
-            for cell in 0..<members * window { stamps[cell] = Stamp() }
+            for cell in 0..<memberCapacity * window { stamps[cell] = Stamp() }
         }
         guard role != .follower else { return }
         w.visit(&ballot)
         w.visit(&from)
         w.visit(&highestVoted)
         w.visit(&promised)
-        for cell in 0..<members * window {
+        for cell in 0..<memberCapacity * window {
             var isOfThis = stamps[cell].rank == ballot.rank
             w.visit(&isOfThis)
             guard isOfThis else { continue }
@@ -191,7 +186,7 @@ extension Candidacy {
         }
         guard role != .sequencer else { return }
         w.visit(&commitIndex)
-        for member in 0..<members { answers[member].walk(&w) }
+        for member in 0..<memberCapacity { answers[member].walk(&w) }
     }
 }
 

@@ -35,9 +35,9 @@ public struct Cut: Sendable {
     public mutating func join(_ entry: @_addressable Entry) {
         switch entry.kind {
         case .cut: join(entry.cut)
-        case .configuration: versions.join(entry.cut.versions)
+        case .configuration: versions.join(entry.versions)
         // Members that were not decided for the epoch after the present one have no effect ◆.
-        case .members: if entry.cut.epoch == nextEpoch { epoch = max(epoch, nextEpoch) }
+        case .members: if entry.membersEpoch == nextEpoch { epoch = max(epoch, nextEpoch) }
         case .nothing: break
         }
     }
@@ -56,33 +56,4 @@ extension Cut: Equatable {
         for lane in 0..<Limits.members where a.positions[lane] != b.positions[lane] { return false }
         return true
     }
-}
-
-/// What a slot decides: a cut, nothing, a configuration, which says what the cluster speaks and executes from then on, or its members.
-public struct Entry: Equatable, Sendable {
-    public enum Kind: UInt8, Sendable {
-        case nothing = 0
-        case cut = 1
-        case configuration = 2
-        /// ``Membership``.
-        case members = 3
-    }
-    public var kind: Kind
-    public var cut: Cut
-
-    @inlinable public init(_ cut: Cut) {
-        kind = .cut
-        self.cut = cut
-        self.cut.versions = .first
-    }
-    public init(_ versions: Versions) {
-        kind = .configuration
-        cut = Cut()
-        cut.versions = versions
-    }
-    @inlinable public init() {
-        kind = .nothing
-        cut = Cut()
-    }
-    @inlinable public static var nothing: Entry { Entry() }
 }

@@ -27,11 +27,11 @@ public enum ElectionObstacle: UInt64, Sendable, CaseIterable {
     /// Meaningful while the core knows no sequencer.
     public init(_ core: borrowing ReplicaCore) {
         var voting = core.heard
-        for member in 0..<core.members where core.status(of: ReplicaID(member)).pointee.flags.contains(.observes) {
-            voting.remove(ReplicaID(member))
+        for member in core.membership.all where core.status(of: member).pointee.flags.contains(.observes) {
+            voting.remove(member)
         }
         if !core.mayPromise { voting.remove(core.me) }
-        if !core.mayElect(voting) || !core.configuration.quorums.isClassic(voting) {
+        if !core.mayElect(voting) || !core.membership.quorums.isClassic(voting) {
             self = .tooFewVoters
         } else if !core.couldBeElected, !core.isForgetful {
             self = .notHeard

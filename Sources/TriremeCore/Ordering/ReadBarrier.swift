@@ -30,15 +30,14 @@ public struct ReadBarrier: Sendable {
             return .unconfirmed
         }
         var reached = MemberSet()
-        for index in 0..<core.members {
-            let member = ReplicaID(index)
+        for member in core.membership.all {
             if !confirmed.contains(member), let slot = highestSlot(of: member, core) {
-                slots[index] = slot
+                slots[member.index] = slot
                 confirmed.insert(member)
             }
-            if confirmed.contains(member), slots[index] <= core.executor.slot { reached.insert(member) }
+            if confirmed.contains(member), slots[member.index] <= core.executor.slot { reached.insert(member) }
         }
-        let quorums = core.configuration.quorums
+        let quorums = core.membership.quorums
         return quorums.isPhase1(reached) ? .passed : quorums.isPhase1(confirmed) ? .behind : .unconfirmed
     }
 

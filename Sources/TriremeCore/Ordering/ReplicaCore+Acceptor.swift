@@ -94,7 +94,7 @@ extension ReplicaCore {
         guard acceptor.promise == ballot, !isForgetful else { return 0 }
         var count = 0
         if let range = promisedVotes(from: from) { for slot in range where isReported(slot) { count += 1 } }
-        let perPart = PromiseHeader.votesPerPart(members: members)
+        let perPart = PromiseHeader.votesPerPart(members: width)
         let parts = max(1, (count + perPart - 1) / perPart)
         return parts <= PromiseHeader.maximumParts ? parts : 0
     }
@@ -104,7 +104,7 @@ extension ReplicaCore {
         precondition(
             acceptor.promise == ballot && acceptor.promiseIndex <= durable, "a promise is reported before it is durable"
         )
-        let perPart = PromiseHeader.votesPerPart(members: members)
+        let perPart = PromiseHeader.votesPerPart(members: width)
         let skipped = part * perPart
         var total = 0
         if let range = promisedVotes(from: from) { for slot in range where isReported(slot) { total += 1 } }
@@ -121,7 +121,7 @@ extension ReplicaCore {
             guard seen >= skipped, seen < skipped + count else { continue }
             let vote = acceptor.votes[slot]
             ReportedVote(slot: slot, ballot: vote.ballot, half: vote.half, entry: vote.entry)
-                .encode(into: &w, members: members)
+                .encode(into: &w, members: width)
         }
     }
 
@@ -178,7 +178,7 @@ extension ReplicaCore {
 
     /// The batches under a cut exist: whoever lacks them asks for them.
     mutating func want(_ cut: @_addressable Cut) {
-        for lane in 0..<members where !cut[lane].isEmpty {
+        for lane in 0..<width where !cut[lane].isEmpty {
             lanes.want(ReplicaID(lane), cut[lane].generation, cut[lane].sequence, committed: learner.committed[lane])
         }
     }
@@ -244,7 +244,7 @@ extension ReplicaCore {
     @inline(__always)
     func possession(of entry: @_addressable Entry, _ slot: UInt64) -> Lanes.Possession {
         // Nobody else relies on what one member alone holds.
-        guard entry.kind == .cut, members > 1 else { return .held }
+        guard entry.kind == .cut, !membership.isAlone else { return .held }
         guard slot > learner.commitIndex else {
             return lanes.possesses(entry.cut, snapshot: snapshot.cut, passed: snapshot.cut)
         }

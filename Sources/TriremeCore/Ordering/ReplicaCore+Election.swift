@@ -101,13 +101,15 @@ extension ReplicaCore {
         let isSteady = election.role == .follower ? election.suspectedAt == nil : election.role == .sequencer
         return isSteady && !isForgetful && sequencing.successor == nil && epochs.wish == nil && !epochs.proposes
             && readmission.step == .idle
-            && recalling.isProven && recalling.answered.count == members
+            && recalling.isProven && recalling.answered == membership.all
     }
 
     private mutating func lookAround(into effects: inout Effects) {
         if election.heardSequencerAt == 0 { election.noteSequencer(now: now) }
-        timeouts.update(now: now, sequencer: election.currentBallot.owner, quorums: configuration.quorums)
-        if placement.measure(timeouts, now: now), recalling.isProven, versions.level >= Versions.placementLevel {
+        timeouts.update(now: now, sequencer: election.currentBallot.owner, membership: membership)
+        if placement.measure(timeouts, membership: membership, now: now), recalling.isProven,
+            versions.level >= Versions.placementLevel
+        {
             effects.add(.immediate(.measurements, .all))
         }
         recall(into: &effects)
@@ -134,7 +136,7 @@ extension ReplicaCore {
     /// since ordering may survive more failures than electing does.
     var couldBeElected: Bool {
         let voters = voters
-        return mayElect(voters) && configuration.quorums.isClassic(voters)
+        return mayElect(voters) && membership.quorums.isClassic(voters)
     }
 
     /// Ends a candidacy or a term as sequencer.
@@ -169,34 +171,34 @@ extension ReplicaCore {
         var suspecting = MemberSet()
         echoed.insert(me)
         suspecting.insert(me)
-        for member in 0..<members where member != me.index && isPresent(ReplicaID(member)) {
-            let status = status(of: ReplicaID(member))
+        for member in membership.others where isPresent(member) {
+            let status = status(of: member)
             guard !status.pointee.flags.contains(.observes) else { continue }
-            if let at = peers[member].echoedSuspicionAt, now - at <= timeouts.absence {
-                echoed.insert(ReplicaID(member))
+            if let at = peers[member.index].echoedSuspicionAt, now - at <= timeouts.absence {
+                echoed.insert(member)
             }
             // Until an epoch has a ballot, a release below level 5 names the last one of the epoch before.
             let suspected = status.pointee.suspected.epoch < epoch ? .none : status.pointee.suspected
             if status.pointee.flags.contains(.suspects), suspected == election.currentBallot {
-                suspecting.insert(ReplicaID(member))
+                suspecting.insert(member)
             }
         }
-        return mayElect(echoed) && configuration.quorums.isClassic(echoed) && mayElect(suspecting)
+        return mayElect(echoed) && membership.quorums.isClassic(echoed) && mayElect(suspecting)
     }
 
     /// The head start of the voters that rank before this replica. Those that are fit and have caught up come first, among them those of the
     /// preferred site, and then the numbers count from the suspect on. The suspect comes last.
     private var rankWait: UInt64 {
-        let (voters, fit) = (punctualVoters, caughtUp.intersection(placement.unfit(now: now).complement(members)))
+        let (voters, fit) = (punctualVoters, caughtUp.subtracting(placement.unfit(among: membership.all, now: now)))
         let suspect = election.currentBallot.isNone ? nil : election.currentBallot.owner
         func rank(_ member: ReplicaID) -> Int {
             guard member != suspect else { return .max }
-            let place = (member.index + members - (suspect?.index ?? 0)) % members
+            let place = (member.index + width - (suspect?.index ?? 0)) % width
             return (fit.contains(member) ? 0 : 32) + (placement.isPreferred(member) ? 0 : 16) + place
         }
         var wait: UInt64 = 0
-        for member in 0..<members where voters.contains(ReplicaID(member)) && rank(ReplicaID(member)) < rank(me) {
-            wait += timeouts.headStart(of: ReplicaID(member))
+        for member in voters where rank(member) < rank(me) {
+            wait += timeouts.headStart(of: member)
         }
         return wait
     }
@@ -204,16 +206,16 @@ extension ReplicaCore {
     /// Members that could order at once: they have executed about as much as is decided, and need no snapshot.
     var caughtUp: MemberSet {
         var decided = learner.commitIndex
-        for member in 0..<members where isPresent(ReplicaID(member)) {
-            decided = max(decided, status(of: ReplicaID(member)).pointee.commitIndex)
+        for member in membership.all where isPresent(member) {
+            decided = max(decided, status(of: member).pointee.commitIndex)
         }
         var caughtUp = MemberSet()
-        for index in 0..<members {
-            let status = status(of: ReplicaID(index))
-            let executed = index == me.index ? executor.slot : status.pointee.executedSlot
-            let needsSnapshot = index == me.index ? isStranded : status.pointee.flags.contains(.stranded)
+        for member in membership.all {
+            let status = status(of: member)
+            let executed = member == me ? executor.slot : status.pointee.executedSlot
+            let needsSnapshot = member == me ? isStranded : status.pointee.flags.contains(.stranded)
             if !needsSnapshot, decided - min(decided, executed) <= UInt64(Limits.votesAheadSlots) {
-                caughtUp.insert(ReplicaID(index))
+                caughtUp.insert(member)
             }
         }
         return caughtUp
@@ -254,7 +256,9 @@ extension ReplicaCore {
         }
         if election.role == .candidate {
             if acceptor.promiseIndex <= durable, !candidacy.promised.contains(me) { answerMyself() }
-            if candidacy.isComplete(configuration) { election.role = .learning }
+            if candidacy.isComplete(membership.quorums, announces: configuration.announced > 0) {
+                election.role = .learning
+            }
         }
         if election.role == .learning { startSequencing(into: &effects) }
         if acceptor.promiseIndex > durable { sequencing.preparedAt = now }
@@ -282,14 +286,14 @@ extension ReplicaCore {
 
     mutating func receivedPromise(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         var r = WireReader(body)
-        guard let header = PromiseHeader.decode(&r, members: members), election.role == .candidate,
+        guard let header = PromiseHeader.decode(&r, members: width), election.role == .candidate,
             header.ballot == candidacy.ballot, header.from == candidacy.from
         else { return }
         let votes = r.offset
         // Nothing of a malformed answer counts, so it is read twice.
         for _ in 0..<header.votes {
             // An acceptor's votes lie within a window above its commit index.
-            guard let vote = ReportedVote.decode(&r, members: members), vote.slot > header.commitIndex,
+            guard let vote = ReportedVote.decode(&r, members: width), vote.slot > header.commitIndex,
                 vote.slot - header.commitIndex <= UInt64(Limits.votingWindowSlots)
             else { return }
         }
@@ -298,7 +302,7 @@ extension ReplicaCore {
             return
         }
         r.offset = votes
-        for _ in 0..<header.votes { candidacy.saw(ReportedVote.decode(&r, members: members)!, by: from) }
+        for _ in 0..<header.votes { candidacy.saw(ReportedVote.decode(&r, members: width)!, by: from) }
         candidacy.answered(header, by: from)
     }
 

@@ -26,11 +26,11 @@ extension ReplicaCore {
         let last = learner.commitIndex
         var first = sequencing.firstSlot
         var passed = PassedVotes()
-        for member in 0..<members where member != me.index {
-            let status = status(of: ReplicaID(member))
+        for member in membership.others {
+            let status = status(of: member)
             let run = status.pointee.votes
             guard run.ballot == election.currentBallot, run.contains(last) else { continue }
-            passed.voters.insert(ReplicaID(member))
+            passed.voters.insert(member)
             first = max(first, run.first)
         }
         guard !passed.voters.isEmpty, first <= last else { return PassedVotes() }
@@ -41,8 +41,8 @@ extension ReplicaCore {
     /// Which starts of these members this replica knows, as one number.
     private func starts(of voters: MemberSet) -> UInt64 {
         var mixed: UInt64 = 0
-        for member in 0..<members where voters.contains(ReplicaID(member)) {
-            mixed = (mixed ^ latestStart(of: ReplicaID(member)).rawValue) &* 0x9E37_79B9_7F4A_7C15
+        for member in voters {
+            mixed = (mixed ^ latestStart(of: member).rawValue) &* 0x9E37_79B9_7F4A_7C15
             mixed ^= mixed >> 32
         }
         return mixed
@@ -57,8 +57,8 @@ extension ReplicaCore {
         let last = status.pointee.commitIndex
         guard passed.slots > 0, last >= UInt64(passed.slots), passed.starts == starts(of: passed.voters) else { return }
         let run = VoteRun(ballot: status.pointee.sequencing, first: last - UInt64(passed.slots) + 1, last: last)
-        for member in 0..<members where member != me.index && passed.voters.contains(ReplicaID(member)) {
-            note(run, of: peers + member)
+        for member in membership.others where passed.voters.contains(member) {
+            note(run, of: peers + member.index)
         }
     }
 }

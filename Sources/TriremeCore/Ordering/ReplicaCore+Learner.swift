@@ -31,7 +31,9 @@ public struct Learner: ~Copyable {
         versions.join(committed.versions)
     }
 
-    init(historySlots: Int, members: Int) { history = EntryHistory(slots: historySlots, members: members) }
+    init(historySlots: Int, laneCapacity: Int) {
+        history = EntryHistory(slots: historySlots, laneCapacity: laneCapacity)
+    }
 }
 
 extension ReplicaCore {
@@ -49,9 +51,9 @@ extension ReplicaCore {
         // The votes in this status must not count together with those of an incarnation that its sender has closed (PROTOCOL §9 ◆).
         let echo = status.echo(of: me)
         guard !isSuperseded(by: echo.generation, from) else { return }
-        for member in 0..<members where member != me.index {
-            let start = member == from.index ? status.pointee.number : status.echo(of: ReplicaID(member))
-            peers[member].learn(start: start.generation, members: members)
+        for member in membership.others {
+            let start = member == from ? status.pointee.number : status.echo(of: member)
+            peers[member.index].learn(start: start.generation, members: width)
         }
         forgetEarlierStarts(peer, status)
         if echo.counter > 0, UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo {
@@ -90,7 +92,7 @@ extension ReplicaCore {
                 from, status.pointee.number.generation, status.pointee.sentSequence,
                 committed: learner.committed[from.index])
         }
-        for lane in 0..<members {
+        for lane in 0..<width {
             let position = status.received(lane)
             // Of its own lane a replica may have lost what an earlier start sent and others hold.
             guard !position.isEmpty, lane != me.index || position.generation < generation else { continue }
@@ -128,15 +130,15 @@ extension ReplicaCore {
         let ballot = acceptor.proposals[slot].ballot
         guard acceptor.proposals[slot].slot == slot, !ballot.isNone else { return false }
         var voters = MemberSet()
-        for member in 0..<members where member != me.index {
-            let run = peers[member].votes
-            if run.ballot == ballot, run.contains(slot) { voters.insert(ReplicaID(member)) }
+        for member in membership.others {
+            let run = peers[member.index].votes
+            if run.ballot == ballot, run.contains(slot) { voters.insert(member) }
         }
         // This replica's own vote counts when it is durable, as anybody's (◆).
         if acceptor.votingBallot == ballot, acceptor.runFirst <= slot, slot <= acceptor.runDurable {
             voters.insert(me)
         }
-        guard configuration.quorums.isClassic(voters, in: ballot) else { return false }
+        guard membership.quorums.isClassic(voters, in: ballot) else { return false }
         commit(slot, acceptor.proposals.place(slot).pointee.entry)
         return true
     }
@@ -178,8 +180,8 @@ extension ReplicaCore {
     /// One position, two digests: this log holds another content under a name that was decided (PROTOCOL §2 ◆). Asked when
     /// a slot is decided, and again when it was executed, for batches that came between.
     mutating func compare(_ slot: UInt64) {
-        guard members > 1, let positions = learner.history.positions(slot) else { return }
-        for lane in 0..<members where snapshot.cut[lane] < positions[lane] {
+        guard !membership.isAlone, let positions = learner.history.positions(slot) else { return }
+        for lane in 0..<width where snapshot.cut[lane] < positions[lane] {
             let position = positions[lane]
             guard let held = lanes.position(ReplicaID(lane), position.generation, position.sequence),
                 held.digest != position.digest
@@ -229,8 +231,8 @@ extension ReplicaCore {
     /// The slots that others know and this replica does not, if any.
     private func missing() -> (first: UInt64, last: UInt64)? {
         var decided: UInt64 = 0
-        for member in 0..<members where member != me.index {
-            decided = max(decided, peers[member].status.commitIndex)
+        for member in membership.others {
+            decided = max(decided, peers[member.index].status.commitIndex)
         }
         let target = max(decided, election.role == .sequencer ? 0 : election.proposedLast)
         var slot = learner.commitIndex + 1
@@ -266,19 +268,19 @@ extension ReplicaCore {
     }
 
     /// Silent for so long that nothing is hoped of it: what it said that it gives may be gone with it.
-    private func isGone(_ member: Int) -> Bool {
-        now - peers[member].heardAt > max(timing.stuckNanoseconds, timeouts.absence)
+    private func isGone(_ member: ReplicaID) -> Bool {
+        now - peers[member.index].heardAt > max(timing.stuckNanoseconds, timeouts.absence)
     }
 
     /// Somebody who can give the slot: in turn, those that have it decided; else the sequencer, or any voter for it.
     private mutating func holder(of slot: UInt64) -> ReplicaID? {
         var candidates = MemberSet()
         var ahead = false
-        for member in 0..<members where member != me.index {
-            let status = status(of: ReplicaID(member))
+        for member in membership.others {
+            let status = status(of: member)
             guard status.pointee.commitIndex >= slot, !isGone(member) else { continue }
             ahead = true
-            if status.pointee.oldestEntry <= slot { candidates.insert(ReplicaID(member)) }
+            if status.pointee.oldestEntry <= slot { candidates.insert(member) }
         }
         // Whoever is heard and does not hear gives nothing either.
         let isInVain = ahead && learner.entryWait.isOver(slot, now: now, patience: timeouts.stuck)
@@ -288,23 +290,23 @@ extension ReplicaCore {
             if election.currentBallot.owner != me, learner.fetch.attempts % 2 == 0 {
                 return election.currentBallot.owner
             }
-            for member in 0..<members where member != me.index && hasVoted(member, slot) {
-                candidates.insert(ReplicaID(member))
+            for member in membership.others where hasVoted(member, slot) {
+                candidates.insert(member)
             }
             if candidates.bits == 0, election.currentBallot.owner != me { return election.currentBallot.owner }
         }
         guard candidates.count > 0 else { return nil }
         var skip = Int(random.below(UInt64(candidates.count)))
-        for member in 0..<members where candidates.contains(ReplicaID(member)) {
-            if skip == 0 { return ReplicaID(member) }
+        for member in candidates {
+            if skip == 0 { return member }
             skip -= 1
         }
         return nil
     }
 
     /// Whether a member has told of a vote for a slot that may still be decided: whoever voted has the proposal.
-    private func hasVoted(_ member: Int, _ slot: UInt64) -> Bool {
-        peers[member].votes.contains(slot)
+    private func hasVoted(_ member: ReplicaID, _ slot: UInt64) -> Bool {
+        peers[member.index].votes.contains(slot)
             || (election.currentBallot.kind == .fast && mark(of: member, slot, in: election.currentBallot).half != nil)
     }
 
@@ -312,8 +314,8 @@ extension ReplicaCore {
     public mutating func considerStranded(slot: UInt64) {
         var ahead = false
         var isGiven = false
-        for member in 0..<members where member != me.index {
-            let status = status(of: ReplicaID(member))
+        for member in membership.others {
+            let status = status(of: member)
             guard status.pointee.executedSlot >= slot, !isGone(member) else { continue }
             ahead = true
             if status.pointee.oldestEntry <= slot { isGiven = true }
@@ -333,7 +335,7 @@ extension ReplicaCore {
         var slot = max(request.first, learner.oldestEntry)
         let last = request.first + min(request.last - request.first, 127)
         guard slot == request.first, slot < learner.commitIndex + UInt64(Limits.votingWindowSlots) else { return }
-        let perDatagram = EntriesHeader.perDatagram(members: members)
+        let perDatagram = EntriesHeader.perDatagram(members: width)
         for _ in 0..<Self.burst where slot <= min(last, learner.commitIndex) {
             let count = min(perDatagram, Int(min(last, learner.commitIndex) - slot) + 1)
             effects.add(.immediate(.entries(first: slot, count: count), .one(from)))
@@ -362,7 +364,7 @@ extension ReplicaCore {
         EntriesHeader(first: first, count: UInt8(count)).encode(into: &w)
         for slot in first..<first + UInt64(count) {
             guard let entry = decidedEntry(slot) else { preconditionFailure("an entry was promised and is forgotten") }
-            w.put(entry, members: members)
+            w.put(entry, members: width)
         }
     }
 
@@ -370,7 +372,7 @@ extension ReplicaCore {
         var r = WireReader(body)
         guard let header = EntriesHeader.decode(&r) else { return }
         for slot in header.first..<header.first + UInt64(header.count) {
-            let entry = r.takeEntry(members: members)
+            let entry = r.takeEntry(members: width)
             guard !r.failed, fatal == nil else { return }
             if slot == learner.commitIndex + 1, canCommit {
                 commit(slot, entry)

@@ -42,14 +42,14 @@ extension ReplicaCore {
     /// Promises of a later epoch are adopted with that.
     private var hasToAdopt: Bool { recalling.adopted > acceptor.promise && recalling.adopted.epoch <= epoch }
     /// Whether it may promise, stand and echo: a `Q1` has said that it remembers nothing which is lost here.
-    var mayPromise: Bool { mayVote && configuration.quorums.isPhase1(recalling.answered) }
+    var mayPromise: Bool { mayVote && membership.quorums.isPhase1(recalling.answered) }
 
     var usedGeneration: Generation? { recalling.exposure?.usedGeneration }
 
     mutating func beginRecall() {
         recalling.answered.insert(me)
         recalling.promise = acceptor.promise
-        for lane in 0..<members { recalling.durable[lane] = lanes.durable(ReplicaID(lane)) }
+        for lane in 0..<width { recalling.durable[lane] = lanes.durable(ReplicaID(lane)) }
     }
 
     /// How far the log reached in a lane when it was opened.
@@ -60,9 +60,9 @@ extension ReplicaCore {
         let startedAt = recalling.startedAt ?? now
         recalling.startedAt = startedAt
         if !recalling.isProven { askSuccessors() }
-        let isComplete = recalling.answered.count == members
+        let isComplete = recalling.answered == membership.all
         if !recalling.isProven, usedGeneration == nil, fatal == nil,
-            configuration.quorums.isClassic(recalling.answered),
+            membership.quorums.isClassic(recalling.answered),
             isComplete || now - startedAt >= timing.recallNanoseconds, isForgetful || adoptPromise(into: &effects)
         {
             recalling.isProven = true
@@ -70,10 +70,10 @@ extension ReplicaCore {
         }
         if recalling.isProven, !isForgetful, hasToAdopt { _ = adoptPromise(into: &effects) }
         guard !isComplete, now >= recalling.dueAt else { return }
-        for member in 0..<members where !recalling.answered.contains(ReplicaID(member)) {
+        for member in membership.all where !recalling.answered.contains(member) {
             effects.add(
                 .immediate(
-                    .recall(Recall(generation: generation, epoch: epoch)), .one(ReplicaID(member))))
+                    .recall(Recall(generation: generation, epoch: epoch)), .one(member)))
         }
         // Nothing is measured before the first status. A question that is repeated too early costs one small datagram.
         recalling.dueAt =
@@ -82,9 +82,9 @@ extension ReplicaCore {
 
     /// A process that thaws beside its successor remembers nothing of what this replica told that one. So its answer does not count ◆.
     private mutating func askSuccessors() {
-        for member in 0..<members
-        where peers[member].answeredAs > .zero && peers[member].answeredAs < peers[member].startedAs {
-            recalling.answered.remove(ReplicaID(member))
+        for member in membership.all
+        where peers[member.index].answeredAs > .zero && peers[member.index].answeredAs < peers[member.index].startedAs {
+            recalling.answered.remove(member)
         }
     }
 
@@ -98,7 +98,7 @@ extension ReplicaCore {
 
     /// Another member has started. From here on nothing of its earlier starts is taken, so the answer stays true.
     mutating func received(_ recall: Recall, from: ReplicaID, into effects: inout Effects) {
-        peers[from.index].learn(start: recall.generation, members: members)
+        peers[from.index].learn(start: recall.generation, members: width)
         effects.add(.immediate(.memory(of: from, asked: recall.generation), .one(from)))
         if versions.level >= Versions.clockLevel { tellClock(to: .one(from), into: &effects) }
     }
@@ -107,7 +107,7 @@ extension ReplicaCore {
         let peer = peers + member.index
         var memory = peer.pointee.memory
         if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
-            memory.join(peer.pointee.status, members: members)
+            memory.join(peer.pointee.status, members: width)
         }
         memory.asker = member
         memory.asked = asked
@@ -119,12 +119,12 @@ extension ReplicaCore {
         memory.votes.join(peer.pointee.votes)
         memory.sendersPromise = acceptor.promiseIndex <= durable ? acceptor.promise : .none
         memory.starts = latestStarts
-        memory.encode(into: &w, members: members)
+        memory.encode(into: &w, members: width)
     }
 
     /// What a member remembers: less than this replica has, or it has lost something.
     mutating func receivedMemory(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
-        guard let memory = Memory.decode(body, members: members), memory.asker == me, memory.asked == generation,
+        guard let memory = Memory.decode(body, members: width), memory.asker == me, memory.asked == generation,
             !recalling.answered.contains(from)
         else { return }
         // An equal one is a used one as long as this start has sent neither a status nor a batch.
@@ -171,7 +171,7 @@ extension ReplicaCore {
         if memory.marks.ballot.epoch >= epoch, let slot = lostMark(memory.marks) {
             return "what it voted or vowed for slot \(slot) in ballot \(memory.marks.ballot), which its log has not"
         }
-        for lane in 0..<members where recalling.durable[lane] < memory.durable[lane] {
+        for lane in 0..<width where recalling.durable[lane] < memory.durable[lane] {
             return
                 "lane \(lane) to be durable here to \(memory.durable[lane]); its log reaches to \(recalling.durable[lane])"
         }
@@ -185,12 +185,12 @@ extension ReplicaCore {
 
     var latestStarts: LatestStarts {
         var starts = LatestStarts()
-        for member in 0..<members { starts[member] = latestStart(of: ReplicaID(member)) }
+        for member in membership.all { starts[member.index] = latestStart(of: member) }
         return starts
     }
     mutating func learn(_ starts: @_addressable LatestStarts) {
-        for member in 0..<members where member != me.index {
-            peers[member].learn(start: starts[member], members: members)
+        for member in membership.others {
+            peers[member.index].learn(start: starts[member.index], members: width)
         }
     }
 

@@ -38,7 +38,7 @@ extension ReplicaCore {
         precondition(acceptor.promise == ballot && acceptor.promiseIndex <= durable)
         // What the promises show to be decided needs no phase 2; the rest is picked.
         while learner.commitIndex < candidacy.highestVoted, canCommit, !isEpochOver,
-            let entry = candidacy.decided(learner.commitIndex + 1, configuration.quorums)
+            let entry = candidacy.decided(learner.commitIndex + 1, membership)
         {
             fast.counts.phase1Decided += 1
             commit(learner.commitIndex + 1, entry)
@@ -66,20 +66,20 @@ extension ReplicaCore {
     private mutating func findLastSlot() {
         guard versions.level >= Versions.membershipLevel, learner.commitIndex < candidacy.highestVoted else { return }
         for slot in learner.commitIndex + 1...candidacy.highestVoted
-        where endsEpoch(candidacy.pick(slot, configuration.quorums).entry) {
+        where endsEpoch(candidacy.pick(slot, membership).entry) {
             sequencing.lastSlot = slot
             return
         }
     }
     private func endsEpoch(_ entry: @_addressable Entry) -> Bool {
-        entry.kind == .members && entry.cut.epoch == epoch &+ 1
+        entry.kind == .members && entry.membersEpoch == epoch &+ 1
     }
 
     /// The decided prefix is skipped; every other slot up to the highest voted one is proposed again, as the pipeline has
     /// room, before anything new.
     private mutating func proposeAgain(into effects: inout Effects) {
         while sequencing.nextSlot <= candidacy.highestVoted, hasRoom {
-            let pick = candidacy.pick(sequencing.nextSlot, configuration.quorums)
+            let pick = candidacy.pick(sequencing.nextSlot, membership)
             if case .choosable = pick { fast.counts.phase1Choosable += 1 }
             if case .join = pick { fast.counts.phase1Joins += 1 }
             proposeNext(pick.entry, into: &effects)
@@ -110,7 +110,7 @@ extension ReplicaCore {
         adaptOptimism()
         var cut = sequencing.lastCut
         var grew = false
-        for lane in 0..<members {
+        for lane in 0..<width {
             let reach = reach(ReplicaID(lane), above: cut[lane])
             if cut[lane] < reach {
                 cut[lane] = reach
@@ -145,10 +145,10 @@ extension ReplicaCore {
 
     private func bounded(_ lane: ReplicaID, _ held: LaneTrack, above from: UInt64) -> Position? {
         var counts = InlineArray<16, UInt64>(repeating: 0)
-        for member in 0..<members {
+        for (sorted, member) in membership.all.enumerated() {
             let value = heldBy(member, lane, held)
             // Insertion sort, highest first: at most fifteen values.
-            var i = member
+            var i = sorted
             while i > 0, counts[i - 1] < value {
                 counts[i] = counts[i - 1]
                 i -= 1
@@ -158,8 +158,8 @@ extension ReplicaCore {
         // What is decided lies on a `Q2`, whatever the members at hand report.
         let decided = learner.committed[lane.index]
         let onQ2 =
-            configuration.quorums.areCounting
-            ? counts[configuration.quorums.classic - 1] : highestOnQ2(lane, held, counts)
+            membership.quorums.areCounting
+            ? counts[membership.quorums.classic - 1] : highestOnQ2(lane, held, counts)
         let reached = min(
             held.held, max(onQ2, decided.generation == held.generation ? decided.sequence : 0))
         let sequence = reached + min(held.held - reached, sequencing.optimism)
@@ -168,22 +168,22 @@ extension ReplicaCore {
 
     /// How far a member reports to hold a generation of a lane.
     @inline(__always)
-    private func heldBy(_ member: Int, _ lane: ReplicaID, _ held: LaneTrack) -> UInt64 {
-        let received = status(of: ReplicaID(member)).received(lane.index)
+    private func heldBy(_ member: ReplicaID, _ lane: ReplicaID, _ held: LaneTrack) -> UInt64 {
+        let received = status(of: member).received(lane.index)
         // A status names only the newest generation. Whoever reports a later one hides how far it holds this one, which
         // does not grow any more: there is nothing to run ahead of.
-        return member == me.index || received.generation > held.generation
+        return member == me || received.generation > held.generation
             ? held.held : received.generation == held.generation ? received.sequence : 0
     }
 
     /// The highest sequence that all of some `Q2` report; `counts` are what the members report, highest first.
     private func highestOnQ2(_ lane: ReplicaID, _ held: LaneTrack, _ counts: InlineArray<16, UInt64>) -> UInt64 {
-        for place in configuration.quorums.classic - 1..<members {
+        for place in membership.quorums.classic - 1..<membership.all.count {
             var holders = MemberSet()
-            for member in 0..<members where heldBy(member, lane, held) >= counts[place] {
-                holders.insert(ReplicaID(member))
+            for member in membership.all where heldBy(member, lane, held) >= counts[place] {
+                holders.insert(member)
             }
-            if configuration.quorums.isClassic(holders) { return counts[place] }
+            if membership.quorums.isClassic(holders) { return counts[place] }
         }
         return 0
     }
@@ -191,7 +191,7 @@ extension ReplicaCore {
     /// Halved when votes had to wait for data, raised by one when they did not for a while.
     private mutating func adaptOptimism() {
         var waits: UInt64 = UInt64(acceptor.waitedForData)
-        for member in 0..<members where member != me.index { waits += UInt64(peers[member].status.waitedForData) }
+        for member in membership.others { waits += UInt64(peers[member.index].status.waitedForData) }
         if waits > sequencing.waits {
             sequencing.waits = waits
             sequencing.optimism = max(1, sequencing.optimism / 2)
@@ -213,7 +213,7 @@ extension ReplicaCore {
             return
         }
         let successor = placement.successor(
-            voters: punctualVoters, caughtUp: caughtUp, quorums: configuration.quorums, now: now)
+            voters: punctualVoters, caughtUp: caughtUp, membership: membership, now: now)
         sequencing.handOver(to: successor)
     }
 

@@ -41,15 +41,15 @@ extension ReplicaCore {
         {
             return true
         }
-        for lane in 0..<members {
+        for lane in 0..<width {
             let mine = lanes.received(ReplicaID(lane))
             guard learner.committed[lane] < mine else { continue }
             var holders = MemberSet()
             holders.insert(me)
-            for member in 0..<members where member != me.index {
-                if status(of: ReplicaID(member)).received(lane) >= mine { holders.insert(ReplicaID(member)) }
+            for member in membership.others {
+                if status(of: member).received(lane) >= mine { holders.insert(member) }
             }
-            if configuration.quorums.isClassic(holders) { return true }
+            if membership.quorums.isClassic(holders) { return true }
         }
         return false
     }
@@ -75,7 +75,7 @@ extension ReplicaCore {
     /// Whether nobody has ordered for too long.
     private var isSilent: Bool {
         // The only member has nobody to wait for.
-        guard hasOtherOwner else { return members == 1 || now - election.heardSequencerAt > timeouts.absence }
+        guard hasOtherOwner else { return membership.isAlone || now - election.heardSequencerAt > timeouts.absence }
         return isOwnerSilent || now - election.heardSequencerAt > timeouts.election
     }
     private var isOwnerSilent: Bool {
@@ -99,9 +99,9 @@ extension ReplicaCore {
         election.cause = cause
         election.suspicions += 1
         election.suspicionNumber = StatusNumber(generation, reports.counter + 1)
-        let hasFailed = election.failures > 0 && members > 1
+        let hasFailed = election.failures > 0 && !membership.isAlone
         election.wait = hasFailed ? random.below(timeouts.backoff) << UInt64(min(election.failures - 1, 5)) : 0
-        for member in 0..<members { peers[member].echoedSuspicionAt = nil }
+        for member in membership.all { peers[member.index].echoedSuspicionAt = nil }
         election.echoAskedAt = 0
         statusDue(in: 0)
     }

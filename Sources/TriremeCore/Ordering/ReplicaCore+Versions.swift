@@ -26,8 +26,8 @@ extension ReplicaCore {
         let inForce = learner.committed.versions
         guard !inForce.covers(configuration.offers) else { return nil }
         var known = configuration.offers
-        for member in 0..<members where member != me.index {
-            let peer = peers + member
+        for member in membership.others {
+            let peer = peers + member.index
             if peer.pointee.heardAt == 0, isFounding { continue }
             guard peer.pointee.heardAt > 0, now - peer.pointee.heardAt <= timing.suspicionNanoseconds,
                 !peer.pointee.status.isLast
@@ -49,9 +49,8 @@ extension ReplicaCore {
             now - sequencing.raisedAt < timeouts.election
         else { return false }
         return sequencing.nextSlot > learner.commitIndex + 1
-            || (0..<members).contains {
-                $0 != me.index && isPresent(ReplicaID($0))
-                    && status(of: ReplicaID($0)).pointee.commitIndex < learner.commitIndex
+            || membership.others.contains {
+                isPresent($0) && status(of: $0).pointee.commitIndex < learner.commitIndex
             }
     }
 

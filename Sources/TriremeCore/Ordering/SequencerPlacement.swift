@@ -35,13 +35,11 @@ package struct SequencerPlacement: ~Copyable {
     private let policy: SequencerPolicy
     private let interval: UInt64
     private let me: ReplicaID
-    private let members: Int
 
     package init(_ configuration: borrowing CoreConfiguration) {
         policy = configuration.sequencerPolicy
         interval = configuration.timing.probeNanoseconds
         me = configuration.me
-        members = configuration.members
     }
 
     // MARK: What it is told
@@ -64,7 +62,7 @@ package struct SequencerPlacement: ~Copyable {
     /// Takes this replica's own measurements once per interval.
     ///
     /// - Returns: whether it did, so that the others should get them.
-    package mutating func measure(_ timeouts: borrowing Timeouts, now: UInt64) -> Bool {
+    package mutating func measure(_ timeouts: borrowing Timeouts, membership: ActiveMembership, now: UInt64) -> Bool {
         let last = reportedAt ?? now
         reportedAt = last
         guard now >= last + interval || isRetiring != own.slow.contains(me) else { return false }
@@ -73,14 +71,14 @@ package struct SequencerPlacement: ~Copyable {
         own.slow = timeouts.slowMembers
         if isRetiring { own.slow.insert(me) }
         var isBusy = false
-        for member in 0..<members {
-            own.roundTripMicroseconds[member] = UInt32(
-                clamping: (timeouts.roundTrip(to: ReplicaID(member)) + 999) / 1_000)
-            isBusy = isBusy || commands[member] > 0
+        for member in membership.all {
+            own.roundTripMicroseconds[member.index] = UInt32(
+                clamping: (timeouts.roundTrip(to: member) + 999) / 1_000)
+            isBusy = isBusy || commands[member.index] > 0
         }
         take(own, from: me, now: now)
         // An idle cluster keeps the shares of its last load.
-        for lane in 0..<members where isBusy {
+        for lane in 0..<membership.width where isBusy {
             load[lane] = load[lane] - (load[lane] + 15) / 16 + 16 * min(commands[lane], 1 << 40)
             commands[lane] = 0
         }
@@ -90,10 +88,11 @@ package struct SequencerPlacement: ~Copyable {
     // MARK: What follows
 
     /// Members that want no term, or that this replica or most others find slow.
-    package func unfit(now: UInt64) -> MemberSet {
+    package func unfit(among members: MemberSet, now: UInt64) -> MemberSet {
         var unfit = own.slow
-        for member in 0..<members where names(member, by: member, now: now) || isCalledSlow(member, now: now) {
-            unfit.insert(ReplicaID(member))
+        for member in members
+        where names(member, by: member, now: now) || isCalledSlow(member, among: members, now: now) {
+            unfit.insert(member)
         }
         if isRetiring { unfit.insert(me) }
         return unfit
@@ -101,7 +100,7 @@ package struct SequencerPlacement: ~Copyable {
     package func isPreferred(_ member: ReplicaID) -> Bool {
         if case .among(let site) = policy { site.contains(member) } else { true }
     }
-    /// Whether the sequencer should call ``successor(voters:caughtUp:quorums:now:)`` now.
+    /// Whether the sequencer should call ``successor(voters:caughtUp:membership:now:)`` now.
     package func isReviewDue(now: UInt64) -> Bool { isRetiring ? !hasHandedOver : now >= reviewedAt + interval }
 
     /// The member to hand over to now, if any.
@@ -109,22 +108,23 @@ package struct SequencerPlacement: ~Copyable {
     /// - Parameters:
     ///   - voters: members that could vote in the successor's round.
     ///   - caughtUp: members that could order at once.
-    package mutating func successor(voters: MemberSet, caughtUp: MemberSet, quorums: Quorums, now: UInt64)
+    package mutating func successor(voters: MemberSet, caughtUp: MemberSet, membership: ActiveMembership, now: UInt64)
         -> ReplicaID?
     {
         reviewedAt = now
         var others = voters
-        for member in 0..<members where member == me.index || now < passedOverUntil[member] {
-            others.remove(ReplicaID(member))
+        for member in membership.all where member == me || now < passedOverUntil[member.index] {
+            others.remove(member)
         }
-        let fit = others.intersection(caughtUp).intersection(unfit(now: now).complement(members))
+        let fit = others.intersection(caughtUp).subtracting(unfit(among: membership.all, now: now))
         if isRetiring {
             // Even a member that has to catch up first is better than none.
-            let best = best(of: fit.isEmpty ? others : fit, voters, quorums)
+            let best = best(of: fit.isEmpty ? others : fit, voters, membership)
             hasNamed = hasNamed || best != nil
             return best
         }
-        guard let best = best(of: fit, voters, quorums), let wait = wait(for: best, voters, quorums, now: now) else {
+        guard let best = best(of: fit, voters, membership), let wait = wait(for: best, voters, membership, now: now)
+        else {
             outdoneSince = nil
             return nil
         }
@@ -134,61 +134,60 @@ package struct SequencerPlacement: ~Copyable {
     }
 
     /// How long `best` has to stay the better sequencer before it takes over: 0.25, 2 or 10 seconds. `nil`: it is not better.
-    private func wait(for best: ReplicaID, _ voters: MemberSet, _ quorums: Quorums, now: UInt64) -> UInt64? {
-        if isCalledSlow(me.index, now: now) { return interval }
+    private func wait(for best: ReplicaID, _ voters: MemberSet, _ membership: ActiveMembership, now: UInt64) -> UInt64?
+    {
+        if isCalledSlow(me, among: membership.all, now: now) { return interval }
         if !isPreferred(me), isPreferred(best) { return 8 * interval }
-        guard policy == .follow, (0..<members).allSatisfy({ !voters.contains(ReplicaID($0)) || isFresh($0, now: now) })
+        guard policy == .follow, voters.allSatisfy({ isFresh($0, now: now) })
         else { return nil }
         // Less than 3 % or a millisecond is noise.
-        let (present, better) = (latency(under: me, voters, quorums), latency(under: best, voters, quorums))
+        let (present, better) = (latency(under: me, voters, membership), latency(under: best, voters, membership))
         return better < 0.97 * present && better + 1_000 < present ? 40 * interval : nil
     }
 
     /// The preferred member with the lowest latency; of equal ones the next after this replica.
-    private func best(of candidates: MemberSet, _ voters: MemberSet, _ quorums: Quorums) -> ReplicaID? {
+    private func best(of candidates: MemberSet, _ voters: MemberSet, _ membership: ActiveMembership) -> ReplicaID? {
         var best: (member: ReplicaID, rank: (Int, Double))?
-        for step in 1..<members {
-            let member = ReplicaID((me.index + step) % members)
-            guard candidates.contains(member) else { continue }
-            let rank = (isPreferred(member) ? 0 : 1, latency(under: member, voters, quorums))
+        for member in candidates.intersection(membership.others).circle(after: me) {
+            let rank = (isPreferred(member) ? 0 : 1, latency(under: member, voters, membership))
             if best == nil || rank < best!.rank { best = (member, rank) }
         }
         return best?.member
     }
 
     /// The mean latency of a command in a classic round, in microseconds: to the sequencer, on to a `Q2`, and back to its origin.
-    private func latency(under sequencer: ReplicaID, _ voters: MemberSet, _ quorums: Quorums) -> Double {
+    private func latency(under sequencer: ReplicaID, _ voters: MemberSet, _ membership: ActiveMembership) -> Double {
         var (sum, weights) = (0.0, 0.0)
-        for origin in 0..<members where voters.contains(ReplicaID(origin)) {
+        for origin in voters {
             var votes = InlineArray<16, UInt64>(repeating: 0)
-            for voter in 0..<members {
-                let proposal = roundTrip(origin, sequencer.index) + roundTrip(sequencer.index, voter)
-                votes[voter] = (max(proposal, roundTrip(origin, voter)) + roundTrip(voter, origin)) / 2
+            for voter in voters {
+                let proposal = roundTrip(origin, sequencer) + roundTrip(sequencer, voter)
+                votes[voter.index] = (max(proposal, roundTrip(origin, voter)) + roundTrip(voter, origin)) / 2
             }
-            let weight = Double(load[origin] + 1)
-            sum += weight * Double(voters.leastBound(of: votes) { quorums.isClassic($0) })
+            let weight = Double(load[origin.index] + 1)
+            sum += weight * Double(voters.leastBound(of: votes) { membership.quorums.isClassic($0) })
             weights += weight
         }
         return weights > 0 ? sum / weights : 0
     }
 
     /// A link that one end has reported and not measured does not work. Below their level nobody reports, and all links are alike.
-    private func roundTrip(_ a: Int, _ b: Int) -> UInt64 {
-        guard a != b, reports[UInt64(a)].at != nil, reports[UInt64(b)].at != nil else { return 0 }
-        let there = reports[UInt64(a)].measurements.roundTripMicroseconds[b]
-        let back = reports[UInt64(b)].measurements.roundTripMicroseconds[a]
+    private func roundTrip(_ a: ReplicaID, _ b: ReplicaID) -> UInt64 {
+        guard a != b, reports[UInt64(a.index)].at != nil, reports[UInt64(b.index)].at != nil else { return 0 }
+        let there = reports[UInt64(a.index)].measurements.roundTripMicroseconds[b.index]
+        let back = reports[UInt64(b.index)].measurements.roundTripMicroseconds[a.index]
         return UInt64(min(there, back) == 0 ? .max : max(there, back))
     }
     /// Whether most of the other members that report find this one slow.
-    private func isCalledSlow(_ member: Int, now: UInt64) -> Bool {
-        let reporters = (0..<members).count { $0 != member && isFresh($0, now: now) }
-        return 2 * (0..<members).count { $0 != member && names(member, by: $0, now: now) } > reporters
+    private func isCalledSlow(_ member: ReplicaID, among members: MemberSet, now: UInt64) -> Bool {
+        let reporters = members.count { $0 != member && isFresh($0, now: now) }
+        return 2 * members.count { $0 != member && names(member, by: $0, now: now) } > reporters
     }
-    private func isFresh(_ member: Int, now: UInt64) -> Bool {
-        reports[UInt64(member)].at.map { now - $0 <= 4 * interval } ?? false
+    private func isFresh(_ member: ReplicaID, now: UInt64) -> Bool {
+        reports[UInt64(member.index)].at.map { now - $0 <= 4 * interval } ?? false
     }
-    private func names(_ slow: Int, by member: Int, now: UInt64) -> Bool {
-        isFresh(member, now: now) && reports[UInt64(member)].measurements.slow.contains(ReplicaID(slow))
+    private func names(_ slow: ReplicaID, by member: ReplicaID, now: UInt64) -> Bool {
+        isFresh(member, now: now) && reports[UInt64(member.index)].measurements.slow.contains(slow)
     }
 
     /// It is no part of an explorer's state: the clock there never reaches the first report.

@@ -27,7 +27,7 @@ extension ReplicaCore {
     public var bindsAlone: Bool {
         var alone = MemberSet()
         alone.insert(me)
-        let quorums = configuration.quorums
+        let quorums = membership.quorums
         return quorums.isPhase1(alone) || quorums.isClassic(alone) || quorums.isFast(alone)
     }
 
@@ -36,12 +36,12 @@ extension ReplicaCore {
         guard step == .closing || step == .asking || step == .catchingUp, !readmission.isByEpoch else { return }
         func ask(_ question: Readmit.Question, _ asked: MemberSet) {
             let question = Readmit(question, generation: generation, epoch: epoch, attempt: readmission.attempt)
-            for member in 0..<members where member != me.index && asked.contains(ReplicaID(member)) {
-                effects.add(.immediate(.readmit(question), .one(ReplicaID(member))))
+            for member in membership.others where asked.contains(member) {
+                effects.add(.immediate(.readmit(question), .one(member)))
             }
         }
         if now >= readmission.dueAt {
-            ask(step == .closing ? .close : .tell, readmission.answered.complement(members))
+            ask(step == .closing ? .close : .tell, membership.all.subtracting(readmission.answered))
             readmission.dueAt = now + random.about(2 * timeouts.durableRetry)
         }
         // A sequencer that has answered and restarted would not know that this replica waits, and would begin no epoch for it.
@@ -53,19 +53,19 @@ extension ReplicaCore {
     }
 
     mutating func receivedReadmitAnswer(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
-        guard let answer = ReadmitAnswer.decode(body, members: members), answer.asker == me,
+        guard let answer = ReadmitAnswer.decode(body, members: width), answer.asker == me,
             answer.asked.generation == generation, answer.asked.epoch == epoch,
             answer.asked.attempt == readmission.attempt, !readmission.answered.contains(from),
             answer.generation >= peers[from.index].startedAs, isLatest(answer.starts[from.index], of: from)
         else { return }
-        peers[from.index].learn(start: answer.generation, members: members)
+        peers[from.index].learn(start: answer.generation, members: width)
         learn(answer.starts)
         switch (readmission.step, answer.asked.question) {
         case (.closing, .close):
             readmission.starts[from.index] = answer.generation
             readmission.answered.insert(from)
             // Not before all have closed them: until then one may hear a vote that another has been asked about already ◆.
-            if readmission.answered.count == members { readmission.begin(.asking, me) }
+            if readmission.answered == membership.all { readmission.begin(.asking, me) }
         case (.asking, .tell):
             guard areAnswerersLatest else {
                 readmission.attempt += 1
@@ -75,7 +75,7 @@ extension ReplicaCore {
             readmission.promise = max(readmission.promise, answer.promise)
             readmission.slot = max(readmission.slot, answer.slot)
             readmission.answered.insert(from)
-            if readmission.answered.count == members { readmission.step = .catchingUp }
+            if readmission.answered == membership.all { readmission.step = .catchingUp }
         default: break
         }
     }
@@ -83,7 +83,7 @@ extension ReplicaCore {
     /// Whether each incarnation that answered the first question is still its member's latest ◆. A member that has restarted has lost
     /// what it had heard, and a process that thaws beside its successor knows nothing of what that one did.
     private var areAnswerersLatest: Bool {
-        for member in 0..<members where member != me.index && readmission.starts[member] != peers[member].startedAs {
+        for member in membership.others where readmission.starts[member.index] != peers[member.index].startedAs {
             return false
         }
         return true
@@ -93,13 +93,13 @@ extension ReplicaCore {
     /// its sender may be closed itself. Of two closed ones, the later knows of the earlier.
     private var knowsClosedStarts: Bool {
         var informed = MemberSet()
-        for member in 0..<members where member != me.index && peers[member].isStatusCurrent {
-            let status = status(of: ReplicaID(member))
+        for member in membership.others where peers[member.index].isStatusCurrent {
+            let status = status(of: member)
             // No closed incarnation wins an election.
             if status.pointee.sequencing.epoch == epoch { return true }
-            if status.echo(of: me).generation == generation { informed.insert(ReplicaID(member)) }
+            if status.echo(of: me).generation == generation { informed.insert(member) }
         }
-        return informed.count > 1 || configuration.quorums.isPhase1(informed)
+        return informed.count > 1 || membership.quorums.isPhase1(informed)
     }
 
     /// Whether this replica holds everything that was decided up to the highest slot for which its forgotten votes may have counted ◆, and
@@ -124,8 +124,8 @@ extension ReplicaCore {
     }
     /// The notes of closed starts were lost with the rest. So this replica closes all but the latest start of every member ◆.
     private mutating func recordClosedStarts(into effects: inout Effects) {
-        for member in 0..<members where member != me.index && peers[member].closed.before < peers[member].startedAs {
-            closeEarlierStarts(of: ReplicaID(member), into: &effects)
+        for member in membership.others where peers[member.index].closed.before < peers[member.index].startedAs {
+            closeEarlierStarts(of: member, into: &effects)
         }
         readmission.index = appended
         readmission.step = .recording
@@ -137,7 +137,7 @@ extension ReplicaCore {
         recalling.mayHaveLostVows = false
         recalling.exposure = nil
         // All have answered, and have said more than a start asks for.
-        recalling.answered = .first(members)
+        recalling.answered = membership.all
         recalling.adopted = .none
         // Everything that it had voted for is decided and known: nothing of it is told any more.
         fast.ballot = .none
@@ -186,7 +186,7 @@ extension ReplicaCore {
         }
         if peer.pointee.closed.before < question.generation {
             guard logHasRoom else { return }
-            peer.pointee.learn(start: question.generation, members: members)
+            peer.pointee.learn(start: question.generation, members: width)
             closeEarlierStarts(of: from, into: &effects)
             // A promise that a candidate holds may tell of a vote that the member has forgotten ◆.
             if election.role == .candidate || election.role == .learning { becomeFollower() }
@@ -221,13 +221,13 @@ extension ReplicaCore {
 
     /// Appended again whenever the promise is: the log must not let it go.
     mutating func carryClosedStarts(into effects: inout Effects) {
-        for member in 0..<members where peers[member].closed.before > .zero {
-            _ = append(.closedStarts(of: ReplicaID(member), before: peers[member].closed.before), into: &effects)
+        for member in membership.all where peers[member.index].closed.before > .zero {
+            _ = append(.closedStarts(of: member, before: peers[member.index].closed.before), into: &effects)
         }
     }
     mutating func recoverClosedStarts(of member: ReplicaID, before generation: Generation) {
-        guard member.index < members else { return }
+        guard membership.all.contains(member) else { return }
         peers[member.index].closed.before = max(peers[member.index].closed.before, generation)
-        peers[member.index].learn(start: generation, members: members)
+        peers[member.index].learn(start: generation, members: width)
     }
 }

@@ -5,7 +5,7 @@ extension ReplicaCore {
     /// Between turns only: effects are not part of it. Cost: microseconds; no allocation but for sentences.
     public mutating func walk(_ w: inout StateWalk) {
         w.durable = durable
-        w.members = members
+        w.members = width
         w.visit(&generation)
         w.visit(&logHasRoom)
         w.visit(&fullLinkWait)
@@ -17,7 +17,7 @@ extension ReplicaCore {
         timeouts.walk(&w)
         placement.walk(&w)
         lanes.walk(&w)
-        for member in 0..<members { (peers + member).pointee.walk(&w) }
+        for member in membership.all { (peers + member.index).pointee.walk(&w) }
 
         acceptor.walk(&w)
         learner.walk(&w)
@@ -55,7 +55,10 @@ extension ReplicaCore {
     }
     /// A number that rises whenever this replica learns of a later incarnation of a member, as long as generations are small.
     public var knownStarts: UInt64 {
-        (0..<members).reduce(0) { $0 + UInt64(peers[$1].startedAs.epoch) * 16 + UInt64(peers[$1].startedAs.counter) }
+        membership.all.reduce(0) { sum, member in
+            let start = peers[member.index].startedAs
+            return sum + UInt64(start.epoch) * 16 + UInt64(start.counter)
+        }
     }
     /// The members whose promises this replica holds as a candidate, and the highest slot that they have voted for.
     public var promised: (by: MemberSet, highestVoted: UInt64) {

@@ -42,15 +42,7 @@ extension StateWalk {
         value = Versions(level: UInt8(above & 7) + 1, machine: UInt16(above >> 3) + 1)
     }
     mutating func visit(_ value: inout InlineArray<16, Position>) { for lane in 0..<members { visit(&value[lane]) } }
-    mutating func visit(_ value: inout Entry) {
-        visit(&value.kind)
-        if value.kind != .cut, value.kind != .members, isReading { value.cut = Cut() }
-        switch value.kind {
-        case .cut, .members: visit(&value.cut)
-        case .configuration: visit(&value.cut.versions)
-        case .nothing: break
-        }
-    }
+    mutating func visit(_ value: inout Entry) { value.walk(&self) }
     mutating func visit(_ value: inout StatusNumber) {
         visit(&value.generation)
         visit(&value.counter)

@@ -24,7 +24,6 @@ public struct AgreedClock: Sendable {
     }
 
     private let me: ReplicaID
-    private let members: Int
     private let intervalNanoseconds: UInt64
     private let waitNanoseconds: UInt64
     private var now: UInt64 = 0
@@ -47,7 +46,6 @@ public struct AgreedClock: Sendable {
 
     public init(_ configuration: CoreConfiguration) {
         me = configuration.me
-        members = configuration.members
         intervalNanoseconds = configuration.timing.readingNanoseconds
         waitNanoseconds = configuration.timing.recallNanoseconds
     }
@@ -102,7 +100,7 @@ public struct AgreedClock: Sendable {
 
     /// Whether this replica sends its reading now.
     public mutating func takeTurnToTell() -> Bool {
-        guard !isAlone, members > 1, now >= dueAt else { return false }
+        guard !isAlone, now >= dueAt else { return false }
         dueAt = now + (lacking.isEmpty ? intervalNanoseconds : min(intervalNanoseconds, Self.briefNanoseconds))
         return true
     }
@@ -113,9 +111,10 @@ public struct AgreedClock: Sendable {
     ///
     /// - Parameters:
     ///   - orderTime: the time of the last executed slot; 0 where there is none.
+    ///   - members: those whose clocks count, this replica included.
     ///   - partners: members that are heard and exchange readings; `nil` where this replica does not.
     ///   - mayStampAlone: whether the own clock will do while no other one is known.
-    public mutating func review(orderTime: UInt64, partners: MemberSet?, mayStampAlone: Bool) {
+    public mutating func review(orderTime: UInt64, members: MemberSet, partners: MemberSet?, mayStampAlone: Bool) {
         guard intervalNanoseconds > 0, let partners else {
             (isAlone, isInDoubt, lead) = (true, false, nil)
             return
@@ -127,52 +126,52 @@ public struct AgreedClock: Sendable {
 
         var sorted = InlineArray<16, Int64>(repeating: 0)
         var known = MemberSet()
-        for member in 0..<members {
-            guard let clock = clocks[member] else { continue }
+        for member in members {
+            guard let clock = clocks[member.index] else { continue }
             var place = known.count
             while place > 0, sorted[place - 1] > clock.offset {
                 sorted[place] = sorted[place - 1]
                 place -= 1
             }
             sorted[place] = clock.offset
-            known.insert(ReplicaID(member))
+            known.insert(member)
         }
-        let missing = partners.intersection(known.complement(members))
+        let missing = partners.subtracting(known)
         if !missing.isSubset(of: lacking) { dueAt = now }
         lacking = missing
 
         let order = Self.bounded(orderTime)
         isInDoubt = known.count == 2 && sorted[1] - sorted[0] > Self.tolerance
         if isInDoubt {
-            offset = choose(between: sorted[0], and: sorted[1], order: order - monotonic)
+            offset = choose(between: sorted[0], and: sorted[1], order: order - monotonic, memberCount: members.count)
         } else if known.count > 1 {
             // Of an even number the lower one: a time that is too early can still be corrected.
             (offset, hasAgreed) = (sorted[(known.count - 1) / 2], true)
         } else {
             offset = mayStampAlone ? own : nil
         }
-        forgetWrongClocks(known: known.count)
+        forgetWrongClocks(known: known)
         follow(order)
     }
 
     /// Two clocks disagree. The time as it has gone so far is the third vote.
-    private func choose(between early: Int64, and late: Int64, order: Int64) -> Int64? {
+    private func choose(between early: Int64, and late: Int64, order: Int64, memberCount: Int) -> Int64? {
         if hasAgreed, let offset { return min(max(offset, early), late) }
         // After a start a third clock may be on its way.
-        if members > 2, now < (firstHeardAt ?? now) + waitNanoseconds { return nil }
+        if memberCount > 2, now < (firstHeardAt ?? now) + waitNanoseconds { return nil }
         // The cluster has stood for a while, and one clock has lost its time meanwhile.
         if order - early > max(Self.implausible, late - order), late > order - Self.tolerance { return late }
         return min(max(order, early), late)
     }
 
     /// A silent member's clock may have been corrected. Kept, it would make a majority with the next one that goes wrong.
-    private mutating func forgetWrongClocks(known: Int) {
-        guard let offset, known > 2 else { return }
-        for member in 0..<members {
-            guard let clock = clocks[member], now - clock.heardAt > Self.silenceNanoseconds,
+    private mutating func forgetWrongClocks(known: MemberSet) {
+        guard let offset, known.count > 2 else { return }
+        for member in known {
+            guard let clock = clocks[member.index], now - clock.heardAt > Self.silenceNanoseconds,
                 abs(clock.offset - offset) > Self.tolerance
             else { continue }
-            clocks[member] = nil
+            clocks[member.index] = nil
             return
         }
     }

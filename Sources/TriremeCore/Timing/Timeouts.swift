@@ -27,12 +27,10 @@ public struct Timeouts: ~Copyable {
     private let timing: Timing
     private let bounds: ClosedRange<UInt64>
     private let me: ReplicaID
-    private let members: Int
 
-    package init(_ timing: Timing, me: ReplicaID, members: Int) {
+    package init(_ timing: Timing, me: ReplicaID) {
         self.timing = timing
         self.me = me
-        self.members = members
         bounds =
             timing.suspicionBounds ?? min(4_000_000, timing.suspicionNanoseconds)...5 * timing.suspicionNanoseconds
         roundTrips = RoundTrips(timing)
@@ -123,40 +121,40 @@ public struct Timeouts: ~Copyable {
     package mutating func noteProgress() { (ballots, stalls) = (0, 0) }
 
     /// Derives the timeouts again, once per heartbeat.
-    package mutating func update(now: UInt64, sequencer: ReplicaID, quorums: Quorums) {
+    package mutating func update(now: UInt64, sequencer: ReplicaID, membership: ActiveMembership) {
         guard now > updatedAt + timing.heartbeatNanoseconds else { return }
         let elapsed = min(now - updatedAt, 2 * timing.heartbeatNanoseconds)
         updatedAt = now
+        let quorums = membership.quorums
         var present = MemberSet()
         var trips = InlineArray<16, UInt64>(repeating: 0)
-        for member in 0..<members where member == me.index || silence(of: ReplicaID(member), now: now) <= absence {
-            present.insert(ReplicaID(member))
-            trips[member] = roundTrips[member]
+        for member in membership.all where member == me || silence(of: member, now: now) <= absence {
+            present.insert(member)
+            trips[member.index] = roundTrips[member.index]
         }
         quorumRoundTrip = present.leastBound(of: trips) { quorums.isClassic($0) }
         electionRoundTrip = present.leastBound(of: trips) { quorums.isPhase1($0) && quorums.isClassic($0) }
         disk = present.leastBound(of: disks) { quorums.isClassic($0) }
         electionDisk = max(
             disks[me.index], present.leastBound(of: disks) { quorums.isPhase1($0) && quorums.isClassic($0) })
-        slow.note(lagging: lagging(among: present, now: now), for: elapsed)
+        slow.note(lagging: lagging(of: membership.others, present: present, now: now), for: elapsed)
 
         lateness.fade(now: now)
         if present.count > 1 { startedAt = startedAt ?? now }
         let isLearning = now - (startedAt ?? now) < timing.learnNanoseconds
         // The others' pauses hint at what the sequencer's may be. A slow member's do not, and none may delay a failover for long.
-        let hint = min(2 * lateness.worst(among: slow.members.complement(members)), timing.suspicionNanoseconds)
+        let hint = min(2 * lateness.worst(among: membership.all.subtracting(slow.members)), timing.suspicionNanoseconds)
         let own = max(
             2 * lateness.worst(among: MemberSet(bits: 1 << sequencer.rawValue)), 4 * roundTrips[sequencer.index])
         suspicion = bounded(max(own, isLearning ? timing.suspicionNanoseconds : hint))
     }
 
     /// Members whose heartbeat is missed, or whose disk takes more than four times as long as the median one.
-    private func lagging(among present: MemberSet, now: UInt64) -> MemberSet {
+    private func lagging(of others: MemberSet, present: MemberSet, now: UInt64) -> MemberSet {
         let usualDisk = present.leastBound(of: disks) { 2 * $0.count >= present.count }
         var lagging = MemberSet()
-        for index in 0..<members where index != me.index {
-            let member = ReplicaID(index)
-            let hasSlowDisk = writing.contains(member) && disks[index] > 4 * usualDisk + timing.retryNanoseconds
+        for member in others {
+            let hasSlowDisk = writing.contains(member) && disks[member.index] > 4 * usualDisk + timing.retryNanoseconds
             if hasSlowDisk || silence(of: member, now: now) > missedHeartbeat { lagging.insert(member) }
         }
         return lagging
@@ -167,7 +165,7 @@ public struct Timeouts: ~Copyable {
         guard w.isReading else { return }
         roundTrips.reset()
         lateness = Lateness(learn: timing.learnNanoseconds, longest: bounds.upperBound)
-        for member in 0..<members {
+        for member in 0..<w.members {
             lateness.noteWord(of: ReplicaID(member), allowed: 0, isNew: true, now: StateWalk.now)
         }
         slow = SlowMembers(timing)

@@ -41,8 +41,8 @@ public struct WireWriter: ~Copyable {
         switch entry.kind {
         case .nothing: break
         case .configuration:
-            raise(to: max(2, entry.cut.versions.level))
-            put(entry.cut.versions)
+            raise(to: max(2, entry.versions.level))
+            put(entry.versions)
         case .members: put(entry.membership(at: 0), members: members)
         case .cut:
             put(entry.cut.timestamp)
@@ -131,6 +131,8 @@ public struct WireReader: ~Copyable, ~Escapable {
         if position.isEmpty && position != .empty { failed = true }
         return position
     }
+    /// The cut of a snapshot, which is written as an entry. Zeros, where there is no snapshot, give the empty cut.
+    public mutating func takeCut(members: Int) -> Cut { takeEntry(members: members).cut }
     public mutating func takeEntry(members: Int) -> Entry {
         switch Entry.Kind(rawValue: take()) {
         case .nothing: return .nothing

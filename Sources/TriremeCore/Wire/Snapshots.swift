@@ -74,7 +74,7 @@ public struct SnapshotOffer: Equatable, Sendable {
         var r = WireReader(bytes)
         var offer = SnapshotOffer(
             name: .decode(&r, members: members), lengthBytes: r.take(), blockBytes: r.take(), checksum: r.take(),
-            cut: r.takeEntry(members: members).cut)
+            cut: r.takeCut(members: members))
         if r.hasMore { offer.cut.versions = r.takeVersions() }
         if r.hasMore { offer.digest = r.take(UInt64.self) }
         return r.isComplete && offer.name.slot > 0 && offer.lengthBytes < 1 << 56 ? offer : nil

@@ -35,21 +35,20 @@ struct BatchRepair {
     private static var firstWaitNanoseconds: UInt64 { 400_000 }
 
     private let me: ReplicaID
-    private let members: Int
     private let generation: Generation
     private let retryNanoseconds: UInt64
     private var asks = InlineArray<16, BatchAsk>(repeating: BatchAsk())
     private var share: LinkShare
 
     init(_ settings: EngineSettings) {
-        (me, members, generation) = (settings.core.me, settings.core.members, settings.generation)
+        (me, generation) = (settings.core.me, settings.generation)
         retryNanoseconds = settings.core.timing.retryNanoseconds
         share = LinkShare(settings, burstBytes: Self.batchesPerRequest * UInt64(settings.batchBytes))
     }
 
     // MARK: Asking
 
-    var dueAt: UInt64 { (0..<members).reduce(.max) { min($0, asks[$1].dueAt ?? .max) } }
+    func dueAt(width: Int) -> UInt64 { (0..<width).reduce(.max) { min($0, asks[$1].dueAt ?? .max) } }
     /// What a lane lacks is asked for again after the first, short wait.
     mutating func restart(_ lane: ReplicaID) { asks[lane.index].stop() }
     /// The rest of an answer may be on its way, so the clock starts again. Only the oldest gap counts: what the owner sends in a later generation is no answer, and would put off the next question.
@@ -62,7 +61,7 @@ struct BatchRepair {
         log: borrowing Log<Device>,
         core: inout ReplicaCore, network: inout Wire, tally: inout Tally
     ) {
-        for index in 0..<members {
+        for index in 0..<core.membership.width {
             let lane = ReplicaID(index)
             guard core.lanes.isMissingSome(lane), let gap = oldestGap(lane, core) else {
                 if asks[index].dueAt != nil { restart(lane) }
@@ -127,7 +126,7 @@ struct BatchRepair {
                     != .refused
             else { return nil }
             // No more than there is room for, and than all lanes' answers together find buffers for.
-            let share = min(Int(Self.batchesPerRequest), max(1, EngineSettings.repairBuffers / members))
+            let share = min(Int(Self.batchesPerRequest), max(1, EngineSettings.repairBuffers / core.membership.width))
             let isUrgent =
                 cursor.awaits(lane, track.generation, first) || core.awaitsForVote(lane, track.generation, first)
             let room = max(isUrgent ? 8 : 1, batches.freePlaces(lane, wantsBuffers: wantsBuffers))
@@ -159,7 +158,7 @@ struct BatchRepair {
         _ request: BatchRequest, attempt: UInt32, now: UInt64, cursor: ExecutionCursor, ring: borrowing Ring,
         core: borrowing ReplicaCore, network: inout Wire, tally: inout Tally
     ) -> UInt64 {
-        guard members > 1 else { return 0 }
+        guard !core.membership.isAlone else { return 0 }
         let target = holder(of: request, attempt: attempt, cursor: cursor, ring, core, now)
         tally.counters.repairsAsked += 1
         network.send(.repair, to: target) { request.encode(into: &$0) }
@@ -174,7 +173,9 @@ struct BatchRepair {
         _ core: borrowing ReplicaCore, _ now: UInt64
     ) -> ReplicaID {
         let first = Int(attempt)
-        let others = first..<first + members - 1
+        let members = core.membership.others
+        let others = first..<first + members.count
+        func other(_ n: Int) -> ReplicaID { member(n, of: members) }
         guard attempt % 3 != 2 else { return other(first / 3) }
         let owner = request.lane
         if cursor.awaits(owner, request.generation, request.first) {
@@ -204,7 +205,11 @@ struct BatchRepair {
         return other(first)
     }
     /// The n-th of the other members, beginning after this one, in turn.
-    private func other(_ n: Int) -> ReplicaID { ReplicaID((me.index + 1 + n % (members - 1)) % members) }
+    private func member(_ n: Int, of others: MemberSet) -> ReplicaID {
+        var member = me
+        for _ in 0...n % others.count { member = others.member(after: member) ?? me }
+        return member
+    }
     /// Whether a member is worth asking: it speaks on time, and hears this replica.
     private func isHeard(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
         core.timeouts.isOnTime(member, now: now) && core.isHeard(by: member, within: core.timeouts.absence)

@@ -36,21 +36,21 @@ struct BatchStore: ~Copyable {
         var frameBytes = 0
     }
     let capacity: UInt64
-    private let members: Int
+    private let laneCapacity: Int
     private let table: UnsafeMutablePointer<Table>
     private var tracks: UnsafeMutablePointer<Track> { table.pointee.tracks }
 
     /// - Parameter capacity: batches remembered per lane and generation, a power of two. A generation takes its ring when its
     ///   first batch comes, which is when a member has started: never on the hot path.
-    init(members: Int, capacity: Int) {
+    init(laneCapacity: Int, capacity: Int) {
         precondition(capacity.nonzeroBitCount == 1)
         self.capacity = UInt64(capacity)
-        self.members = members
+        self.laneCapacity = laneCapacity
         table = .allocate(capacity: 1)
-        table.initialize(to: Table(tracks: Self.makeTracks(members * Limits.generationsPerLane)))
+        table.initialize(to: Table(tracks: Self.makeTracks(laneCapacity * Limits.generationsPerLane)))
     }
     deinit {
-        for i in 0..<members * table.pointee.perLane { tracks[i].cells?.deallocate() }
+        for i in 0..<laneCapacity * table.pointee.perLane { tracks[i].cells?.deallocate() }
         tracks.deallocate()
         table.deallocate()
     }
@@ -72,7 +72,7 @@ struct BatchStore: ~Copyable {
     /// Most generations of a lane that `cut` has not passed.
     func mostGenerations(above cut: @_addressable Cut) -> Int {
         var most = 0
-        for lane in 0..<members {
+        for lane in 0..<laneCapacity {
             let reached = cut[lane].generation
             var count = 0
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].generation >= reached {
@@ -141,8 +141,8 @@ struct BatchStore: ~Copyable {
     private func grow(_ lane: ReplicaID) -> Int {
         let before = table.pointee.perLane
         let perLane = 2 * before
-        let larger = Self.makeTracks(members * perLane)
-        for lane in 0..<members { (larger + lane * perLane).update(from: tracks + lane * before, count: before) }
+        let larger = Self.makeTracks(laneCapacity * perLane)
+        for lane in 0..<laneCapacity { (larger + lane * perLane).update(from: tracks + lane * before, count: before) }
         tracks.deallocate()
         table.pointee.tracks = larger
         table.pointee.perLane = perLane
@@ -176,7 +176,7 @@ struct BatchStore: ~Copyable {
     }
     /// Calls `body` with every batch that `cut` does not cover, until it returns false.
     func forEach(notCoveredBy cut: Cut, _ body: (UnsafeMutablePointer<StoredBatch>) -> Bool) {
-        for lane in 0..<members {
+        for lane in 0..<laneCapacity {
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].last > 0 {
                 let track = tracks[i]
                 guard track.generation >= cut[lane].generation else { continue }
@@ -207,7 +207,7 @@ struct BatchStore: ~Copyable {
 
     /// Calls `body` with every batch that `cut` covers or has passed and that lies in a buffer.
     func forEachBuffered(coveredBy cut: Cut, _ body: (UnsafeMutablePointer<StoredBatch>) -> Void) {
-        for lane in 0..<members {
+        for lane in 0..<laneCapacity {
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].generation <= cut[lane].generation
             {
                 let track = tracks[i]
@@ -224,7 +224,7 @@ struct BatchStore: ~Copyable {
     /// Most batches of any generation above what `cut` covers: how close the rings are to forgetting what is needed.
     func mostUncovered(by cut: @_addressable Cut) -> UInt64 {
         var most: UInt64 = 0
-        for lane in 0..<members {
+        for lane in 0..<laneCapacity {
             let reached = cut[lane]
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil {
                 let covered = tracks[i].generation == reached.generation ? reached.sequence : 0

@@ -19,7 +19,6 @@ struct Laggards {
     private let batchBytes: Int
     private let generation: Generation
     private let me: ReplicaID
-    private let members: Int
     private let isDurable: Bool
     private let waitsForSlowMembers: Bool
 
@@ -29,7 +28,6 @@ struct Laggards {
         batchBytes = settings.batchBytes
         generation = settings.generation
         me = settings.core.me
-        members = settings.core.members
         self.isDurable = isDurable
         waitsForSlowMembers = settings.waitsForSlowMembers
     }
@@ -41,13 +39,13 @@ struct Laggards {
     /// Once per turn. A member whose disk stalls is heard, and follows what is decided, and releases nothing.
     mutating func review(sealed: UInt64, core: borrowing ReplicaCore, now: UInt64) {
         releasedByAll = .max
-        for member in 0..<members where member != me.index {
-            let released = released(by: ReplicaID(member), core)
+        for member in core.membership.others {
+            let released = released(by: member, core)
             releasedByAll = min(releasedByAll, released)
             if sealed - min(sealed, released) < limit {
-                stalls[member] = Stall(at: released, since: nil)
-            } else if stalls[member].since == nil || stalls[member].at != released {
-                stalls[member] = Stall(at: released, since: now)
+                stalls[member.index] = Stall(at: released, since: nil)
+            } else if stalls[member.index].since == nil || stalls[member.index].at != released {
+                stalls[member.index] = Stall(at: released, since: now)
             }
         }
     }
@@ -64,15 +62,13 @@ struct Laggards {
             return last.pointee.sealedAt + core.timeouts.roundTrip(to: member) <= time
         }
         var behind = MemberSet()
-        for index in 0..<members where index != me.index {
-            let member = ReplicaID(index)
+        for member in core.membership.others {
             // A member that this replica cannot hear may keep up through others. A Q2 has every own batch that is executed here.
             if lags(member, by: limit, at: now), !isLongSilent(member, core, now: now) { behind.insert(member) }
         }
         guard !behind.isEmpty else { return true }
-        guard core.configuration.quorums.isClassic(behind.complement(members)) else { return false }
-        for index in 0..<members where behind.contains(ReplicaID(index)) {
-            let member = ReplicaID(index)
+        guard core.membership.quorums.isClassic(core.membership.all.subtracting(behind)) else { return false }
+        for member in behind {
             // Nobody who kept up was further behind at the last seal: whoever was has restarted, or was a straggler before.
             guard lags(member, by: limit + window + 1, at: sealedAt) || isStraggler(member, core, now: now) else {
                 return false

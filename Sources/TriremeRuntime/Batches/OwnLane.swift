@@ -94,7 +94,7 @@ public struct OwnLane {
     func hasRoom(logBytes: UInt64?, core: borrowing ReplicaCore, batches: borrowing BatchCache) -> Bool {
         let me = settings.core.me
         let committed = core.learner.committed[me.index]
-        let share = logBytes.map { $0 / UInt64(2 * settings.core.members * settings.batchBytes) } ?? .max
+        let share = logBytes.map { $0 / UInt64(2 * core.membership.width * settings.batchBytes) } ?? .max
         return core.lanes.undecided(me, committed: committed)
             < max(1, min(UInt64(settings.unacknowledgedBatches), share))
             && batches.isNameable(me, settings.generation, sealed + 1, core: core)

@@ -14,7 +14,6 @@ struct Ring {
     private static var idleLinkNanoseconds: UInt64 { 5_000_000 }
 
     private let me: ReplicaID
-    private let members: Int
     private let way: ReplicaReport.Way
     private let heartbeatNanoseconds: UInt64
     /// Statuses come every 5 ms at any distance. To leave out a member that only speaks late costs a batch that arrives twice; to wait for a
@@ -26,7 +25,7 @@ struct Ring {
     private var arrivedAt: UInt64 = 0
 
     init(_ settings: EngineSettings) {
-        (me, members, way) = (settings.core.me, settings.core.members, settings.way)
+        (me, way) = (settings.core.me, settings.way)
         heartbeatNanoseconds = settings.core.timing.heartbeatNanoseconds
         silenceNanoseconds = settings.core.timing.suspicionNanoseconds / 2
     }
@@ -41,7 +40,7 @@ struct Ring {
         return core.versions.level >= Versions.ringLevel ? core.status(of: lane).pointee.usesRing : way == .ring
     }
     private func carriesAny(core: borrowing ReplicaCore, now: UInt64) -> Bool {
-        for lane in 0..<members where carries(ReplicaID(lane), core: core, now: now) { return true }
+        for lane in 0..<core.membership.width where carries(ReplicaID(lane), core: core, now: now) { return true }
         return false
     }
 
@@ -50,7 +49,7 @@ struct Ring {
         isByClock: Bool, now: UInt64, counters: borrowing EngineCounters, network: borrowing Wire,
         core: inout ReplicaCore
     ) {
-        guard members > 2 else { return }
+        guard core.membership.all.count > 2 else { return }
         if isByClock, carriesAny(core: core, now: now) { links.review(core, every: silenceNanoseconds, now: now) }
         guard core.versions.level >= Versions.ringLevel else { return }
         if way == .multicast {
@@ -104,9 +103,8 @@ struct Ring {
         guard batch.lane == me || !isSkipped(core, now) else { return receivers }
         // Where nobody is heard yet an own batch goes to the next member all the same.
         var isAlone = batch.lane == me
-        for step in 1..<members where isAlone && isReached(member(step), core, now) { isAlone = false }
-        for step in 1..<members {
-            let next = member(step)
+        for member in core.membership.others where isAlone && isReached(member, core, now) { isAlone = false }
+        for next in core.membership.others.circle(after: me) {
             guard next != batch.lane else { break }
             guard isReached(next, core, now) || isAlone else { continue }
             let has = receivers.add(next, for: batch, core)
@@ -121,8 +119,7 @@ struct Ring {
     /// The member before this one, if the ring goes round it because its link with its own predecessor is broken. It gets its batches from here.
     private func skippedMember(_ core: borrowing ReplicaCore, _ now: UInt64) -> ReplicaID? {
         var nearest: ReplicaID?
-        for step in 1..<members where isInRing(member(members - step), core, now) {
-            let before = member(members - step)
+        for before in core.membership.others.circle(before: me) where isInRing(before, core, now) {
             guard let skipped = nearest else {
                 nearest = before
                 continue
@@ -134,7 +131,8 @@ struct Ring {
     }
     /// Whether the ring goes round this replica: the next member hears the one before, whose link with this replica is broken.
     private func isSkipped(_ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
-        let (before, next) = (member(members - 1), member(1))
+        let others = core.membership.others
+        guard let before = others.member(before: me), let next = others.member(after: me) else { return false }
         // The links are judged a little late, so a member that has just died still looks heard by the next one.
         let isCutOff =
             !isHeard(before, within: 4 * silenceNanoseconds, core, now)
@@ -150,7 +148,7 @@ struct Ring {
         core: borrowing ReplicaCore, now: UInt64
     ) -> Bool {
         var timeout = Self.timeoutNanoseconds
-        for member in 0..<members { timeout += core.timeouts.roundTrip(to: ReplicaID(member)) }
+        for member in core.membership.all { timeout += core.timeouts.roundTrip(to: member) }
         guard now - since < timeout, let track = core.lanes.track(lane, generation) else { return false }
         // Batches come one after another: once a later one is here, this one was lost.
         for ahead in 2...9 as ClosedRange<UInt64> where early.holds(lane, generation, track.appended + ahead) {
@@ -165,8 +163,7 @@ struct Ring {
     func nearestHolder(
         _ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64, core: borrowing ReplicaCore, now: UInt64
     ) -> ReplicaID? {
-        for step in 1..<members {
-            let before = member(members - step)
+        for before in core.membership.others.circle(before: me) {
             guard before != lane else { break }
             guard isInRing(before, core, now) else { continue }
             let held = core.status(of: before).received(lane.index)
@@ -186,6 +183,4 @@ struct Ring {
     private func isReached(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
         isInRing(member, core, now) && !links.isBroken(from: me, to: member)
     }
-    /// So many places after this replica.
-    private func member(_ steps: Int) -> ReplicaID { ReplicaID((me.index + steps) % members) }
 }

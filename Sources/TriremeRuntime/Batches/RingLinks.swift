@@ -19,24 +19,23 @@ struct RingLinks {
     mutating func review(_ core: borrowing ReplicaCore, every interval: UInt64, now: UInt64) {
         guard now >= dueAt else { return }
         dueAt = now + interval
-        let members = core.configuration.members
-        for listener in 0..<members where listener != core.configuration.me.index {
-            let status = core.status(of: ReplicaID(listener))
-            let row = listener * Limits.members
-            guard counters[row + listener] != status.pointee.number.counter else { continue }
-            counters[row + listener] = status.pointee.number.counter
-            (heard[listener], unheard[listener]) = (MemberSet(), MemberSet())
-            for speaker in 0..<members where speaker != listener {
-                let echo = status.echo(of: ReplicaID(speaker))
+        for listener in core.membership.others {
+            let status = core.status(of: listener)
+            let row = listener.index * Limits.members
+            guard counters[row + listener.index] != status.pointee.number.counter else { continue }
+            counters[row + listener.index] = status.pointee.number.counter
+            (heard[listener.index], unheard[listener.index]) = (MemberSet(), MemberSet())
+            for speaker in core.membership.all where speaker != listener {
+                let echo = status.echo(of: speaker)
                 // A member that may not vote confirms nothing.
                 let isMute = echo.counter == 0 && (echo.generation > .zero || status.pointee.flags.contains(.observes))
                 guard !isMute else { continue }
-                if counters[row + speaker] == echo.counter {
-                    unheard[listener].insert(ReplicaID(speaker))
+                if counters[row + speaker.index] == echo.counter {
+                    unheard[listener.index].insert(speaker)
                 } else {
-                    heard[listener].insert(ReplicaID(speaker))
+                    heard[listener.index].insert(speaker)
                 }
-                counters[row + speaker] = echo.counter
+                counters[row + speaker.index] = echo.counter
             }
         }
     }

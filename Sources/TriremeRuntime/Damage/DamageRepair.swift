@@ -34,8 +34,8 @@ struct DamageRepair {
     func hasLost(after cut: Cut) -> Bool { lost.contains { $0.position > cut[$0.lane.index] } }
 
     /// What follows for whoever operates a replica that has lost batches. One alone waits for ever, and answers nobody.
-    private var advice: String {
-        settings.core.members > 1
+    private func advice(_ core: borrowing ReplicaCore) -> String {
+        !core.membership.isAlone
             ? "the others are asked for them. A disk that loses data should be replaced"
             : settings.core.skipsLost
                 ? "nobody else has them; they are passed over, as --skip-lost says" : Self.adviceAlone
@@ -49,7 +49,7 @@ struct DamageRepair {
         _ = lost.dropCovered(by: core.snapshot.cut)
         snapshotSlot = core.snapshot.slot
         guard lost.count > 0 else { return }
-        tally.note("log: \(lost.count) batches are damaged; \(advice)")
+        tally.note("log: \(lost.count) batches are damaged; \(advice(core))")
         tell(&core)
         core.suspendVotes()
     }
@@ -65,7 +65,7 @@ struct DamageRepair {
         }
         tally.note(
             "log: lane \(batch.lane), generation \(batch.generation), sequence \(batch.sequence) at stream offset \(offset) is damaged; "
-                + advice)
+                + advice(core))
         guard core.snapshot.cut[batch.lane.index] < batch.position else {
             // Only others had a use for it: they learn that this replica no longer has it.
             return core.released(below: core.snapshot.slot + 1)
@@ -76,7 +76,7 @@ struct DamageRepair {
 
     private mutating func tell(_ core: inout ReplicaCore) {
         // What one member alone has lost holds up no vote of its own.
-        guard settings.core.members > 1 else {
+        guard !core.membership.isAlone else {
             lost.isTold = true
             return
         }
@@ -135,8 +135,8 @@ struct DamageRepair {
         core: inout ReplicaCore,
         network: inout Wire, tally: inout Tally
     ) {
-        guard lost.count > 0, settings.core.members > 1, now >= dueAt else { return }
-        let requests = lost.requests(share: UInt64(max(1, EngineSettings.repairBuffers / settings.core.members)))
+        guard lost.count > 0, !core.membership.isAlone, now >= dueAt else { return }
+        let requests = lost.requests(share: UInt64(max(1, EngineSettings.repairBuffers / core.membership.width)))
         // Four generations at a time, in turn: one that nobody answers keeps none of the others waiting.
         var roundTrip: UInt64 = 0
         for i in 0..<min(4, requests.count) {

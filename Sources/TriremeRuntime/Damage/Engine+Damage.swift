@@ -46,7 +46,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// What the log has lost, before anything is sent: its votes for such batches wait (PROTOCOL §4 ◆).
     mutating func tellStart() {
         tellDamagedPlaces()
-        if settings.core.members == 1, log.isForgetful {
+        if core.membership.isAlone, log.isForgetful {
             note(
                 (log.recovery.loss
                     ?? "log: an earlier start cut it off where it was damaged; commands that execution.followed may be lost")

@@ -38,7 +38,7 @@ public struct Loss {
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
-    private var isAlone: Bool { settings.core.members == 1 }
+    private var isAlone: Bool { core.membership.isAlone }
 
     /// Before anything is sealed.
     mutating func considerLoss() {

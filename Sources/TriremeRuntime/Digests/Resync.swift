@@ -41,9 +41,9 @@ public struct Resync {
             counts.done += 1
             return "state: resync has replaced this replica's state by another member's of slot \(core.snapshot.slot)"
         }
-        for member in 0..<core.configuration.members
-        where donors.contains(ReplicaID(member)) && !comparison.isOutvoted(member) {
-            hadDonorAt = max(hadDonorAt, core.heardAt(ReplicaID(member)))
+        for member in core.membership.all
+        where donors.contains(member) && !comparison.isOutvoted(member.index) {
+            hadDonorAt = max(hadDonorAt, core.heardAt(member))
         }
         if fetched != progress.bytes { progress = (fetched, now) }
         guard now - hadDonorAt > Self.timeoutNanoseconds || now - progress.at > longestStall else { return nil }

@@ -86,8 +86,8 @@ struct StateWatch {
 
     // MARK: The others
 
-    mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID) {
-        guard member.index < settings.core.members, let digests = Digests.decode(body) else { return }
+    mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID, members: MemberSet) {
+        guard members.contains(member), let digests = Digests.decode(body) else { return }
         comparison.take(digests, from: member)
     }
 
@@ -104,7 +104,7 @@ struct StateWatch {
             log.note(divergedSlot: diverged)
         }
         let interval = settings.core.timing.readingNanoseconds
-        guard now >= dueAt, interval > 0, settings.core.members > 1, core.recalling.isProven,
+        guard now >= dueAt, interval > 0, !core.membership.isAlone, core.recalling.isProven,
             core.versions.level >= Versions.digestLevel
         else { return }
         dueAt = now + interval

@@ -78,7 +78,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         tally.counters.ownBatches += 1
         tally.counters.ownCommands += UInt64(submission.count)
         tally.counters.ownPayloadBytes += UInt64(submission.payloadBytes)
-        if settings.core.members > 1 { disseminate(batch, buffer: submission.buffer) }
+        if !core.membership.isAlone { disseminate(batch, buffer: submission.buffer) }
         append(batch, buffer: submission.buffer)
         snapshots.pace.writes.took(ownBytes: roundedToPages(Limits.headerBytes + submission.payloadBytes))
         _ = pool.drop(submission.buffer, .filling)
@@ -218,7 +218,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func takeWaiting() {
         guard batches.earlyWaits else { return }
         batches.earlyWaits = false
-        for lane in 0..<settings.core.members {
+        for lane in 0..<core.membership.width {
             let id = ReplicaID(lane)
             var next: InlineArray<32, (Generation, UInt64)?> = InlineArray(repeating: nil)
             var count = 0

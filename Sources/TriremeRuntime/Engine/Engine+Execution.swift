@@ -88,7 +88,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// What execution waits for, and how many received batches of each lane wait for it: for traces.
     public var waitingForExecution: String {
-        let waits = (0..<settings.core.members).map { "\(batches.waiting[$0])" }.joined(separator: " ")
+        let waits = (0..<core.membership.width).map { "\(batches.waiting[$0])" }.joined(separator: " ")
         return
             (execution.cursor.isActive
             ? "at slot \(execution.cursor.slot) \(execution.cursor.lane)/\(execution.cursor.generation):\(execution.cursor.next)…\(execution.cursor.last), "
@@ -164,7 +164,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Where a lane's generation rose, what was received of lower ones is executed nowhere: their buffers come back.
     private mutating func dropAbandoned() {
-        for lane in 0..<settings.core.members {
+        for lane in 0..<core.membership.width {
             let generation = core.executor.cut[lane].generation
             guard execution.generations[lane] < generation else { continue }
             execution.generations[lane] = generation

@@ -31,7 +31,7 @@ public struct RecoveredState: ~Copyable {
     public init(_ settings: EngineSettings) {
         restoreCheck = RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
         core = ReplicaCore(settings.core, isForgetful: settings.isForgetful, seed: settings.seed)
-        store = BatchStore(members: settings.core.members, capacity: settings.batchIndexCapacity)
+        store = BatchStore(laneCapacity: settings.core.members, capacity: settings.batchIndexCapacity)
         retention = LogRetention(slots: settings.core.entryHistorySlots)
     }
 
@@ -72,7 +72,7 @@ public struct RecoveredState: ~Copyable {
             if let warning { notices.add(warning) }
             return nil
         } catch {
-            guard error.code == .damaged, core.configuration.members > 1 else { throw error }
+            guard error.code == .damaged, !core.membership.isAlone else { throw error }
             core.lackSnapshot()
             return error
         }
@@ -114,7 +114,7 @@ public struct RecoveredState: ~Copyable {
 
     /// The log is read. Batches behind lost ones are kept by a replica that is alone, behind places for what is lost.
     public mutating func finish() {
-        guard core.configuration.members == 1, !ahead.isEmpty else { return }
+        guard core.membership.isAlone, !ahead.isEmpty else { return }
         let rest = ahead.values.sorted { $0.batch.position < $1.batch.position }
         ahead = [:]
         for stored in rest {

@@ -57,17 +57,16 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.suspicionNanoseconds = core.timeouts.suspicion
         report.electionNanoseconds = core.timeouts.election
         var decided = core.learner.commitIndex
-        for member in 0..<settings.core.members
-        where member != me && isHeard(ReplicaID(member), within: hearingNanoseconds) {
-            decided = max(decided, core.status(of: ReplicaID(member)).pointee.commitIndex)
+        for member in core.membership.others where isHeard(member, within: hearingNanoseconds) {
+            decided = max(decided, core.status(of: member).pointee.commitIndex)
         }
-        for member in 0..<settings.core.members {
-            report.members[member] = self.member(member, decided: decided, unicastMembers)
-            report.members[member].seat = core.epochs.current.seats[member]
-            report.members[member].awaitsSuccessor = core.awaitsSuccessor(of: ReplicaID(member))
-            report.members[member].state = states.comparison[member]
-            report.members[member].isOutvoted = states.comparison.isOutvoted(member)
-            report.members[member].clockOffsetNanoseconds = core.clock.offset(of: ReplicaID(member)).map(nanoseconds)
+        for member in core.membership.all {
+            report.members[member.index] = self.member(member.index, decided: decided, unicastMembers)
+            report.members[member.index].seat = core.epochs.current.seats[member.index]
+            report.members[member.index].awaitsSuccessor = core.awaitsSuccessor(of: member)
+            report.members[member.index].state = states.comparison[member.index]
+            report.members[member.index].isOutvoted = states.comparison.isOutvoted(member.index)
+            report.members[member.index].clockOffsetNanoseconds = core.clock.offset(of: member).map(nanoseconds)
         }
         report.timeLeadNanoseconds = UInt64(nanoseconds(Int64(core.clock.leadMicroseconds)))
         report.areClocksInDoubt = core.clock.isInDoubt
@@ -90,7 +89,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // An idle replica that nobody hears would otherwise find out with its next command.
         var hearing = MemberSet()
         for member in report.members.indices where !report.members[member].isDeaf { hearing.insert(ReplicaID(member)) }
-        if report.readiness == .ready, !settings.core.quorums.isClassic(hearing) { report.readiness = .noQuorum }
+        if report.readiness == .ready, !core.membership.quorums.isClassic(hearing) { report.readiness = .noQuorum }
     }
 
     private mutating func member(_ member: Int, decided: UInt64, _ unicastMembers: UInt16) -> ReplicaReport.Member {
@@ -142,7 +141,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard core.recalling.mayHaveLostVows, settings.readmits, !readmission.isToldToWait, !core.bindsAlone else {
             return false
         }
-        return (0..<settings.core.members).map { ReplicaID($0) }.allSatisfy {
+        return core.membership.all.allSatisfy {
             let offers = $0 == settings.core.me ? settings.core.offers : core.status(of: $0).pointee.knows
             return offers.level >= Versions.readmissionLevel || ($0 != settings.core.me && core.heardAt($0) == 0)
         }
@@ -175,7 +174,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             }
             return
         }
-        for lane in 0..<settings.core.members where status.durable(lane) < status.received(lane) {
+        for lane in 0..<core.membership.width where status.durable(lane) < status.received(lane) {
             reporting.given[i] = (lane, status.received(lane))
             return reporting.disks[i].begin(now: now)
         }
@@ -186,13 +185,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Timeouts follow the disks.
     mutating func noteDisks() {
         guard log.device.isDurable else { return }
-        for index in 0..<settings.core.members {
-            let member = ReplicaID(index)
+        for member in core.membership.all {
             // Whoever is silent says nothing of its disk.
             if member != settings.core.me, !isHeard(member, within: hearingNanoseconds) {
-                reporting.disks[index].forget()
+                reporting.disks[member.index].forget()
             }
-            let disk = reporting.disks[index]
+            let disk = reporting.disks[member.index]
             core.note(
                 .disk(of: member, nanoseconds: disk.expectedNanoseconds(now: now), isWriting: disk.isWriting(now: now)))
         }

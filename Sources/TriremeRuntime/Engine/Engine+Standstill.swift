@@ -109,13 +109,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     var hearsQuorum: Bool {
         var heard = MemberSet()
         heard.insert(settings.core.me)
-        for member in 0..<settings.core.members where member != settings.core.me.index {
-            let id = ReplicaID(member)
-            if isHeard(id, within: hearingNanoseconds), !core.status(of: id).pointee.flags.contains(.observes) {
-                heard.insert(id)
+        for member in core.membership.others {
+            if isHeard(member, within: hearingNanoseconds), !core.status(of: member).pointee.flags.contains(.observes) {
+                heard.insert(member)
             }
         }
-        return settings.core.quorums.isClassic(heard)
+        return core.membership.quorums.isClassic(heard)
     }
 }
 

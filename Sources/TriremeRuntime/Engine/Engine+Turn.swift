@@ -155,7 +155,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         execute()
         if tally.counters.executedBatches > executed {
             let isRare =
-                tally.counters.executedBatches - executed <= UInt64(settings.core.members)
+                tally.counters.executedBatches - executed <= UInt64(core.membership.width)
                 && now - turnState.executedAt > settings.core.timing.coalesceNanoseconds
             core.noteReleased(isCalm: isRare && settings.unacknowledgedBatches >= Self.calmWindow)
             turnState.executedAt = now
@@ -183,6 +183,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             due = min(due, sealDueAt(pendingSince: since))
         }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
-        return min(due, repair.dueAt)
+        return min(due, repair.dueAt(width: core.membership.width))
     }
 }

@@ -80,7 +80,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         recovered.finish()
         core = recovered.core
         // The log remembers it, whatever the caller says (PROTOCOL §9 ◆).
-        if log.isForgetful, settings.core.members > 1 { core.becomeForgetful() }
+        if log.isForgetful, !core.membership.isAlone { core.becomeForgetful() }
         fetcher = SnapshotFetcher(settings: settings, blockBytes: log.snapshotBlockBytes)
         server = SnapshotServer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
@@ -93,7 +93,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         self.application = application
         self.gateway = gateway
         turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
-        outbox = Outbox(members: settings.core.members)
+        outbox = Outbox()
         damage = DamageRepair(settings, lost: recovered.damage)
         batches = BatchCache(settings, store: recovered.store, pool: pool)
         retention = recovered.retention
@@ -184,7 +184,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .control(let kind, let from, let body):
             switch kind {
             case .repair:
-                guard let request = BatchRequest.decode(body, members: settings.core.members) else { return }
+                guard let request = BatchRequest.decode(body, members: core.membership.width) else { return }
                 repair.serve(
                     request, to: from, now: now, batches: &batches, log: &log, network: &network, tally: &tally)
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
@@ -192,10 +192,10 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 takeSnapshotMessage(kind, from: from, body)
             case .digests:
                 rounds.isWanted = true
-                states.receive(body, from: from)
+                states.receive(body, from: from, members: core.membership.all)
             default:
                 step(.message(kind, from: from, body: body))
-                if kind == .status, from.index < settings.core.members, from != settings.core.me { timeDisk(of: from) }
+                if kind == .status, core.membership.others.contains(from) { timeDisk(of: from) }
             }
         case .batch(let batch, _, let buffer, let frame):
             if batch.lane.index == Limits.snapshotLane {

@@ -3,14 +3,12 @@ import TriremeCore
 import TriremeTransport
 
 struct Outbox: ~Copyable {
-    private let members: Int
     private let message: UnsafeMutableRawBufferPointer
     private var gate = Gate()
     /// The members of this epoch are reached at their addresses.
     private var addressed = Membership(epoch: 0)
 
-    init(members: Int) {
-        self.members = members
+    init() {
         message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
     }
     deinit { message.deallocate() }
@@ -20,8 +18,9 @@ struct Outbox: ~Copyable {
         guard core.epochs.newestEpoch != addressed.epoch else { return }
         let next = core.epochs.newest
         // A member may have been found elsewhere since the order gave it an address.
-        for member in 0..<members where next.seats[member].address != addressed.seats[member].address {
-            network.move(ReplicaID(member), to: next.seats[member].address)
+        for member in core.membership.all
+        where next.seats[member.index].address != addressed.seats[member.index].address {
+            network.move(member, to: next.seats[member.index].address)
         }
         addressed = next
     }
@@ -40,7 +39,7 @@ struct Outbox: ~Copyable {
                 var writer = WireWriter(message, level: network.level)
                 binding.encode(part: part, of: parts, from: core, to: destination, into: &writer)
                 if binding.kind == .prepare { counters.elections = core.election.candidacies }
-                transmit(binding.kind, writer, to: destination, &network)
+                transmit(binding.kind, writer, to: destination, isAlone: core.membership.isAlone, &network)
             }
         }
     }
@@ -53,18 +52,19 @@ struct Outbox: ~Copyable {
         free.encode(from: core, to: destination, into: &writer)
         let kind = free.kind
         if kind == .propose { counters.proposalsSent += 1 }
-        transmit(kind, writer, to: destination, &network)
+        transmit(kind, writer, to: destination, isAlone: core.membership.isAlone, &network)
     }
 
     private func transmit<Wire: Network & ~Copyable>(
-        _ kind: DatagramKind, _ message: borrowing WireWriter, to destination: Destination, _ network: inout Wire
+        _ kind: DatagramKind, _ message: borrowing WireWriter, to destination: Destination, isAlone: Bool,
+        _ network: inout Wire
     ) {
         // The entry that raises the level goes out before the level is in force.
         let level = network.level
         network.level = message.level
         defer { network.level = level }
         switch destination {
-        case .all: if members > 1 { network.multicast(kind, message.bytes) }
+        case .all: if !isAlone { network.multicast(kind, message.bytes) }
         case .one(let member): network.send(kind, message.bytes, to: member)
         }
     }
@@ -79,6 +79,6 @@ struct Outbox: ~Copyable {
         var writer = WireWriter(message, level: min(core.versions.level, Versions.newestLevel))
         core.writeStatus(isForAll: isForAll, into: &writer)
         counters.statusesSent += 1
-        transmit(.status, writer, to: destination, &network)
+        transmit(.status, writer, to: destination, isAlone: core.membership.isAlone, &network)
     }
 }

@@ -93,7 +93,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         if now >= slowAt {
             slowAt = now + Self.slowNanoseconds
             if let line = neighbours.application.reviewExecution(now: now) { tell(.info(line)) }
-            let mayTell = engine.network.level >= Versions.introductionLevel && engine.settings.core.members > 1
+            let mayTell = engine.network.level >= Versions.introductionLevel && !engine.core.membership.isAlone
             reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
             pages.count(systemCalls: UDPNetwork.refreshCalls)

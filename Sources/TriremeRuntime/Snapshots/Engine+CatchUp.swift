@@ -43,7 +43,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             failure = error
         }
     }
-    mutating func serveSnapshot() { server.turn(now: now, log: &log, network: &network, counters: &tally.counters) }
+    mutating func serveSnapshot() {
+        server.turn(now: now, members: core.membership.all, log: &log, network: &network, counters: &tally.counters)
+    }
 
     /// A replica without a disk keeps a snapshot only while another one may fetch it.
     mutating func discardSnapshots() {
@@ -61,17 +63,18 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     // MARK: What arrives
 
     mutating func takeSnapshotMessage(_ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer) {
-        guard from.index < settings.core.members else { return }
+        guard core.membership.all.contains(from) else { return }
         // A state that a majority has outvoted must not spread ◆.
         guard kind == .snapshotOffer || !states.isRefusing else { return }
         switch kind {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:
-            guard let pull = SnapshotPull.decode(body, members: settings.core.members) else { return }
+            guard let pull = SnapshotPull.decode(body, members: core.membership.width) else { return }
             let mayOffer = !core.snapshot.isLost
-            server.serve(pull, to: from, now: now, mayOffer: mayOffer, log: log, network: &network)
+            server.serve(
+                pull, to: from, now: now, mayOffer: mayOffer, width: core.membership.width, log: log, network: &network)
         default:
-            guard let offer = SnapshotOffer.decode(body, members: settings.core.members) else { return }
+            guard let offer = SnapshotOffer.decode(body, members: core.membership.width) else { return }
             guard core.hasNoted(offer.cut.versions) else { return }
             let mayBegin = mayBeginSnapshot
             let refusal = fetcher.receive(
@@ -82,7 +85,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func serve(_ request: SnapshotRequest, to member: ReplicaID) {
         // One that is nearly written lasts longer than one that the next will soon replace.
         guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log)),
-            !server.offer(above: request.above, to: member, log: log, network: &network)
+            !server.offer(above: request.above, to: member, width: core.membership.width, log: log, network: &network)
         else { return }
         // No log still has the batches that the member needs, so a new snapshot is taken.
         let isNewer = core.executor.slot > core.snapshot.slot || !log.device.isDurable
@@ -111,7 +114,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         case .server(let place):
             let free = log.freeBytes - min(log.freeBytes, snapshots.bytesDuringNext(log))
             let left = snapshots.pace.writes.nanosecondsUntilFull(free: free)
-            let damaged = server.readEnded(place: place, ok: ok, now: now, untilReplaced: left, log: log)
+            let damaged = server.readEnded(
+                place: place, ok: ok, now: now, untilReplaced: left, members: core.membership.all, log: log)
             if let damaged { foundDamaged(damaged) }
         case .scrubber:
             found(scrubber.snapshotRead(ok: ok, now: now, log: log, counters: &tally.counters))

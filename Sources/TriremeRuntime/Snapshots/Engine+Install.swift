@@ -48,7 +48,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         while let buffer = batches.early.takeCovered(by: cut) { giveBack(buffer) }
         batches.earlyWaits = true
-        for lane in 0..<settings.core.members {
+        for lane in 0..<core.membership.width {
             execution.generations[lane] = max(execution.generations[lane], cut[lane].generation)
             repair.restart(ReplicaID(lane))
         }

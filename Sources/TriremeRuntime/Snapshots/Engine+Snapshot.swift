@@ -63,8 +63,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         snapshots.keepPace(now: now, store: batches.store, log: log, core: &core, tally: &tally)
         guard snapshots.inFlight != nil, snapshots.pace.writes.isBinding(now: now) || logRunsShort else { return }
         // What is kept for those who were away may be needed by nobody.
-        for member in 0..<settings.core.members where member != settings.core.me.index {
-            guard core.status(of: ReplicaID(member)).pointee.executedSlot >= core.snapshot.slot else { return }
+        for member in core.membership.others {
+            guard core.status(of: member).pointee.executedSlot >= core.snapshot.slot else { return }
         }
         retention.giveUpPrevious(core: &core, log: &log)
     }

@@ -10,14 +10,13 @@ struct LogPace {
 
     var writes: WritePace
     private let me: Int
-    private let members: Int
     private var packsUntil: UInt64 = 0
     /// The most segments that the operator was told to give the log.
     private var segmentsTold: UInt64 = 0
 
     init(_ settings: EngineSettings) {
-        (me, members) = (settings.core.me.index, settings.core.members)
-        writes = WritePace(members: members)
+        me = settings.core.me.index
+        writes = WritePace(members: settings.core.members)
     }
 
     /// Where the log is small, batches are filled before they are sealed: a record takes whole pages, however little it holds, so the log
@@ -54,7 +53,7 @@ struct LogPace {
         var isHeld = true
         while isHeld {
             isHeld = false
-            for lane in 0..<members where lane != me {
+            for lane in 0..<core.membership.width where lane != me {
                 let executed = core.executor.cut[lane]
                 if core.reports.releaseLimit[lane].generation != executed.generation {
                     core.note(.releaseLimit(lane: lane, executed))

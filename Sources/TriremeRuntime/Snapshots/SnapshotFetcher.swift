@@ -129,7 +129,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func considerFetching<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: borrowing Log<Device>
     ) {
-        guard core.isStranded, settings.core.members > 1 else {
+        guard core.isStranded, !core.membership.isAlone else {
             since = nil
             replaced = 0
             pace = DonorPace()
@@ -145,7 +145,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func beginAsking(_ now: UInt64, _ core: inout ReplicaCore) {
         phase = .asking
         attempts = 0
-        firstAsked = Int(core.randomWait(UInt64(settings.core.members - 1)))
+        firstAsked = Int(core.randomWait(UInt64(core.membership.others.count)))
         dueAt = now
     }
 
@@ -189,7 +189,7 @@ struct SnapshotFetcher: ~Copyable {
             dueAt = now + Self.askNanoseconds / 20
             return
         }
-        var others = donors ?? .first(settings.core.members)
+        var others = donors ?? core.membership.all
         others.remove(settings.core.me)
         guard !others.isEmpty else {
             dueAt = now + Self.askNanoseconds
@@ -197,7 +197,7 @@ struct SnapshotFetcher: ~Copyable {
         }
         // All others were asked twice, and have none or are silent: a member that failed is better than nobody.
         if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) { shunned = MemberSet() }
-        let members = others.intersection(shunned.complement(settings.core.members)).members
+        let members = others.intersection(core.membership.all.subtracting(shunned)).members
         let member = ReplicaID(members[(firstAsked + Int(attempts)) % members.count])
         let request = SnapshotRequest(above: wantedAbove(core))
         network.send(.snapshotRequest, to: member) { request.encode(into: &$0) }
@@ -365,7 +365,7 @@ struct SnapshotFetcher: ~Copyable {
             askAnother(now, &core, &log)
         } else if log.snapshotBlocks.taken == file.blocks {
             finish(now, &core, &log)
-        } else if settings.core.members > 2, pace.endBlock() {
+        } else if core.membership.all.count > 2, pace.endBlock() {
             askAnother(now, &core, &log)
         }
         return true

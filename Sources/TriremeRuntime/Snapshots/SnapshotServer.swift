@@ -85,14 +85,13 @@ struct SnapshotServer: ~Copyable {
 
     /// Offers the present snapshot to a member, if it has one above that slot.
     func offer<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        above slot: UInt64, to member: ReplicaID, log: borrowing Log<Device>, network: inout Wire
+        above slot: UInt64, to member: ReplicaID, width: Int, log: borrowing Log<Device>, network: inout Wire
     ) -> Bool {
         guard let file = log.currentSnapshot, file.name.slot > slot else { return false }
         let offer = SnapshotOffer(
             name: file.name, lengthBytes: file.description.lengthBytes, blockBytes: UInt32(file.blockBytes),
             checksum: file.description.checksum, cut: file.description.cut, digest: file.digest)
-        let members = settings.core.members
-        network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: members) }
+        network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: width) }
         return true
     }
     /// Whether a snapshot may be taken now because a member needs one.
@@ -106,14 +105,14 @@ struct SnapshotServer: ~Copyable {
     ///
     /// - Parameter mayOffer: whether the own snapshot is one that others can use.
     mutating func serve<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        _ pull: SnapshotPull, to member: ReplicaID, now: UInt64, mayOffer: Bool, log: borrowing Log<Device>,
+        _ pull: SnapshotPull, to member: ReplicaID, now: UInt64, mayOffer: Bool, width: Int, log: borrowing Log<Device>,
         network: inout Wire
     ) {
         if now > servedAt + Self.restNanoseconds { outlived = 0 }
         guard let file = log.snapshot(named: pull.name) else {
             outlived += 1
             // A newer one has replaced it: the member goes over to that.
-            if mayOffer { _ = offer(above: 0, to: member, log: log, network: &network) }
+            if mayOffer { _ = offer(above: 0, to: member, width: width, log: log, network: &network) }
             return
         }
         guard pull.block < file.blocks, Int(pull.offset) + Int(pull.bytes) <= file.bytes(pull.block) else { return }
@@ -141,15 +140,15 @@ struct SnapshotServer: ~Copyable {
 
     /// Sends what was asked for, as far as the share goes.
     mutating func turn<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        now: UInt64, log: inout Log<Device>, network: inout Wire, counters: inout EngineCounters
+        now: UInt64, members: MemberSet, log: inout Log<Device>, network: inout Wire, counters: inout EngineCounters
     ) {
         dueAt = .max
         guard active > 0 else { return }
         share.refill(now: now, network, counters)
-        for member in 0..<settings.core.members where jobs[member].isActive {
-            let job = jobs[member]
+        for member in members where jobs[member.index].isActive {
+            let job = jobs[member.index]
             guard let file = log.snapshot(named: job.name) else {
-                end(member)
+                end(member.index)
                 continue
             }
             guard let i = place(job.name, job.block) else {
@@ -157,7 +156,7 @@ struct SnapshotServer: ~Copyable {
                 continue
             }
             guard !blocks[i].isReading else { continue }
-            send(member, from: i, now, &network, &counters)
+            send(member.index, from: i, now, &network, &counters)
         }
     }
     private mutating func load<Device: StorageDevice & ~Copyable>(
@@ -210,7 +209,7 @@ struct SnapshotServer: ~Copyable {
     /// - Parameter left: how long the log can still keep the snapshot, in nanoseconds.
     /// - Returns: the snapshot, if the disk has lost some of it. A damaged block is given to nobody.
     mutating func readEnded<Device: StorageDevice & ~Copyable>(
-        place i: Int, ok: Bool, now: UInt64, untilReplaced left: UInt64, log: borrowing Log<Device>
+        place i: Int, ok: Bool, now: UInt64, untilReplaced left: UInt64, members: MemberSet, log: borrowing Log<Device>
     ) -> SnapshotFile? {
         let block = blocks[i]
         let took = now - readAt
@@ -220,8 +219,8 @@ struct SnapshotServer: ~Copyable {
         let file = block.name.flatMap { log.snapshot(named: $0) }
         if let file, ok, log.content(ofBlock: block.number, of: file, in: base(i)) != nil { return nil }
         blocks[i].name = nil
-        for member in 0..<settings.core.members where jobs[member].isActive && jobs[member].block == block.number {
-            end(member)
+        for member in members where jobs[member.index].isActive && jobs[member.index].block == block.number {
+            end(member.index)
         }
         return file
     }

@@ -44,7 +44,7 @@ extension LogText {
     static func json(_ entry: Entry) -> JSON {
         switch entry.kind {
         case .nothing: .null
-        case .configuration: json(entry.cut.versions)
+        case .configuration: json(entry.versions)
         case .members: json(entry.membership(at: 0))
         case .cut: json(entry.cut)
         }

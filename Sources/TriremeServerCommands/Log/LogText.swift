@@ -59,7 +59,7 @@ enum LogText {
 
     static func entry(_ entry: Entry) -> String {
         if entry.kind == .members { return entry.membership(at: 0).description }
-        if entry.kind == .configuration { return entry.cut.versions.description }
+        if entry.kind == .configuration { return entry.versions.description }
         guard entry.kind == .cut else { return "nothing" }
         var last = Limits.members
         while last > 1, entry.cut[last - 1].isEmpty { last -= 1 }

@@ -162,7 +162,7 @@ public enum SnapshotHeader {
         let slot: UInt64 = reader.take()
         let length: UInt64 = reader.take()
         let checksum: UInt32 = reader.take()
-        let cut = reader.takeEntry(members: Limits.members).cut
+        let cut = reader.takeCut(members: Limits.members)
         guard !reader.failed, replica < Limits.members, group <= UInt16.max else { return nil }
         let owner = LogIdentity(
             clusterLow: low, clusterHigh: high, replica: ReplicaID(Int(replica)), group: UInt16(group))

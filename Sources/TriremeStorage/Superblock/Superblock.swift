@@ -124,7 +124,7 @@ public struct Superblock: Equatable, Sendable {
             let length: UInt64 = reader.take()
             let checksum: UInt32 = reader.take()
             snapshot = SnapshotDescription(
-                file: Int(file & 1), slot: slot, cut: reader.takeEntry(members: Limits.members).cut,
+                file: Int(file & 1), slot: slot, cut: reader.takeCut(members: Limits.members),
                 lengthBytes: length,
                 checksum: checksum)
         }

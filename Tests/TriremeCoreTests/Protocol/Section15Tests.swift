@@ -15,7 +15,7 @@ private final class Observer {
     init(members: Int = 3, bounds: ClosedRange<UInt64>? = nil) {
         var timing = Timing()
         timing.suspicionBounds = bounds
-        timeouts = Timeouts(timing, me: ReplicaID(0), members: members)
+        timeouts = Timeouts(timing, me: ReplicaID(0))
         quorums = try! Quorums.standard(members: members)
     }
     /// - Parameter heartbeats: each member's round trip, in heartbeats.
@@ -31,7 +31,8 @@ private final class Observer {
                 let delay = heartbeats.isEmpty ? 0 : heartbeats[index]
                 if counter > delay { timeouts.noteEcho(counter: counter - delay, from: member, now: now) }
             }
-            timeouts.update(now: now, sequencer: ReplicaID(1), quorums: quorums)
+            timeouts.update(
+                now: now, sequencer: ReplicaID(1), membership: ActiveMembership(founding: quorums, me: ReplicaID(0)))
         }
     }
     var suspicion: UInt64 { timeouts.suspicion / ms }

@@ -24,7 +24,9 @@ private struct Watch {
     mutating func pass(milliseconds: UInt64 = 0, paused: Bool = false) {
         now += milliseconds * 1_000_000
         clock.advance(now: now, wallClock: UInt64(truth + ownError), paused: paused ? milliseconds * 1_000_000 : 0)
-        clock.review(orderTime: orderTime, partners: MemberSet(1..<members), mayStampAlone: members == 1)
+        clock.review(
+            orderTime: orderTime, members: .first(members), partners: MemberSet(1..<members),
+            mayStampAlone: members == 1)
     }
     mutating func hear(_ member: Int, error: Int64 = 0, takenAt: UInt64? = nil) {
         let reading = ClockReading(

@@ -52,7 +52,7 @@ struct Judge {
     func epoch(of slot: UInt64, _ ledger: [UInt16]) -> UInt32 {
         ledger.prefix(Int(slot) - 1).reduce(1) { epoch, number in
             let entry = vocabulary.entries[Int(number)]
-            return entry.kind == .members && entry.cut.epoch == epoch + 1 ? epoch + 1 : epoch
+            return entry.kind == .members && entry.membersEpoch == epoch + 1 ? epoch + 1 : epoch
         }
     }
 

@@ -68,7 +68,10 @@ final class Node {
 
     private var next: ReplicaID { ReplicaID((id.index + 1) % bounds.members) }
     var generation: Generation { Generation(epoch: joinedAs, counter: starts) }
-    var snapshotCut: Cut { vocabulary.entries[Int(snapshotEntry)].cut }
+    var snapshotCut: Cut {
+        let entry = vocabulary.entries[Int(snapshotEntry)]
+        return entry.kind == .cut ? entry.cut : Cut()
+    }
     /// It has ended, because another machine has its place.
     var isReplaced: Bool { core.fatal.map { $0 == Advice.replaced(id) } ?? false }
     func record(_ place: Int) -> Record { vocabulary.records[Int(log[place])] }

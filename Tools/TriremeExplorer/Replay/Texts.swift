@@ -52,7 +52,7 @@ extension Entry {
     func text(_ members: Int) -> String {
         switch kind {
         case .nothing: "nothing"
-        case .configuration: cut.versions.description
+        case .configuration: versions.description
         case .members: membership(at: 0).description
         case .cut: "cut [\((0..<members).map { "\(cut[$0])" }.joined(separator: " "))] at \(cut.timestamp)"
         }

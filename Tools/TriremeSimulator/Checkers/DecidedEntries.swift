@@ -45,7 +45,7 @@ package final class DecidedEntries {
     package static func describe(_ entry: Entry) -> String {
         switch entry.kind {
         case .nothing: return "nothing"
-        case .configuration: return entry.cut.versions.description
+        case .configuration: return entry.versions.description
         case .members: return "\(entry.membership(at: 0))"
         case .cut:
             let lanes = (0..<Limits.members).filter { !entry.cut[$0].isEmpty }

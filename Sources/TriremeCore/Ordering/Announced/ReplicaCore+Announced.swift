@@ -8,19 +8,19 @@ extension ReplicaCore {
     /// Those who speak on time, this replica among them.
     var heard: MemberSet {
         var heard = MemberSet()
-        for member in 0..<members where member == me.index || timeouts.isOnTime(ReplicaID(member), now: now) {
-            heard.insert(ReplicaID(member))
+        for member in membership.all where member == me || timeouts.isOnTime(member, now: now) {
+            heard.insert(member)
         }
         return heard
     }
 
     /// Whether these could elect, by what is known here. A guess, for the answers of phase 1 may tell more.
     func mayElect(_ set: MemberSet) -> Bool {
-        guard configuration.announced > 0 else { return configuration.quorums.isPhase1(set) }
+        guard configuration.announced > 0 else { return membership.quorums.isPhase1(set) }
         var known = acceptor.outstanding
         known.passed(acceptor.promise)
         known.passed(election.currentBallot)
-        return known.areMet(by: set, configuration.quorums)
+        return known.areMet(by: set, membership.quorums)
     }
 
     /// Whether a member can vote in a round of this replica, as far as that shows: it is heard and hears, and does not observe.
@@ -31,7 +31,7 @@ extension ReplicaCore {
     }
     var voters: MemberSet {
         var voters = MemberSet()
-        for member in 0..<members where canVote(ReplicaID(member)) { voters.insert(ReplicaID(member)) }
+        for member in membership.all where canVote(member) { voters.insert(member) }
         return voters
     }
     /// For choices that are made again at once if a late member speaks after all.
@@ -49,11 +49,9 @@ extension ReplicaCore {
         while let member = next {
             named.insert(member)
             left.remove(member)
-            if named.count >= configuration.announced, configuration.quorums.isClassic(named) { return named }
+            if named.count >= configuration.announced, membership.quorums.isClassic(named) { return named }
             next = nil
-            for step in 1..<members {
-                let other = ReplicaID((me.index + step) % members)
-                guard left.contains(other) else { continue }
+            for other in left.circle(after: me) {
                 if let best = next, votes(of: best) >= votes(of: other) { continue }
                 next = other
             }
@@ -70,8 +68,8 @@ extension ReplicaCore {
             return
         }
         let voters = punctualVoters
-        guard !configuration.quorums.isClassic(voters, in: election.currentBallot), mayElect(voters),
-            configuration.quorums.isClassic(voters)
+        guard !membership.quorums.isClassic(voters, in: election.currentBallot), mayElect(voters),
+            membership.quorums.isClassic(voters)
         else { return }
         takeBallot(into: &effects)
     }

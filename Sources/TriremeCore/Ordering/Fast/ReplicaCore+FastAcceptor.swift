@@ -105,11 +105,11 @@ extension ReplicaCore {
         var marks = VoteMarks()
         guard !fast.ballot.isNone, mayVote else { return marks }
         var lowest = learner.commitIndex
-        for member in 0..<members where member != me.index {
-            guard now - peers[member].heardAt <= timeouts.absence else { continue }
-            lowest = min(lowest, status(of: ReplicaID(member)).pointee.commitIndex)
+        for member in membership.others {
+            guard now - peers[member.index].heardAt <= timeouts.absence else { continue }
+            lowest = min(lowest, status(of: member).pointee.commitIndex)
         }
-        let capacity = UInt64(VoteMarks.capacity(members: members))
+        let capacity = UInt64(VoteMarks.capacity(members: width))
         let first =
             max(lowest, snapshot.slot, learner.commitIndex - min(learner.commitIndex, capacity - fastPipeline)) + 1
         var last = min(max(acceptor.highestVoted, fast.highestVow), first + capacity - 1)

@@ -3,21 +3,21 @@
 extension ReplicaCore {
     /// The entry of a slot for which a `QF` reports votes in half 0, or a `Q2` in half 1, of one fast ballot, if it is known here.
     func decidedFast(_ slot: UInt64) -> (entry: Entry, half: Half)? {
-        for member in 0..<members {
+        for member in membership.all {
             let ballot = marksBallot(member)
             // Marks outlive their epoch, and decide nothing in the next one (PROTOCOL §10 ◆).
             guard !ballot.isNone, ballot.epoch == epoch, isFirst(ballot, member) else { continue }
             var count = VoteCount()
-            for other in 0..<members {
+            for other in membership.all {
                 let mark = mark(of: other, slot, in: ballot)
-                if mark.half != nil { count.add(ReplicaID(other), mark.rawValue) }
+                if mark.half != nil { count.add(other, mark.rawValue) }
             }
             for i in 0..<count.count {
                 let mark = Mark(rawValue: count.key(i))
                 let voters = count.voters(i)
                 guard
                     mark.half == .fast
-                        ? configuration.quorums.isFast(voters) : configuration.quorums.isClassic(voters, in: ballot),
+                        ? membership.quorums.isFast(voters) : membership.quorums.isClassic(voters, in: ballot),
                     let entry = entry(of: mark, slot, ballot), let half = mark.half
                 else { continue }
                 return (entry, half)
@@ -26,16 +26,16 @@ extension ReplicaCore {
         return nil
     }
 
-    private func marksBallot(_ member: Int) -> Ballot {
-        member == me.index ? fast.ballot : status(of: ReplicaID(member)).pointee.marks.ballot
+    private func marksBallot(_ member: ReplicaID) -> Ballot {
+        member == me ? fast.ballot : status(of: member).pointee.marks.ballot
     }
-    private func isFirst(_ ballot: Ballot, _ member: Int) -> Bool {
-        for earlier in 0..<member where marksBallot(earlier) == ballot { return false }
+    private func isFirst(_ ballot: Ballot, _ member: ReplicaID) -> Bool {
+        for earlier in membership.all where earlier < member && marksBallot(earlier) == ballot { return false }
         return true
     }
     /// A member's durable register; this replica's own counts as anybody's.
-    func mark(of member: Int, _ slot: UInt64, in ballot: Ballot) -> Mark {
-        member == me.index ? ownMark(slot, in: ballot) : status(of: ReplicaID(member)).mark(slot, in: ballot)
+    func mark(of member: ReplicaID, _ slot: UInt64, in ballot: Ballot) -> Mark {
+        member == me ? ownMark(slot, in: ballot) : status(of: member).mark(slot, in: ballot)
     }
 
     /// The proposal that a vote is for; in half 1 that of the ballot's owner.
@@ -73,7 +73,7 @@ extension ReplicaCore {
         let ballot = election.currentBallot
         guard ballot.kind == .fast, fast.highest > learner.commitIndex else { return nil }
         for slot in learner.commitIndex + 1...min(fast.highest, learner.commitIndex + UInt64(Limits.fastWindowSlots)) {
-            for member in 0..<members where member != me.index {
+            for member in membership.others {
                 let mark = mark(of: member, slot, in: ballot)
                 if mark.half != nil, !isKnown(mark, slot, ballot) { return slot }
             }

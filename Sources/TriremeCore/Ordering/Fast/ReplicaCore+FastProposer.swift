@@ -33,7 +33,7 @@ extension ReplicaCore {
 
     /// Slots that may be undecided in half 0: three quarters of those that a status can tell of.
     var fastPipeline: UInt64 {
-        let capacity = UInt64(VoteMarks.capacity(members: members))
+        let capacity = UInt64(VoteMarks.capacity(members: width))
         return capacity - capacity / 4
     }
 
@@ -55,7 +55,7 @@ extension ReplicaCore {
             return
         }
         var reach = cut
-        for lane in 0..<members {
+        for lane in 0..<width {
             let held = held(ReplicaID(lane), above: learner.committed[lane])
             if learner.committed[lane] < held { reach[lane] = held }
         }

@@ -57,16 +57,16 @@ extension ReplicaCore {
     /// What the durable votes and vows of half 0 say of a slot: they are the answers of phase 1 of half 1 (an acceptor votes once per
     /// slot and half), so with those of a `Q1` section 6 picks.
     private func verdict(_ slot: UInt64, _ ballot: Ballot, isLate: Bool) -> Verdict {
-        let quorums = configuration.quorums
+        let quorums = membership.quorums
         var count = VoteCount()
         var answered = MemberSet()
         // Whoever has not answered may still vote, if it lives.
         var silent = MemberSet()
-        for member in 0..<members {
+        for member in membership.all {
             let mark = mark(of: member, slot, in: ballot)
-            if !mark.isNone { answered.insert(ReplicaID(member)) }
-            if mark.half == .fast { count.add(ReplicaID(member), mark.rawValue) }
-            if mark.isNone, mayAnswer(member) { silent.insert(ReplicaID(member)) }
+            if !mark.isNone { answered.insert(member) }
+            if mark.half == .fast { count.add(member, mark.rawValue) }
+            if mark.isNone, mayAnswer(member) { silent.insert(member) }
         }
         var isOpen = quorums.isFast(silent)
         for i in 0..<count.count {
@@ -92,17 +92,17 @@ extension ReplicaCore {
     /// as a classic cut would. Else an origin whose proposals always come a little later than the others' would lose every slot.
     private func takeAlong(in entry: inout Entry) {
         var cut = Cut(epoch: epoch)
-        for lane in 0..<members {
+        for lane in 0..<width {
             let reach = reach(ReplicaID(lane), above: learner.committed[lane])
             if learner.committed[lane] < reach { cut[lane] = reach }
         }
         if !cut.isEmpty { entry.join(Entry(cut)) }
     }
 
-    private func mayAnswer(_ member: Int) -> Bool {
-        member == me.index
-            || timeouts.isOnTime(ReplicaID(member), now: now)
-                && !status(of: ReplicaID(member)).pointee.flags.contains(.observes)
+    private func mayAnswer(_ member: ReplicaID) -> Bool {
+        member == me
+            || timeouts.isOnTime(member, now: now)
+                && !status(of: member).pointee.flags.contains(.observes)
     }
 
     private mutating func proposeInHalf1(_ slot: UInt64, _ entry: @_addressable Entry, into effects: inout Effects) {

@@ -20,17 +20,17 @@ extension ReplicaCore {
 
     /// Whether a round of a kind can be opened and decide, as far as is heard.
     private func mayOpen(_ kind: Ballot.Kind) -> Bool {
-        couldBeElected && (kind == .classic || configuration.quorums.isFast(voters) && !isFragile)
+        couldBeElected && (kind == .classic || membership.quorums.isFast(voters) && !isFragile)
     }
 
     /// From `any`'s `from` on a slot of a fast round needs a `QF` or a `Q1`, of a classic one a `Q2`, which may be fewer: whether one more
     /// failure could stop the one and not the other.
     private var isFragile: Bool {
-        let quorums = configuration.quorums
+        let quorums = membership.quorums
         let voters = voters
-        for member in 0..<members where member != me.index && voters.contains(ReplicaID(member)) {
+        for member in membership.others where voters.contains(member) {
             var left = voters
-            left.remove(ReplicaID(member))
+            left.remove(member)
             if quorums.isClassic(left), !quorums.isPhase1(left), !quorums.isFast(left) { return true }
         }
         return false
@@ -38,16 +38,16 @@ extension ReplicaCore {
 
     /// Whether a fast round can be the better one: where two votes decide, the classic half is as fast from everywhere, and a `QF` is
     /// larger (PROTOCOL §7).
-    private var fastMayPay: Bool { configuration.quorums.classic > 2 }
+    private var fastMayPay: Bool { membership.quorums.classic > 2 }
 
     /// Changes the kind where the other one was measured to decide sooner, or to find that out.
     mutating func considerKind(into effects: inout Effects) {
         guard configuration.ordering == .adaptive, fastMayPay, election.role == .sequencer else { return }
         fast.kindChoice.take(me.index, microseconds: fast.sample.microseconds, samples: fast.sample.count)
-        for member in 0..<members where member != me.index {
-            let status = status(of: ReplicaID(member))
+        for member in membership.others {
+            let status = status(of: member)
             fast.kindChoice.take(
-                member, microseconds: status.pointee.decideMicroseconds, samples: status.pointee.decideSamples)
+                member.index, microseconds: status.pointee.decideMicroseconds, samples: status.pointee.decideSamples)
         }
         countDecided()
         let other: Ballot.Kind = election.currentBallot.kind == .fast ? .classic : .fast
@@ -62,7 +62,7 @@ extension ReplicaCore {
 
     /// What was decided since the last look, in batches.
     private mutating func countDecided() {
-        for lane in 0..<members {
+        for lane in 0..<width {
             let (position, last) = (learner.committed[lane], fast.counted[lane])
             guard position != last else { continue }
             let before = position.generation == last.generation ? last.sequence : 0

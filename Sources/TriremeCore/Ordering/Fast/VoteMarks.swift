@@ -96,27 +96,3 @@ public struct VoteMarks: Equatable, Sendable {
         return (0..<a.count).allSatisfy { a.values[$0] == b.values[$0] }
     }
 }
-
-extension Entry {
-    /// Tells entries of one slot apart: 62 bits over everything that makes them equal (PROTOCOL §2: digests included). The same at
-    /// every replica; empty lanes add nothing, so that it does not depend on how many there are.
-    public var hash62: UInt64 {
-        var h: UInt64 = 0x9E37_79B9_7F4A_7C15 &+ UInt64(kind.rawValue)
-        func mix(_ word: UInt64) {
-            h = (h ^ word) &* 0xFF51_AFD7_ED55_8CCD
-            h ^= h >> 32
-        }
-        if kind == .configuration { mix(UInt64(cut.versions.machine) << 8 | UInt64(cut.versions.level)) }
-        guard kind == .cut || kind == .members else { return h >> 2 }
-        mix(cut.timestamp)
-        mix(UInt64(cut.epoch))
-        for lane in 0..<Limits.members where !cut[lane].isEmpty || kind == .members {
-            mix(UInt64(lane))
-            mix(cut[lane].generation.rawValue)
-            mix(cut[lane].sequence)
-            mix(cut[lane].digest)
-        }
-        mix(0)
-        return h >> 2
-    }
-}

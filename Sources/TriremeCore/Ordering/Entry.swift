@@ -1,0 +1,130 @@
+// What a slot decides, and how each kind of entry is stored (PROTOCOL §2, §10).
+
+/// What a slot decides: a cut, nothing, a configuration, which says what the cluster speaks and executes from then on, or its members.
+///
+/// Every kind is stored in the room of one cut, so that no entry is larger. Only this file knows how.
+public struct Entry: Equatable, Sendable {
+    public enum Kind: UInt8, Sendable {
+        case nothing = 0
+        case cut = 1
+        case configuration = 2
+        /// ``Membership``.
+        case members = 3
+    }
+    public private(set) var kind: Kind
+    /// The cut of an entry of kind `cut`. For the other kinds use ``versions`` and ``membership(at:)``.
+    ///
+    /// It is a stored property because a getter that checked the kind would copy 400 bytes for each read.
+    public private(set) var cut: Cut
+
+    public init(_ cut: Cut) {
+        kind = .cut
+        self.cut = cut
+        self.cut.versions = .first
+    }
+    public init(_ versions: Versions) {
+        kind = .configuration
+        cut = Cut()
+        cut.versions = versions
+    }
+    /// Each seat takes the place of a lane's position, with its address as the sequence number.
+    public init(_ membership: Membership) {
+        kind = .members
+        cut = Cut(epoch: membership.epoch)
+        for member in 0..<Limits.members {
+            let seat = membership.seats[member]
+            cut[member] = Position(seat.since, UInt64(seat.address), digest: 0)
+        }
+    }
+    public init() {
+        kind = .nothing
+        cut = Cut()
+    }
+    public static var nothing: Entry { Entry() }
+
+    /// The versions that an entry of kind `configuration` puts in force.
+    public var versions: Versions {
+        precondition(kind == .configuration)
+        return cut.versions
+    }
+    /// The epoch that an entry of kind `members` begins.
+    public var membersEpoch: UInt32 {
+        precondition(kind == .members)
+        return cut.epoch
+    }
+    /// The members that an entry of kind `members` names, when `slot` has decided it.
+    public func membership(at slot: UInt64) -> Membership {
+        var membership = Membership(epoch: membersEpoch, slot: slot)
+        for member in 0..<Limits.members {
+            membership.seats[member] = Seat(
+                since: cut[member].generation, address: UInt32(truncatingIfNeeded: cut[member].sequence))
+        }
+        return membership
+    }
+
+    /// Takes up what another entry orders: a cut joins, nothing adds nothing.
+    mutating func join(_ other: @_addressable Entry) {
+        guard other.kind == .cut else { return }
+        if kind == .cut { cut.join(other.cut) } else { self = other }
+    }
+
+    /// Tells entries of one slot apart: 62 bits over everything that makes them equal (PROTOCOL §2: digests included). The same at
+    /// every replica; empty lanes add nothing, so that it does not depend on how many there are.
+    public var hash62: UInt64 {
+        var h: UInt64 = 0x9E37_79B9_7F4A_7C15 &+ UInt64(kind.rawValue)
+        func mix(_ word: UInt64) {
+            h = (h ^ word) &* 0xFF51_AFD7_ED55_8CCD
+            h ^= h >> 32
+        }
+        if kind == .configuration { mix(UInt64(cut.versions.machine) << 8 | UInt64(cut.versions.level)) }
+        guard kind == .cut || kind == .members else { return h >> 2 }
+        mix(cut.timestamp)
+        mix(UInt64(cut.epoch))
+        for lane in 0..<Limits.members where !cut[lane].isEmpty || kind == .members {
+            mix(UInt64(lane))
+            mix(cut[lane].generation.rawValue)
+            mix(cut[lane].sequence)
+            mix(cut[lane].digest)
+        }
+        mix(0)
+        return h >> 2
+    }
+}
+
+// The compact form in which ``EntryHistory`` keeps entries: a header, and one cell for each lane.
+extension Entry {
+    struct Header {
+        var timestamp: UInt64 = 0
+        var epoch: UInt32 = 0
+        var kind: Kind = .nothing
+        // Of a configuration; apart, so that a header stays within 16 bytes.
+        var level: UInt8 = 1
+        var machine: UInt16 = 1
+    }
+
+    @_addressableSelf func pack(into cells: UnsafeMutablePointer<Position>, width: Int) -> Header {
+        if kind == .cut || kind == .members { for lane in 0..<width { cells[lane] = cut[lane] } }
+        return Header(
+            timestamp: cut.timestamp, epoch: cut.epoch, kind: kind, level: cut.versions.level,
+            machine: cut.versions.machine)
+    }
+    init(unpacking header: Header, cells: UnsafePointer<Position>, width: Int) {
+        kind = header.kind
+        cut = Cut(epoch: header.epoch)
+        cut.timestamp = header.timestamp
+        cut.versions = Versions(level: header.level, machine: header.machine)
+        if kind == .cut || kind == .members { for lane in 0..<width { cut[lane] = cells[lane] } }
+    }
+}
+
+extension Entry {
+    mutating func walk(_ w: inout StateWalk) {
+        w.visit(&kind)
+        if kind != .cut, kind != .members, w.isReading { cut = Cut() }
+        switch kind {
+        case .cut, .members: w.visit(&cut)
+        case .configuration: w.visit(&cut.versions)
+        case .nothing: break
+        }
+    }
+}
