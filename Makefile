@@ -25,7 +25,7 @@ TYPED_PYTHON = Tests/names-in-docs.py Benchmarks/compare/failover Benchmarks/net
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
-THREADED := TriremeTests\.|RespPortTests|LocalServerTests|CompletionMailboxTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
+THREADED := TriremeTests\.|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
 # Suites that take seconds in a debug build.
 QUICK := TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
 CORPUS := Tests/TriremeSimulatorTests/Corpus.txt

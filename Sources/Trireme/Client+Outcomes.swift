@@ -48,41 +48,18 @@ extension Client {
         limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome) -> Void
     ) -> Int {
         if let timeout { _ = try? wait(atMost: timeout) }
-        // The last replies come before the end.
-        let hasEnded = isStopped
-        let wanted = max(0, min(limit, tags.count))
-        var reader = port.read(limit: wanted)
-        while let (result, run) = reader.next() {
-            if case .executed(let reply) = result {
-                tags.removeFirst(run) { body($0, .reply(reply)) }
-            } else {
-                let outcome = outcome(of: result)
-                tags.removeFirst(run) { body($0, outcome) }
+        return base.collect(limit: limit) { tag, outcome in
+            switch outcome {
+            case .executed(let reply): body(tag, .reply(reply))
+            case .refused(let refusal): body(tag, .refused(TriremeError(refusal)))
+            case .unknown(let uncertainty): body(tag, .unknown(TriremeError(uncertainty)))
             }
         }
-        let count = port.finish(&reader)
-        guard hasEnded else { return count }
-        let outcome = Self.outcomeAtEnd
-        tags.removeFirst(wanted - count) { body($0, outcome) }
-        return wanted
     }
 
     /// Sleeps and takes outcomes until nothing is outstanding.
     @inlinable @inline(__always)
     public mutating func collectAll(_ body: (UInt64, Outcome) -> Void) {
         while outstanding > 0 { collect(waitingAtMost: .seconds(1), body) }
-    }
-
-    @usableFromInline static var outcomeAtEnd: Outcome { .unknown(.endedUnderWay) }
-    @usableFromInline func outcome(of result: CommandResult) -> Outcome {
-        switch result {
-        case .executed(let reply): .reply(reply)
-        case .unknown: .unknown(.unanswerable)
-        case .faulty(.miscounted): .unknown(.miscounted)
-        case .faulty(.tooLarge): .unknown(.replyTooLarge)
-        case .refused: .refused(.diskFull)
-        case .damaged: .refused(.damaged)
-        case .standstill: .refused(.undecided(port.standstill))
-        }
     }
 }

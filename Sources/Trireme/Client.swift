@@ -18,20 +18,19 @@ import TriremeRuntime
 /// client.collectAll { tag, outcome in print(tag, outcome) }
 /// ```
 public struct Client: ~Copyable, @unchecked Sendable {
-    @usableFromInline let port: ClientPort
-    @usableFromInline var tags: TagQueue
-    var capacity: Int { tags.capacity }
+    @usableFromInline var base: PortClient
+    private var port: ClientPort { base.port }
     private let largest: Int
     /// The replica, which runs as long as this client is there.
     private let replica: AnyObject?
     /// Told when a poll has had no closure for a tag.
     private let onDroppedTags: (@Sendable () -> Void)?
     /// Commands that were submitted and not answered yet.
-    public var outstanding: Int { tags.count }
+    public var outstanding: Int { base.outstanding }
 
     /// What a client may have unanswered unless it is told otherwise: small commands then fill the default window of batches.
     package static let defaultOutstanding = 16_384
-    /// The tags take 16 bytes each.
+    /// The tags take 24 bytes each.
     static let outstandingRange = 1...1 << 24
 
     package init(
@@ -39,15 +38,11 @@ public struct Client: ~Copyable, @unchecked Sendable {
         onDroppedTags: (@Sendable () -> Void)? = nil
     ) {
         self.onDroppedTags = onDroppedTags
-        self.port = port
         largest = largestCommandBytes
         self.replica = replica
-        tags = TagQueue(capacity: capacity)
+        base = PortClient(port: port, capacity: capacity)
     }
-    deinit {
-        port.leave()
-        tags.deallocate()
-    }
+    deinit { base.leave() }
 
     // MARK: Submitting
 
@@ -71,9 +66,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Submits one command that lies in memory of one's own: see ``submit(_:tag:)-(RawSpan,_)``.
     public mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
         try check(command.count)
-        guard outstanding < capacity else { throw .overloaded }
-        guard port.append(command) else { throw .overloaded }
-        tags.append(tag, count: 1)
+        if let refusal = base.submit(command, tag: tag) { throw TriremeError(refusal) }
     }
 
     /// Submits commands of one length that lie one after another, such as those of one datagram.
@@ -104,20 +97,12 @@ public struct Client: ~Copyable, @unchecked Sendable {
             )
         }
         try check(length)
-        let wanted = min(commands.count / length, capacity - outstanding)
-        var taken = 0
-        while taken < wanted {
-            let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
-            let count = port.append(rest, each: length)
-            guard count > 0 else { break }
-            tags.append(tag &+ UInt64(taken), count: count)
-            taken += count
-        }
-        guard taken > 0 || commands.isEmpty else { throw .overloaded }
+        let (taken, refusal) = base.submit(commands, each: length, tag: tag)
+        if let refusal { throw TriremeError(refusal) }
         return taken
     }
 
-    /// Whether a command of so many bytes is taken at present.
+    /// Whether a command of so many bytes fits into a batch.
     private func check(_ bytes: Int) throws(TriremeError) {
         guard bytes <= largest else {
             let fitsLargerBatch = bytes <= Limits.batchBytesMaximum - Limits.headerBytes - 8
@@ -127,7 +112,6 @@ public struct Client: ~Copyable, @unchecked Sendable {
                     + (fitsLargerBatch ? ", or raise batchBytes" : " into several commands")
             )
         }
-        if let refusal = port.refusal { throw error(refusal) }
     }
 
     /// Submits one command. While the replica is overloaded the thread sleeps until there is room.
@@ -156,7 +140,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Sleeps until a buffer is free, or something else has happened.
     func awaitRoom() {
         // With as many outstanding as may be, a free buffer does not help.
-        let isFull = outstanding == capacity
+        let isFull = base.isFull
         _ = port.sleep(until: .max, wantsBuffer: !isFull) {
             port.hasReplies || !isFull && port.hasBuffer || port.refusal != nil
         }
@@ -199,15 +183,13 @@ public struct Client: ~Copyable, @unchecked Sendable {
         limit: Int = .max, unknown: (UInt64) -> Void, refused: (UInt64) -> Void,
         _ body: (UInt64, UnsafeRawBufferPointer) -> Void
     ) -> Int {
-        var reader = port.read(limit: min(limit, tags.count))
-        while let (result, run) = reader.next() {
-            switch result {
-            case .executed(let reply): tags.removeFirst(run) { body($0, reply) }
-            case .unknown, .faulty: tags.removeFirst(run, unknown)
-            case .refused, .damaged, .standstill: tags.removeFirst(run, refused)
+        base.poll(limit: limit) { tag, outcome in
+            switch outcome {
+            case .executed(let reply): body(tag, reply)
+            case .unknown: unknown(tag)
+            case .refused: refused(tag)
             }
         }
-        return port.finish(&reader)
     }
 
     /// Takes replies, and drops the tags of commands without one. The replica logs that once. Prefer ``collect(limit:waitingAtMost:_:)``.
@@ -240,15 +222,6 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Whether the replica has ended: ``outstanding`` commands then have an unknown outcome, once a last
     /// ``poll(limit:unknown:refused:_:)`` found nothing more.
     public var isStopped: Bool { port.isClosed }
-
-    private func error(_ refusal: ClientPort.Refusal) -> TriremeError {
-        switch refusal {
-        case .ended, .ending: .ended
-        case .diskFull: .diskFull
-        case .damaged: .damaged
-        case .standstill: .undecided(port.standstill)
-        }
-    }
 }
 
 extension Duration {

@@ -2,6 +2,26 @@
 import TriremeRuntime
 
 extension TriremeError {
+    @usableFromInline init(_ refusal: CommandOutcome.Refusal) {
+        self =
+            switch refusal {
+            case .overloaded: .overloaded
+            case .ended: .ended
+            case .diskFull: .diskFull
+            case .damaged: .damaged
+            case .stalled(let reason): .undecided(reason)
+            }
+    }
+    @usableFromInline init(_ uncertainty: CommandOutcome.Uncertainty) {
+        self =
+            switch uncertainty {
+            case .ended: .endedUnderWay
+            case .unresolved: .unanswerable
+            case .faulty(.miscounted): .miscounted
+            case .faulty(.tooLarge): .replyTooLarge
+            }
+    }
+
     static let overloaded = TriremeError(
         .overloaded, "the replica has no room for another command now: poll for replies and submit again")
     static let ended = TriremeError(.stopped, "the replica has ended: commands go to another one")

@@ -122,7 +122,7 @@ struct Serve: ParsableCommand {
                 ("durability", configuration.durability.rawValue),
             ]
         }
-        let provider = ReplicaSinks(
+        let provider = ReplicaClients(
             clients, commandBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
         let server = try blocking { [settings, logger, member] in
             do {

@@ -3,7 +3,6 @@ import Foundation
 import Logging
 import Synchronization
 import Testing
-import Trireme
 import TriremeService
 
 /// Runs a program of redis-tools and returns what it printed.
@@ -67,14 +66,14 @@ private let hasRedisTools = FileManager.default.isExecutableFile(atPath: "/usr/b
 struct LocalServerTests {
     /// A server on a free port, for the time of `body`.
     func withServer(
-        threads: Int = 1, _ configuration: RespConfiguration = RespConfiguration(), pendingBytes: Int = 8 << 20,
+        threads: Int = 1, _ configuration: RespConfiguration = RespConfiguration(),
+        replica: LocalReplica = LocalReplica(),
         _ body: (RespServer, LocalReplica) async throws -> Void
     ) async throws {
-        let replica = LocalReplica(AnyStateMachine.make(KeyValueStore()), pendingBytesMaximum: pendingBytes)
         var logger = Logger(label: "resp")
         logger.logLevel = .critical
         let server = try await RespServer(
-            host: "127.0.0.1", port: 0, threads: threads, provider: replica, configuration: configuration,
+            host: "127.0.0.1", port: 0, threads: threads, provider: replica.clients, configuration: configuration,
             logger: logger)
         try await body(server, replica)
         replica.stop()
@@ -112,7 +111,8 @@ struct LocalServerTests {
         var configuration = RespConfiguration()
         configuration.pipelineMaximum = 7
         configuration.outputBytesMaximum = 2_000
-        try await withServer(configuration, pendingBytes: 300) { server, _ async throws in
+        try await withServer(configuration, replica: LocalReplica(batchBytes: 4_096, buffers: 1)) {
+            server, _ async throws in
             let arguments = ["-p", "\(server.port)", "-n", "20000", "-c", "20", "-P", "50", "-q"]
             #expect(try run("redis-benchmark", arguments + ["INCR", "n"]).status == 0)
             #expect(try run("redis-cli", ["-p", "\(server.port)", "GET", "n"]).output == "20000\n")
@@ -197,9 +197,9 @@ struct LocalServerTests {
     }
 
     @Test func whatAStoppedReplicaLeavesIsUnknown() async throws {
-        let replica = LocalReplica(AnyStateMachine.make(KeyValueStore()))
+        let replica = LocalReplica()
         let server = try await RespServer(
-            host: "127.0.0.1", port: 0, provider: replica, configuration: Self.withoutTicks,
+            host: "127.0.0.1", port: 0, provider: replica.clients, configuration: Self.withoutTicks,
             logger: Logger(label: "resp"))
         replica.pause(true)
         // Not a task: it waits, and would keep the others from running.

@@ -247,7 +247,7 @@ import TriremeService
         let harness = RespHarness()
         let client = try harness.connect()
         try client.send("SET a 1\r\nSET a 2\r\nPING\r\n")
-        harness.sink.fail(.unknown)
+        harness.sink.fail(.unknown(.ended))
         let unknown = "-UNKNOWN the replica stopped before it learned whether the command was executed\r\n"
         #expect(try client.received() == unknown + unknown + "+PONG\r\n")
         #expect(client.isClosed)
@@ -257,10 +257,10 @@ import TriremeService
         let harness = RespHarness()
         let client = try harness.connect()
         try client.send("SET a 1\r\nPING\r\n")
-        harness.sink.fail(.undecided)
+        harness.sink.fail(.unknown(.unresolved))
         #expect(try client.received().hasPrefix("-UNKNOWN nothing was decided"))
         try client.send("SET a 2\r\n")
-        harness.sink.fail(.standstill)
+        harness.sink.fail(.refused(.stalled(.noQuorum)))
         #expect(try client.received().contains("-TRYAGAIN"))
         #expect(!client.isClosed)
     }
@@ -270,7 +270,7 @@ import TriremeService
         let client = try harness.connect()
         let refused = "-TRYAGAIN this replica takes no commands now; the command was not executed\r\n"
         try client.send("SET a 1\r\n")
-        harness.sink.fail(.refused)
+        harness.sink.fail(.refused(.ended))
         #expect(try client.received() == refused)
         harness.sink.isStopped = true
         #expect(try client.ask("SET a 1\r\nPING\r\n") == refused + "+PONG\r\n")

@@ -8,7 +8,7 @@ import TriremeService
         let harness = RespHarness()
         let client = try harness.connect()
         try client.send("SET a 1\r\nPING\r\n")
-        harness.sink.fail(.damaged)
+        harness.sink.fail(.refused(.damaged))
         let reply = try client.received()
         #expect(reply.hasPrefix("-DAMAGED ") && reply.contains("lost") && reply.hasSuffix("\r\n+PONG\r\n"))
         #expect(!client.isClosed)
@@ -18,7 +18,7 @@ import TriremeService
         let harness = RespHarness()
         let client = try harness.connect()
         try client.send("WAIT 2 50\r\n")
-        try #require(harness.sink.held[3]).fail(.damaged)
+        try #require(harness.sink.held[3]).fail(.refused(.damaged))
         #expect(try client.received().hasPrefix("-DAMAGED "))
         #expect(!client.isClosed)
     }

@@ -11,7 +11,7 @@ import TriremeService
         let harness = RespHarness()
         let client = try harness.connect()
         try client.send("SET a 1\r\nPING\r\n")
-        harness.sink.fail(.diskFull)
+        harness.sink.fail(.refused(.diskFull))
         #expect(try client.received() == full + "+PONG\r\n")
         harness.sink.diskIsFull = true
         #expect(try client.ask("SET a 1\r\nPING\r\n") == full + "+PONG\r\n")
@@ -39,7 +39,7 @@ import TriremeService
         try client.send("WAIT 2 50\r\n")
         let third = try #require(harness.sink.held[3])
         third.diskIsFull = true
-        third.fail(.diskFull)
+        third.fail(.refused(.diskFull))
         harness.eventLoop.advanceTime(by: .milliseconds(10))
         third.diskIsFull = false
         harness.eventLoop.advanceTime(by: .milliseconds(1))

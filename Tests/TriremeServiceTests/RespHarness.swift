@@ -3,10 +3,11 @@ import Logging
 import NIOCore
 import NIOEmbedded
 import Trireme
+import TriremeRuntime
 import TriremeService
 
 /// A sink that keeps what is submitted until ``execute(_:)``.
-final class HandSink: CommandSink, CommandSinkProvider, @unchecked Sendable {
+final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     let commandBytesMaximum = 4_096
     var room = Int.max
     var isStopped = false
@@ -16,7 +17,8 @@ final class HandSink: CommandSink, CommandSinkProvider, @unchecked Sendable {
     var version = 3
     private(set) var pending: [(tag: UInt64, bytes: [UInt8])] = []
     private var store: KeyValueStore
-    private var completions: CompletionMailbox!
+    private var finished: [(tag: UInt64, reply: [UInt8], failure: CommandOutcome?)] = []
+    private var onOutcomes: () -> Void = {}
 
     init(_ limits: KeyValueLimits = KeyValueLimits()) { store = KeyValueStore(limits: limits) }
 
@@ -26,46 +28,49 @@ final class HandSink: CommandSink, CommandSinkProvider, @unchecked Sendable {
     private(set) var held: [Int: HandSink] = [:]
     var heldRoom = Int.max
 
-    func makeSink(completions: CompletionMailbox, copies: Int) -> any CommandSink {
+    func makeClient(copies: Int, onOutcomes: @escaping @Sendable () -> Void) -> any RespClient {
         guard copies == 0 else {
             let sink = HandSink()
-            sink.completions = completions
+            sink.onOutcomes = onOutcomes
             sink.room = heldRoom
             held[copies] = sink
             return sink
         }
-        self.completions = completions
+        self.onOutcomes = onOutcomes
         return self
     }
 
-    func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> SubmitResult {
-        if isStopped { return .stopped }
+    func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
+        if isStopped { return .ended }
         if diskIsFull { return .diskFull }
-        guard pending.count < room else { return .full }
+        guard pending.count < room else { return .overloaded }
         pending.append((tag, Array(command)))
-        return .accepted
+        return nil
     }
 
-    func flush() {}
+    func collect(_ body: (UInt64, CommandOutcome) -> Void) {
+        let count = pending.count
+        for (tag, reply, failure) in finished { reply.withUnsafeBytes { body(tag, failure ?? .executed($0)) } }
+        precondition(pending.count == count, "a command was submitted while outcomes were collected")
+        finished = []
+    }
 
     /// Executes the oldest commands and hands their completions over. Returns how many there were.
     @discardableResult func execute(_ most: Int = .max) -> Int {
         let taken = Array(pending.prefix(most))
         pending.removeFirst(taken.count)
         for (reply, command) in zip(store.runBytes(taken.map(\.bytes), at: time, version: version), taken) {
-            reply.withUnsafeBytes { completions.post(tag: command.tag, .executed, reply: $0) }
+            finished.append((command.tag, reply, nil))
         }
-        completions.flush()
+        if !finished.isEmpty { onOutcomes() }
         return taken.count
     }
 
     /// Ends what is pending otherwise.
     func fail(_ outcome: CommandOutcome) {
-        for command in pending {
-            completions.post(tag: command.tag, outcome, reply: UnsafeRawBufferPointer(start: nil, count: 0))
-        }
+        for command in pending { finished.append((command.tag, [], outcome)) }
         pending = []
-        completions.flush()
+        if !finished.isEmpty { onOutcomes() }
     }
 }
 

@@ -32,9 +32,9 @@ private final class Holder: Sendable {
     private func server(_ port: Int, patienceMilliseconds: Int) async throws -> RespServer {
         var logger = Logger(label: "resp")
         logger.logLevel = .critical
-        let replica = LocalReplica(AnyStateMachine.make(KeyValueStore()), pendingBytesMaximum: 1 << 20)
         return try await RespServer(
-            host: "127.0.0.1", port: port, provider: replica, logger: logger, patienceMilliseconds: patienceMilliseconds
+            host: "127.0.0.1", port: port, provider: HandSink(), logger: logger,
+            patienceMilliseconds: patienceMilliseconds
         )
     }
 

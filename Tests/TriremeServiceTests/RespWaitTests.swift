@@ -2,6 +2,7 @@
 import NIOCore
 import NIOEmbedded
 import Testing
+import TriremeRuntime
 import TriremeService
 
 @Suite struct RespWaitTests {
@@ -105,7 +106,7 @@ import TriremeService
         #expect(third.pending.isEmpty)
     }
     @Test func aReplicaThatEndsEndsTheWait() throws {
-        for outcome in [CommandOutcome.unknown, .refused] {
+        for outcome in [CommandOutcome.unknown(.ended), .refused(.ended)] {
             let harness = RespHarness()
             let client = try harness.connect()
             try client.send("WAIT 2 0\r\n")

@@ -176,25 +176,6 @@ private func laidOut(_ commands: [UInt64]) -> [UInt8] {
         reactor.turn()
         #expect(drain(slow) == [sent])
     }
-
-    /// Whoever drains on the reactor's thread gets all of it in one turn.
-    @Test func repliesThatWaitFollowInTheSameTurn() throws {
-        let reactor = HandReactor()
-        final class Client: @unchecked Sendable {
-            var port: ClientPort?
-            var replies: [UInt64] = []
-        }
-        let client = Client()
-        client.port = reactor.gateway.makePort(capacity: 4_096, replyBytes: 256) {
-            if let port = client.port { client.replies += drain(port) }
-        }
-        let port = try #require(client.port)
-        _ = reactor.take()
-        for number in 0..<300 as Range<UInt64> { #expect(append(number, to: port)) }
-        reactor.turn()
-        #expect(client.replies == Array(0..<300))
-        client.port = nil
-    }
 }
 
 @Suite struct ClientOrderTests {

@@ -5,42 +5,41 @@ extension ClientGateway {
     public var wantsReplies: Bool { true }
 
     public func executed(count: Int, replies: UnsafeRawBufferPointer) {
-        guard let (port, expected) = takeOldest() else { return }
-        precondition(count == expected, "a batch came back with another number of commands")
+        guard let (port, commands) = takeOldest() else { return }
+        precondition(count == commands.count, "a batch came back with another number of commands")
         guard port.copies == 0 else {
             batchesAwaitingCopies += 1
-            return port.held.add(executedSequence, count: count, replies: replies)
+            return port.held.add(executedSequence, commands, replies: replies)
         }
-        answer(port, count: count, replies: replies)
+        answer(port, commands, replies: replies)
     }
 
     public func skipped(batches: Int) {
         for _ in 0..<batches {
-            if let (port, count) = takeOldest() { answerUnknown(port, count: count) }
+            if let (port, commands) = takeOldest() { answerUnknown(port, commands) }
         }
     }
-    func answerUnknown(_ port: ClientPort, count: Int) {
+    func answerUnknown(_ port: ClientPort, _ commands: Range<UInt64>) {
         guard port.copies == 0 else {
             batchesAwaitingCopies += 1
-            return port.held.addUnknown(count: count)
+            return port.held.addUnknown(commands)
         }
-        answer(port, count: count, replies: nil)
+        answer(port, commands, replies: nil)
     }
 
     public func copied(_ reach: CopyReach) {
         for port in ports {
             guard let port, port.held.count > 0 else { continue }
             batchesAwaitingCopies -= port.held.release(upTo: reach.reached(by: port.copies)) {
-                answer(port, count: $0, replies: $1)
+                answer(port, $0, replies: $1)
             }
         }
     }
 
-    /// Gives a client the replies to one batch; nil: their outcome stays unknown.
-    private func answer(_ port: ClientPort, count: Int, replies: UnsafeRawBufferPointer?) {
-        port.news.insert(.outcome)
-        flushOverflow(port)
-        guard let replies else { return mark(port, ReplyRing.unknown, count: count) }
+    /// Gives a client the replies to these commands, whether or not earlier ones have theirs; nil: their outcome stays unknown.
+    package func answer(_ port: ClientPort, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer?) {
+        guard let replies else { return fail(port, commands, .unknown(.unresolved)) }
+        beginOutcomes(port, commands)
         // They lie as the ring has them, so most go there in one piece.
         let isCopied = port.overflow.isEmpty && port.replies.push(all: replies)
         var (offset, stored) = (0, 0)
@@ -52,21 +51,27 @@ extension ClientGateway {
             stored += 1
         }
         // Empty replies at the end of a batch are not stored.
+        let count = commands.count
         guard stored < count else { return }
         withUnsafeBytes(of: (ReplyRing.empty.littleEndian, UInt32(count - stored).littleEndian)) {
             deliver($0.baseAddress!, footprint: 8, to: port)
         }
     }
 
-    /// Tells a client that so many commands are executed nowhere.
-    func refuse(_ port: ClientPort, count: Int, _ reason: UInt32) {
-        port.news.insert(.outcome)
-        mark(port, reason, count: count)
+    /// Tells a client why these commands have no reply.
+    func fail(_ port: ClientPort, _ commands: Range<UInt64>, _ outcome: CommandOutcome) {
+        beginOutcomes(port, commands)
+        ReplyRing.withFailure(outcome, count: commands.count) { deliver($0, footprint: $1, to: port) }
     }
-    private func mark(_ port: ClientPort, _ mark: UInt32, count: Int) {
-        withUnsafeBytes(of: mark.littleEndian) {
-            for _ in 0..<count { deliver($0.baseAddress!, footprint: 4, to: port) }
+
+    /// The entries that are delivered next answer these commands.
+    private func beginOutcomes(_ port: ClientPort, _ commands: Range<UInt64>) {
+        port.news.insert(.outcome)
+        flushOverflow(port)
+        if commands.lowerBound != port.nextAnswered {
+            ReplyRing.withJump(to: commands.lowerBound) { deliver($0, footprint: $1, to: port) }
         }
+        port.nextAnswered = commands.upperBound
     }
 
     private func deliver(_ entry: UnsafeRawPointer, footprint: Int, to port: ClientPort) {

@@ -19,9 +19,9 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// A place stays its client's until nothing of it is left to be done.
     @exclusivity(unchecked) private(set) var ports: [ClientPort?] = []
     @exclusivity(unchecked) private var turn = 0
-    /// Port and number of commands of every own batch that is not executed yet, in order; since when it has waited; and whether its client has an
+    /// Port and command numbers of every own batch that is not executed yet, in order; since when it has waited; and whether its client has an
     /// outcome already.
-    @exclusivity(unchecked) private var order: [(port: Int, count: Int, since: UInt64, isAnswered: Bool)]
+    @exclusivity(unchecked) private var order: [(port: Int, commands: Range<UInt64>, since: UInt64, isAnswered: Bool)]
     @exclusivity(unchecked) private var orderHead = 0
     @exclusivity(unchecked) private var orderCount = 0
     /// Whose partial batch has waited longest, and since when.
@@ -43,7 +43,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         self.pool = pool
         self.wake = wake
         spare = windowBatches
-        order = Array(repeating: (0, 0, 0, false), count: windowBatches * 2 + 8)
+        order = Array(repeating: (0, 0..<0, 0, false), count: windowBatches * 2 + 8)
         let ring = MemoryLayout<trm_mpsc>.stride
         storage = .allocate(
             byteCount: ring + trm_mpsc_storage_bytes(8, UInt64(Self.ports)), alignment: 128)
@@ -64,16 +64,19 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// - Parameters:
     ///   - capacity: commands that may be unanswered at a time.
     ///   - copies: members that hold a batch before its replies are given; 0: a quorum's decision is enough.
+    ///   - wantsBuffers: whether `onReplies` is also called for a free buffer, which comes with every batch that is sealed.
     ///   - onReplies: called on the reactor's thread after a turn that brought replies; must not block.
     public func makePort(
-        capacity: Int, copies: Int = 0, replyBytes: Int = 1 << 20, onReplies: (@Sendable () -> Void)? = nil
+        capacity: Int, copies: Int = 0, replyBytes: Int = 1 << 20, wantsBuffers: Bool = true,
+        onReplies: (@Sendable () -> Void)? = nil
     ) -> ClientPort? {
         guard trm_fetch_add_u64(clients, 1) < UInt64(Self.ports) else {
             _ = trm_fetch_add_u64(clients, .max)
             return nil
         }
         let port = ClientPort(
-            pool: pool, capacity: capacity, copies: copies, replyBytes: replyBytes, wake: wake, onReplies: onReplies)
+            pool: pool, capacity: capacity, copies: copies, replyBytes: replyBytes, wake: wake,
+            subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)
         precondition(isPushed, "more clients wait for a port than there are ports")
@@ -154,7 +157,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             port.pendingSince = port.look() ? port.pendingSince ?? now : nil
             return nil
         }
-        order[(orderHead + orderCount) % order.count] = (index, submission.count, port.pendingSince ?? now, false)
+        let commands = port.number(submission)
+        order[(orderHead + orderCount) % order.count] = (index, commands, port.pendingSince ?? now, false)
         port.pendingSince = nil
         port.underWay += 1
         orderCount += 1
@@ -198,7 +202,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             port.tell(.diskFull, diskIsFull)
             // Replies come in the order of submission: those to what was sealed before come first.
             guard diskIsFull, port.underWay == 0 else { continue }
-            refuseUnsealed(port, ReplyRing.refused)
+            refuseUnsealed(port, .diskFull)
         }
     }
     public func tell(isStoppedByDamage: Bool) {
@@ -208,7 +212,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         for port in ports {
             guard let port else { continue }
             port.tell(.damaged, isStoppedByDamage)
-            if isStoppedByDamage { refuseUnsealed(port, ReplyRing.damaged) }
+            if isStoppedByDamage { refuseUnsealed(port, .damaged) }
         }
     }
     public func tell(standstill: Standstill?) {
@@ -218,14 +222,15 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         for port in ports {
             guard let port else { continue }
             port.tell(standstill)
-            if standstill != nil { refuseUnsealed(port, ReplyRing.standstill) }
+            if standstill != nil { refuseUnsealed(port, .stalled(standstill)) }
         }
     }
     /// What was submitted and is not sealed will be executed nowhere. Replies that are held up come first.
-    private func refuseUnsealed(_ port: ClientPort, _ mark: UInt32) {
+    private func refuseUnsealed(_ port: ClientPort, _ refusal: CommandOutcome.Refusal) {
         guard port.held.count == 0, port.overflow.isEmpty else { return }
         while let submission = port.take(mustSeal: true, isBusy: &isBusy) {
-            if !port.hasLeft { refuse(port, count: submission.count, mark) }
+            let commands = port.number(submission)
+            if !port.hasLeft { fail(port, commands, .refused(refusal)) }
             _ = pool.drop(submission.buffer, .filling)
         }
         port.pendingSince = nil
@@ -236,7 +241,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             let place = (orderHead + i) % order.count
             guard !order[place].isAnswered, let port = ports[order[place].port] else { continue }
             order[place].isAnswered = true
-            if !port.hasLeft { answerUnknown(port, count: order[place].count) }
+            if !port.hasLeft { answerUnknown(port, order[place].commands) }
         }
     }
 
@@ -248,9 +253,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             var news = exchange(&port.news, with: [])
             if flushOverflow(port) { news.insert(.outcome) }
             port.wakeClient(for: news)
-            guard let onReplies = port.onReplies else { continue }
-            // Where they are taken at once, there is room for what waits.
-            repeat { onReplies() } while flushOverflow(port)
+            if !news.isDisjoint(with: port.subscribed) { port.onReplies?() }
         }
     }
 
@@ -265,18 +268,18 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         }
     }
 
-    /// The next own batch, in the order of sealing, is executed. Whose it is and how many commands it has; nil when that client is
+    /// The next own batch, in the order of sealing, is executed. Whose it is and its commands' numbers; nil when that client is
     /// gone.
-    func takeOldest() -> (port: ClientPort, count: Int)? {
+    func takeOldest() -> (port: ClientPort, commands: Range<UInt64>)? {
         precondition(orderCount > 0, "an own batch was executed that was never sealed")
-        let (index, count, since, isAnswered) = order[orderHead]
+        let (index, commands, since, isAnswered) = order[orderHead]
         let now = trm_monotonic_nanoseconds()
-        answerTimes.count(nanoseconds: now - min(now, since), times: UInt64(count))
+        answerTimes.count(nanoseconds: now - min(now, since), times: commands.upperBound - commands.lowerBound)
         orderHead = (orderHead + 1) % order.count
         orderCount -= 1
         executedSequence += 1
         guard let port = ports[index] else { preconditionFailure("a port went before its batches") }
         port.underWay -= 1
-        return port.hasLeft || isAnswered ? nil : (port, count)
+        return port.hasLeft || isAnswered ? nil : (port, commands)
     }
 }

@@ -20,8 +20,8 @@ public final class ClientPort: @unchecked Sendable {
     let full: UnsafeMutablePointer<trm_spsc>
     private let storage: UnsafeMutableRawPointer
     let replies: ReplyRing
-    /// A ``Refusal``, or 0.
-    private let refusing: UnsafeMutablePointer<UInt64>
+    /// Not 0 while commands are refused: see ``RefusalBit``.
+    let refusing: UnsafeMutablePointer<UInt64>
     /// Set when the client is gone: its buffers come back.
     private let left: UnsafeMutablePointer<UInt64>
     /// 1 while replies wait for room: the client sets it to 2 and wakes the reactor when it has made some.
@@ -52,21 +52,28 @@ public final class ClientPort: @unchecked Sendable {
     @exclusivity(unchecked) var news: News = []
     /// Its batches that are sealed and not executed.
     @exclusivity(unchecked) var underWay = 0
+    /// Commands that were taken from it: the number of the next one.
+    @exclusivity(unchecked) private var taken: UInt64 = 0
+    /// The command that the next entry of ``replies`` answers, unless that names another.
+    @exclusivity(unchecked) var nextAnswered: UInt64 = 0
     /// Members that hold a batch before its replies are given; 0: a quorum's decision is enough.
     let copies: Int
     /// Replies that wait for so many.
     @exclusivity(unchecked) var held = HeldReplies()
     /// Called on the reactor's thread, at the end of a turn that brought replies.
     let onReplies: (@Sendable () -> Void)?
+    /// The news for which ``onReplies`` is called.
+    let subscribed: News
 
     init(
         pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, wake: @escaping @Sendable () -> Void,
-        onReplies: (@Sendable () -> Void)?
+        subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
         self.pool = pool
         self.capacity = capacity
         self.copies = copies
         self.wake = wake
+        self.subscribed = subscribed
         self.onReplies = onReplies
         let ring = MemoryLayout<trm_spsc>.stride
         storage = .allocate(byteCount: 384 + ring + 8 * Self.buffers, alignment: 128)
@@ -214,14 +221,14 @@ public final class ClientPort: @unchecked Sendable {
     }
 
     /// Hands out what has become of commands, oldest first. Returns how many there were.
-    public func drain(limit: Int, _ body: (CommandResult) -> Void) -> Int {
+    public func drain(limit: Int, _ body: (CommandOutcome) -> Void) -> Int {
         var reader = read(limit: limit)
-        while let (result, count) = reader.next() { for _ in 0..<count { body(result) } }
+        while let run = reader.next() { for _ in 0..<run.count { body(run.outcome) } }
         return finish(&reader)
     }
     /// The same for a loop of one's own, which ends with ``finish(_:)``.
     public func read(limit: Int) -> ReplyReader { replies.read(limit: limit) }
-    /// Returns how many results were read.
+    /// Returns how many outcomes were read.
     @discardableResult public func finish(_ reader: inout ReplyReader) -> Int {
         let count = reader.finish()
         if count > 0 {
@@ -234,66 +241,9 @@ public final class ClientPort: @unchecked Sendable {
         }
         return count
     }
-    /// Why a replica takes no commands.
-    public enum Refusal: UInt64 {
-        /// It has ended: what is unanswered has an unknown outcome.
-        case ended = 1
-        /// Its disk is full and so its log: until there is room again.
-        case diskFull = 2
-        /// Something that comes before every new command is lost.
-        case damaged = 4
-        /// Nothing is decided at present: see ``standstill``.
-        case standstill = 8
-        /// It will end soon, and answers what it has taken.
-        case ending = 16
-    }
-    /// Why no command is taken now, other than for want of a free buffer.
-    @inline(__always) public var refusal: Refusal? {
-        let bits = trm_load_acquire_u64(refusing)
-        guard bits != 0 else { return nil }
-        if bits & Refusal.ended.rawValue != 0 { return .ended }
-        if bits & Refusal.ending.rawValue != 0 { return .ending }
-        if bits & Refusal.damaged.rawValue != 0 { return .damaged }
-        return bits & Refusal.diskFull.rawValue != 0 ? .diskFull : .standstill
-    }
-    /// Why nothing is decided, if that is so: in the word's second byte.
-    public var standstill: Standstill? { Standstill(rawValue: trm_load_acquire_u64(refusing) >> 8) }
-    /// Whether the replica has ended.
-    public var isClosed: Bool { refusal == .ended }
 
     // MARK: The reactor's side
 
-    /// Any thread.
-    func shut() {
-        _ = trm_fetch_or_u64(refusing, Refusal.ended.rawValue)
-        wakeClient(for: .outcome)
-    }
-    /// Takes no more commands. Any thread.
-    public func retire() {
-        _ = trm_fetch_or_u64(refusing, Refusal.ending.rawValue)
-        wakeClient(for: .outcome)
-    }
-    /// The reactor is stuck, and nobody waits for its end any more. Any thread, where `onReplies` allows that.
-    public func abandon() {
-        shut()
-        onReplies?()
-    }
-    func tell(_ refusal: Refusal, _ isOn: Bool) {
-        guard isOn != (trm_load_relaxed_u64(refusing) & refusal.rawValue != 0) else { return }
-        if isOn {
-            _ = trm_fetch_or_u64(refusing, refusal.rawValue)
-        } else {
-            _ = trm_fetch_and_u64(refusing, ~refusal.rawValue)
-        }
-        news.insert(.outcome)
-    }
-    func tell(_ standstill: Standstill?) {
-        guard standstill != self.standstill else { return }
-        let bits = standstill.map { $0.rawValue << 8 | Refusal.standstill.rawValue } ?? 0
-        var word = trm_load_relaxed_u64(refusing)
-        while !trm_cas_u64(refusing, &word, word & 0xFF & ~Refusal.standstill.rawValue | bits) {}
-        news.insert(.outcome)
-    }
     /// Whether the client shall wake the reactor when it takes replies. What fits is to be looked at after this.
     func ask(forRoom isWanted: Bool) {
         trm_store_relaxed_u64(wantsRoom, isWanted ? 1 : 0)
@@ -371,6 +321,13 @@ public final class ClientPort: @unchecked Sendable {
         }
         isBusy = true
         return nil
+    }
+
+    /// Gives the commands of a buffer that was just taken their numbers. Buffers are taken in the order in which they were filled, so the
+    /// client counts the same numbers.
+    func number(_ submission: Submission) -> Range<UInt64> {
+        defer { taken += UInt64(submission.count) }
+        return taken..<taken + UInt64(submission.count)
     }
 
     /// Whether anything waits to be sealed; an open buffer in which something lies counts as seen from here on.

@@ -1,53 +1,52 @@
 // Replies on their way from the thread that executes to one client thread: bytes in a bounded ring.
 import CTrireme
 
-/// What became of a command. The reply is valid during the call that hands it out.
-public enum CommandResult {
-    case executed(UnsafeRawBufferPointer)
-    /// It was executed or not: nobody here knows.
-    case unknown
-    /// It was not executed and will not be: the log has no room, since the disk is full.
-    case refused
-    /// It was not executed and will not be: something that comes before it is lost.
-    case damaged
-    /// It was not executed and will not be: nothing is decided at present.
-    case standstill
-    /// It was executed, and the state machine's reply is of no use.
-    case faulty(ReplyFault)
-
-    public var reply: UnsafeRawBufferPointer? { if case .executed(let reply) = self { reply } else { nil } }
-}
-
-/// Why an executed command has no reply. In a batch's replies, the raw value stands in place of that reply's length.
-public enum ReplyFault: UInt32, Sendable {
-    /// The state machine wrote more or fewer replies than the batch has commands.
-    case miscounted = 0xFFFF_FFF9
-    case tooLarge = 0xFFFF_FFF8
-}
-
 /// One producer, one consumer. An entry is a u32 length and the bytes, padded to four; entries never wrap: where one
 /// does not fit before the end, a marker sends the consumer to the start.
 ///
 /// Of a reply that takes more than half of the ring only the address lies in it, since there may never be so much room in one
 /// piece. So a reply may have any length.
+///
+/// A port's commands are numbered from 0 in the order of submission. An entry answers the command after the one that was answered
+/// last, unless a `jump` before it names another. So outcomes may come in any order, and those in order pay nothing for that.
 struct ReplyRing {
-    // Instead of a length. The first four stand alone; where a large reply lies and its footprint follow `large`.
-    static let unknown: UInt32 = .max - 1
-    static let refused: UInt32 = .max - 2
-    static let damaged: UInt32 = .max - 3
-    static let standstill: UInt32 = .max - 4
-    fileprivate static let large: UInt32 = .max - 5
-    /// So many empty replies in a row: their number follows. The values of ``ReplyFault`` are just above it, and stand alone.
+    // These stand instead of a length, as do the values of `ReplyFault`, which are just above `empty` and stand alone.
+    /// So many empty replies in a row: their number follows.
     static let empty: UInt32 = .max - 8
+    /// The reply's address and footprint follow.
+    fileprivate static let large: UInt32 = .max - 3
+    /// The number of the command that the next entry answers follows.
+    fileprivate static let jump: UInt32 = .max - 2
+    /// So many commands in a row have no reply: their count and their ``CommandOutcome`` follow.
+    fileprivate static let failed: UInt32 = .max - 1
     fileprivate static let wrap: UInt32 = .max
     fileprivate static let largeFootprint = 20
+    fileprivate static let jumpFootprint = 12
+    fileprivate static var failedFootprint: Int { 8 + MemoryLayout<CommandOutcome>.stride }
 
     static func footprint(_ length: UInt32) -> Int {
-        length < empty ? (Int(length) + 7) & ~3 : length == empty ? 8 : 4
+        if length < empty { return (Int(length) + 7) & ~3 }
+        return length == empty ? 8 : length == failed ? failedFootprint : length == jump ? jumpFootprint : 4
     }
 
-    /// Words that the two sides write, 128 bytes apart: tail and bytes of large replies (producer), head and bytes of large replies
-    /// that are read (consumer).
+    /// Lends the entry that says which command is answered next.
+    static func withJump(to number: UInt64, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void) {
+        withUnsafeBytes(of: (jump, UInt32(truncatingIfNeeded: number), UInt32(number >> 32))) {
+            body($0.baseAddress!, jumpFootprint)
+        }
+    }
+    /// Lends the entry for commands without a reply. The ring never leaves the process, so the outcome is stored as it is.
+    static func withFailure(_ outcome: CommandOutcome, count: Int, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void)
+    {
+        precondition(outcome.reply == nil, "a reply's memory does not outlive its call")
+        withUnsafeTemporaryAllocation(of: (UInt32, UInt32, CommandOutcome).self, capacity: 1) {
+            $0.initializeElement(at: 0, to: (failed, UInt32(count), outcome))
+            body($0.baseAddress!, failedFootprint)
+        }
+    }
+
+    /// Words that the two sides write, 128 bytes apart: tail and bytes of large replies (producer); head, bytes of large replies
+    /// that are read, and the number of the command that the entry at the head answers (consumer).
     private let words: UnsafeMutablePointer<UInt64>
     fileprivate let base: UnsafeMutableRawPointer
     fileprivate let capacity: UInt64
@@ -72,6 +71,7 @@ struct ReplyRing {
     private var largeBytes: UnsafeMutablePointer<UInt64> { words + 1 }
     fileprivate var head: UnsafeMutablePointer<UInt64> { words + 16 }
     fileprivate var largeBytesRead: UnsafeMutablePointer<UInt64> { words + 17 }
+    fileprivate var headNumber: UnsafeMutablePointer<UInt64> { words + 18 }
 
     /// Producer: copies one entry in. False when it does not fit now.
     func push(_ entry: UnsafeRawPointer, footprint: Int) -> Bool {
@@ -116,27 +116,27 @@ struct ReplyRing {
     /// Consumer: whether there is no entry.
     var isEmpty: Bool { head.pointee == trm_load_acquire_u64(tail) }
 
-    /// Consumer: takes up to `limit` results. Call ``ReplyReader/finish()`` after the last one.
+    /// Consumer: takes the outcomes of up to `limit` commands. Call ``ReplyReader/finish()`` after the last one.
     func read(limit: Int) -> ReplyReader {
         ReplyReader(ring: self, position: head.pointee, end: trm_load_acquire_u64(tail), limit: limit)
     }
-
-    fileprivate static func result(_ mark: UInt32) -> CommandResult {
-        switch mark {
-        case unknown: .unknown
-        case refused: .refused
-        case damaged: .damaged
-        default: ReplyFault(rawValue: mark).map(CommandResult.faulty) ?? .standstill
-        }
-    }
 }
 
-/// Takes results out of a ``ReplyRing``, oldest first. A loop over it costs less than a closure for each of them.
+/// Commands with consecutive numbers that have the same outcome.
+public struct OutcomeRun {
+    public let first: UInt64
+    public let count: Int
+    public let outcome: CommandOutcome
+}
+
+/// Takes outcomes out of a ``ReplyRing``, oldest first. A loop over it costs less than a closure for each of them.
 public struct ReplyReader {
     fileprivate let ring: ReplyRing
     fileprivate var position: UInt64
     fileprivate let end: UInt64
-    /// Results that it may still hand out.
+    /// The command that the next entry answers.
+    fileprivate var number: UInt64
+    /// Outcomes that it may still hand out.
     fileprivate var left: Int
     fileprivate var count = 0
     /// The large reply that was handed out last, and its footprint.
@@ -146,11 +146,12 @@ public struct ReplyReader {
         self.ring = ring
         self.position = position
         self.end = end
+        number = ring.headNumber.pointee
         left = limit
     }
 
-    /// The next result, and how many commands in a row have it. A reply's memory is valid until the next call.
-    public mutating func next() -> (CommandResult, Int)? {
+    /// A reply's memory is valid until the next call.
+    public mutating func next() -> OutcomeRun? {
         if large != nil { releaseLarge() }
         guard left > 0, position < end else { return nil }
         var entry = ring.base + Int(position & (ring.capacity - 1))
@@ -165,27 +166,47 @@ public struct ReplyReader {
             position += UInt64(ReplyRing.footprint(length))
             return take(.executed(UnsafeRawBufferPointer(start: entry + 4, count: Int(length))))
         }
-        if length == ReplyRing.empty { return takeEmpty(entry) }
-        if length == ReplyRing.large { return takeLarge(entry) }
-        position += 4
-        return take(ReplyRing.result(length))
+        if length == ReplyRing.empty {
+            return takeRun(entry, footprint: 8, .executed(UnsafeRawBufferPointer(start: entry, count: 0)))
+        }
+        return takeRare(entry, mark: length)
     }
-    private mutating func take(_ result: CommandResult, _ number: Int = 1) -> (CommandResult, Int) {
-        left -= number
-        count += number
-        return (result, number)
+    private mutating func take(_ outcome: CommandOutcome, _ taken: Int = 1) -> OutcomeRun {
+        defer { number &+= UInt64(truncatingIfNeeded: taken) }
+        left -= taken
+        count += taken
+        return OutcomeRun(first: number, count: taken, outcome: outcome)
     }
 
-    private mutating func takeEmpty(_ entry: UnsafeMutableRawPointer) -> (CommandResult, Int) {
-        let number = Int(entry.load(fromByteOffset: 4, as: UInt32.self))
-        let taken = min(number, left)
+    private mutating func takeRun(
+        _ entry: UnsafeMutableRawPointer, footprint: Int, _ outcome: CommandOutcome
+    ) -> OutcomeRun {
+        let stored = Int(entry.load(fromByteOffset: 4, as: UInt32.self))
+        let taken = min(stored, left)
         // The rest stays for the next call: what is not read yet is the consumer's.
-        entry.storeBytes(of: UInt32(number - taken), toByteOffset: 4, as: UInt32.self)
-        if taken == number { position += 8 }
-        return take(.executed(UnsafeRawBufferPointer(start: entry, count: 0)), taken)
+        entry.storeBytes(of: UInt32(stored - taken), toByteOffset: 4, as: UInt32.self)
+        if taken == stored { position += UInt64(footprint) }
+        return take(outcome, taken)
     }
 
-    private mutating func takeLarge(_ entry: UnsafeMutableRawPointer) -> (CommandResult, Int) {
+    @inline(never) private mutating func takeRare(_ entry: UnsafeMutableRawPointer, mark: UInt32) -> OutcomeRun? {
+        switch mark {
+        case ReplyRing.large: return takeLarge(entry)
+        case ReplyRing.failed:
+            let outcome = entry.loadUnaligned(fromByteOffset: 8, as: CommandOutcome.self)
+            return takeRun(entry, footprint: ReplyRing.failedFootprint, outcome)
+        case ReplyRing.jump:
+            number = entry.loadUnaligned(fromByteOffset: 4, as: UInt64.self)
+            position += UInt64(ReplyRing.jumpFootprint)
+            return next()
+        default:
+            guard let fault = ReplyFault(rawValue: mark) else { preconditionFailure("an entry of no known kind") }
+            position += 4
+            return take(.unknown(.faulty(fault)))
+        }
+    }
+
+    private mutating func takeLarge(_ entry: UnsafeMutableRawPointer) -> OutcomeRun {
         let address = entry.loadUnaligned(fromByteOffset: 4, as: UInt.self)
         guard let reply = UnsafeMutableRawPointer(bitPattern: address) else {
             preconditionFailure("a reply of nowhere")
@@ -200,9 +221,10 @@ public struct ReplyReader {
         trm_store_release_u64(ring.largeBytesRead, ring.largeBytesRead.pointee + footprint)
     }
 
-    /// Makes room for others. Returns how many results were taken.
+    /// Makes room for others. Returns how many outcomes were taken.
     mutating func finish() -> Int {
         releaseLarge()
+        ring.headNumber.pointee = number
         trm_store_release_u64(ring.head, position)
         return count
     }

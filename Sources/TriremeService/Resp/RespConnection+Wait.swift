@@ -1,5 +1,6 @@
 // WAIT: how many other members hold what this connection has written so far (PROTOCOL §5, the class of a reply).
 import NIOCore
+import TriremeRuntime
 
 /// Where a connection stands that waits for copies.
 struct RespWaiting {
@@ -56,13 +57,13 @@ extension RespConnection {
 
     /// So many hold it now; or nobody will ever know.
     func completeWait(_ number: UInt32, _ outcome: CommandOutcome) {
-        guard outcome != .damaged else {
+        if case .refused(.damaged) = outcome {
             guard waiting.isUnderWay, waiting.number == number, !isClosed else { return }
             stopWaiting()
             reply(RespError.damaged)
             return resume()
         }
-        endWait(number, held: outcome == .executed ? waiting.others : nil)
+        endWait(number, held: outcome.reply != nil ? waiting.others : nil)
     }
 
     private func endWait(_ number: UInt32, held: Int?) {

@@ -1,10 +1,11 @@
 // One client's connection. Owned by its event loop's thread.
 import Glibc
 import NIOCore
+import TriremeRuntime
 
 /// Reads commands from a socket, hands them to the replica, and writes the replies in the order of the commands.
 ///
-/// Commands of one sink are completed in the order of their submission, so the replies of the log need no queue: each is
+/// Commands of one client are completed in the order of their submission, so the replies of the log need no queue: each is
 /// appended to the output as it comes. What the front end answers itself waits in ``held`` until the commands before it have
 /// their replies.
 ///
@@ -274,36 +275,36 @@ package final class RespConnection: ChannelInboundHandler {
             return true
         }
         switch loop.submit(tag: UInt64(index) << 32 | UInt64(submitted)) {
-        case .accepted:
+        case nil:
             submitted &+= 1
             return true
-        case .full: return false
+        case .overloaded: return false
         case .diskFull: reply(RespError.diskFull)
         case .damaged: reply(RespError.damaged)
-        case .standstill(let reason): reply(RespError.standstill(reason))
-        case .stopped: reply(RespError.refused)
+        case .stalled(let reason): reply(RespError.standstill(reason ?? .undecided))
+        case .ended: reply(RespError.refused)
         }
         noteRefusal()
         return true
     }
 
     /// The next command's outcome.
-    func complete(_ number: UInt32, _ outcome: CommandOutcome, _ bytes: UnsafeRawBufferPointer) {
+    func complete(_ number: UInt32, _ outcome: CommandOutcome) {
         precondition(number == completed, "completions of one connection arrived out of order")
         completed &+= 1
         guard !isClosed else { return }
-        if isWatching, endWatch(number, outcome == .executed ? bytes : nil) {
+        if isWatching, endWatch(number, outcome.reply) {
             return held.write(after: completed, to: &output)
         }
-        if outcome != .executed, transaction.isWatched { noteRefusal() }
+        if outcome.reply == nil, transaction.isWatched { noteRefusal() }
         switch outcome {
-        case .executed: output.writeBytes(bytes)
-        case .refused: output.writeStaticString(RespError.refused)
-        case .diskFull: output.writeStaticString(RespError.diskFull)
-        case .damaged: output.writeStaticString(RespError.damaged)
-        case .standstill: output.writeStaticString(RespError.undecided)
-        case .undecided: output.writeStaticString(RespError.unresolved)
-        case .unknown:
+        case .executed(let bytes): output.writeBytes(bytes)
+        case .refused(.ended), .refused(.overloaded): output.writeStaticString(RespError.refused)
+        case .refused(.diskFull): output.writeStaticString(RespError.diskFull)
+        case .refused(.damaged): output.writeStaticString(RespError.damaged)
+        case .refused(.stalled): output.writeStaticString(RespError.undecided)
+        case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(RespError.unresolved)
+        case .unknown(.ended):
             output.writeStaticString(RespError.unknown)
             isEnding = true
         }

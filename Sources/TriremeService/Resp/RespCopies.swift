@@ -1,6 +1,7 @@
 // WAIT's way into the replica: a command that changes nothing, whose reply comes once so many members hold everything that this
 // replica was given before it.
 import NIOCore
+import TriremeRuntime
 
 /// The waits of one event loop for one number of copies; one client of the replica, made with the first of them.
 ///
@@ -12,23 +13,20 @@ final class RespCopies: @unchecked Sendable {
         let number: UInt32
     }
     private let eventLoop: any EventLoop
-    @exclusivity(unchecked) private var mailbox: CompletionMailbox!
-    @exclusivity(unchecked) private var sink: (any CommandSink)!
+    private let wakeUp = RespWakeUp()
+    @exclusivity(unchecked) private var client: (any RespClient)!
     private var encoder: KeyValueEncoder
     private var isUnderWay = false
     /// Who waits for the one that is under way, and for the next, by their connections' numbers.
     @exclusivity(unchecked) private var present: [UInt64: Waiter] = [:]
     @exclusivity(unchecked) private var next: [UInt64: Waiter] = [:]
 
-    init(_ eventLoop: any EventLoop, _ provider: any CommandSinkProvider, copies: Int) {
+    init(_ eventLoop: any EventLoop, _ provider: any RespClientProvider, copies: Int) {
         self.eventLoop = eventLoop
         encoder = KeyValueEncoder(bytesMaximum: provider.commandBytesMaximum)
         encoder.begin(.count, count: 0)
-        mailbox = CompletionMailbox { [weak self] in
-            guard let self else { return }
-            eventLoop.execute { self.drain() }
-        }
-        sink = provider.makeSink(completions: mailbox, copies: copies)
+        let onOutcomes = wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() }
+        client = provider.makeClient(copies: copies, onOutcomes: onOutcomes)
     }
 
     /// The connection hears of it later, never during this call.
@@ -45,21 +43,25 @@ final class RespCopies: @unchecked Sendable {
         present[connection.id] = nil
         next[connection.id] = nil
     }
-    func close() { mailbox.close() }
+    func close() { wakeUp.close() }
 
     private func submit() {
         isUnderWay = true
-        switch sink.submit(encoder.command, tag: 0) {
-        case .accepted: sink.flush()
+        guard let refusal = client.submit(encoder.command, tag: 0) else { return }
+        switch refusal {
         // WAIT has a time of its own.
-        case .full, .diskFull, .standstill: eventLoop.scheduleTask(in: .milliseconds(1)) { self.submit() }
-        case .stopped: eventLoop.execute { self.end(.refused) }
-        case .damaged: eventLoop.execute { self.end(.damaged) }
+        case .overloaded, .diskFull, .stalled: eventLoop.scheduleTask(in: .milliseconds(1)) { self.submit() }
+        case .ended, .damaged: eventLoop.execute { self.end(.refused(refusal)) }
         }
     }
     private func drain() {
-        mailbox.drain { _, outcome, _ in
-            if outcome == .diskFull || outcome == .standstill { submit() } else { end(outcome) }
+        // Kept for later, since nothing may be submitted while outcomes are collected. Nobody reads the reply's bytes.
+        var arrived: CommandOutcome?
+        client.collect { _, outcome in arrived = outcome }
+        guard let arrived else { return }
+        switch arrived {
+        case .refused(.diskFull), .refused(.stalled): submit()
+        default: end(arrived)
         }
     }
 

@@ -1,6 +1,7 @@
 // The agreed time, which goes on with what is ordered: a command of the front end's own has it go on where nobody sends any, so that keys expire
 // in a cluster without load, too.
 import NIOCore
+import TriremeRuntime
 
 /// What an event loop knows of the agreed time.
 struct RespClock {
@@ -37,15 +38,15 @@ extension RespLoop {
 
     /// Returns whether one is or will be under way.
     @discardableResult
-    private func tick() -> Bool {
+    func tick() -> Bool {
         guard !clock.isUnderWay else { return true }
         guard !isClosed else { return false }
         encoder.begin(.tick, count: 0)
         switch submit(tag: Self.clockTag) {
-        case .accepted:
+        case nil:
             clock.isUnderWay = true
             return true
-        case .full:
+        case .overloaded:
             planTick(inSeconds: 1)
             return true
         default:
@@ -63,17 +64,21 @@ extension RespLoop {
     }
 
     /// The reply is the agreed time in milliseconds, and a byte: whether more has expired than was removed.
-    func ticked(_ outcome: CommandOutcome, _ reply: UnsafeRawBufferPointer) {
+    /// - Returns: whether the next tick is due at once.
+    func ticked(_ reply: UnsafeRawBufferPointer?) -> Bool {
         clock.isUnderWay = false
-        guard outcome == .executed, reply.count == 9 else {
+        guard let reply, reply.count == 9 else {
             clock.time = nil
             clock.onTimeAt = nil
-            return planTick(inSeconds: 1)
+            planTick(inSeconds: 1)
+            return false
         }
         let time = UInt64(littleEndian: reply.loadUnaligned(as: UInt64.self))
         let isOnTime = clock.time.map { time < $0 + Self.stepMilliseconds } ?? false
         clock.time = time
         clock.onTimeAt = isOnTime ? eventLoop.now : nil
-        if isOnTime, reply[8] == 0 { planTick(inSeconds: Self.regularSeconds) } else { tick() }
+        guard isOnTime, reply[8] == 0 else { return true }
+        planTick(inSeconds: Self.regularSeconds)
+        return false
     }
 }

@@ -2,8 +2,9 @@
 import Glibc
 import Logging
 import NIOCore
+import TriremeRuntime
 
-/// One event loop's share of the front end. Everything but the mailbox's producing side belongs to the loop's thread.
+/// One event loop's share of the front end. It belongs to the loop's thread.
 package final class RespLoop: @unchecked Sendable {
     let eventLoop: any EventLoop
     let configuration: RespConfiguration
@@ -20,10 +21,10 @@ package final class RespLoop: @unchecked Sendable {
     @exclusivity(unchecked) var commands: UInt64 = 0
     let emptyBuffer = ByteBuffer()
 
-    @exclusivity(unchecked) private var mailbox: CompletionMailbox!
-    @exclusivity(unchecked) private var sink: (any CommandSink)!
-    @exclusivity(unchecked) private var isFlushPlanned = false
-    let provider: any CommandSinkProvider
+    private let wakeUp = RespWakeUp()
+    @exclusivity(unchecked) private var client: (any RespClient)!
+    @exclusivity(unchecked) private var isCountPlanned = false
+    let provider: any RespClientProvider
     private(set) var isClosed = false
     /// By how many copies are waited for.
     private var copies: [Int: RespCopies] = [:]
@@ -36,7 +37,7 @@ package final class RespLoop: @unchecked Sendable {
     @exclusivity(unchecked) var unreadBytes = 0
 
     package init(
-        _ eventLoop: any EventLoop, _ provider: any CommandSinkProvider, _ configuration: RespConfiguration,
+        _ eventLoop: any EventLoop, _ provider: any RespClientProvider, _ configuration: RespConfiguration,
         _ shared: RespShared, _ logger: Logger
     ) {
         self.eventLoop = eventLoop
@@ -48,11 +49,8 @@ package final class RespLoop: @unchecked Sendable {
         // INCR's amount is encoded in more bytes than it has in the protocol, where it has none.
         parser = RespParser(commandBytesMaximum: commandBytesMaximum - 16)
         encoder = KeyValueEncoder(bytesMaximum: commandBytesMaximum)
-        mailbox = CompletionMailbox { [weak self] in
-            guard let self else { return }
-            eventLoop.execute { self.drain() }
-        }
-        sink = provider.makeSink(completions: mailbox, copies: 0)
+        let onOutcomes = wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() }
+        client = provider.makeClient(copies: 0, onOutcomes: onOutcomes)
     }
 
     // MARK: Connections
@@ -83,20 +81,24 @@ package final class RespLoop: @unchecked Sendable {
     /// No more wake-ups, and nobody waits for copies from now on: the event loop is about to end. On its thread.
     package func close() {
         isClosed = true
-        mailbox.close()
+        wakeUp.close()
         for (_, waits) in copies { waits.close() }
     }
 
     // MARK: To the replica
 
-    /// Submits the command in the encoder. The replica is told once, after everything that can be read now has been.
-    func submit(tag: UInt64) -> SubmitResult {
-        if !isFlushPlanned {
-            isFlushPlanned = true
-            eventLoop.execute { self.flush() }
+    /// Submits the command in the encoder. Returns why it was not taken.
+    func submit(tag: UInt64) -> CommandOutcome.Refusal? {
+        // The shared counter is written once, after everything that can be read now has been.
+        if !isCountPlanned {
+            isCountPlanned = true
+            eventLoop.execute {
+                self.isCountPlanned = false
+                self.countCommands()
+            }
         }
         // Those who wait for room came before.
-        return waiting.mustWait ? .full : sink.submit(encoder.command, tag: tag)
+        return waiting.mustWait ? .overloaded : client.submit(encoder.command, tag: tag)
     }
 
     /// Where those wait who want so many copies.
@@ -105,12 +107,6 @@ package final class RespLoop: @unchecked Sendable {
         let waits = RespCopies(eventLoop, provider, copies: count)
         copies[count] = waits
         return waits
-    }
-
-    private func flush() {
-        isFlushPlanned = false
-        countCommands()
-        sink.flush()
     }
 
     func countCommands() {
@@ -153,17 +149,23 @@ package final class RespLoop: @unchecked Sendable {
     // MARK: From the replica
 
     private func drain() {
-        mailbox.drain { tag, outcome, reply in
-            guard tag != Self.clockTag else { return ticked(outcome, reply) }
+        var isTickDue = false
+        client.collect { tag, outcome in
+            guard tag != Self.clockTag else {
+                isTickDue = ticked(outcome.reply)
+                return
+            }
             guard let connection = connections[Int(tag >> 32)] else {
                 preconditionFailure("a completion came for a connection that is gone")
             }
-            connection.complete(UInt32(truncatingIfNeeded: tag), outcome, reply)
+            connection.complete(UInt32(truncatingIfNeeded: tag), outcome)
             if !connection.isTouched {
                 connection.isTouched = true
                 touched.append(connection)
             }
         }
+        // Only now, since nothing may be submitted while outcomes are collected.
+        if isTickDue { tick() }
         for connection in touched {
             connection.isTouched = false
             if connection.isClosed { forget(connection) } else { connection.resume() }

@@ -39,9 +39,9 @@ package final class RespServer: Sendable {
     ///   - port: 0 takes a free one; see ``port``.
     ///   - patienceMilliseconds: how long a port is waited for that another process has: a replica that was just told to end may
     ///     still answer its last clients.
-    ///   - threads: event loops, each with a sink of its own.
+    ///   - threads: event loops, each with a client of its own.
     package init(
-        host: String, port: Int, threads: Int = 1, provider: any CommandSinkProvider,
+        host: String, port: Int, threads: Int = 1, provider: any RespClientProvider,
         configuration: RespConfiguration = RespConfiguration(), logger: Logger, patienceMilliseconds: Int = 5_000
     ) async throws {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: threads)

@@ -1,0 +1,44 @@
+// What became of a command: the one type that the gateway, the library and the front ends share. Any thread.
+
+/// How a command ended.
+public enum CommandOutcome {
+    /// The reply is valid during the call that hands it out.
+    case executed(UnsafeRawBufferPointer)
+    /// It was not executed and will not be, so it is safe to submit it again.
+    case refused(Refusal)
+    /// It may have been executed, and there is no reply.
+    case unknown(Uncertainty)
+
+    /// Why a command is not executed.
+    public enum Refusal: Equatable, Sendable {
+        /// The client has no room now: too many commands are outstanding, or no buffer is free.
+        case overloaded
+        /// The replica has ended, or is about to.
+        case ended
+        /// The log has no room, since the disk is full.
+        case diskFull
+        /// Something that comes before the command is lost.
+        case damaged
+        /// Nothing is decided. The reason is `nil` once the stall is over.
+        case stalled(Standstill?)
+    }
+
+    /// Why a command that may have been executed has no reply.
+    public enum Uncertainty: Equatable, Sendable {
+        /// The replica ended before it answered.
+        case ended
+        /// The replica goes on, but a snapshot skipped the command, or nothing was decided for too long.
+        case unresolved
+        /// The command was executed, and the state machine's reply is of no use.
+        case faulty(ReplyFault)
+    }
+
+    @inlinable public var reply: UnsafeRawBufferPointer? { if case .executed(let reply) = self { reply } else { nil } }
+}
+
+/// Why an executed command has no reply. In a batch's replies, the raw value stands in place of that reply's length.
+public enum ReplyFault: UInt32, Sendable {
+    /// The state machine wrote more or fewer replies than the batch has commands.
+    case miscounted = 0xFFFF_FFF9
+    case tooLarge = 0xFFFF_FFF8
+}
