@@ -58,7 +58,10 @@ extension Network where Self: ~Copyable {
 
     /// Sends a control message to one member. `fill` writes its body.
     public mutating func send(_ kind: DatagramKind, to member: ReplicaID, _ fill: (inout WireWriter) -> Void) {
-        withUnsafeTemporaryAllocation(byteCount: Limits.controlBodyBytes, alignment: 16) { memory in
+        // On the stack: a temporary allocation of this size would come from the heap.
+        var body = InlineArray<160, UInt64>(repeating: 0)
+        withUnsafeMutableBytes(of: &body) { memory in
+            assert(memory.count == Limits.controlBodyBytes)
             var writer = WireWriter(memory, level: level)
             fill(&writer)
             send(kind, writer.bytes, to: member)

@@ -64,9 +64,13 @@ package struct BenchReplica {
                 replicasHere: replicasHere ?? configuration.members.count, logger: logger)
             let worker = clients == .threads ? try startClients(of: host, page, source) : nil
             page.isReady = true
+            var diskSlowdown: UInt64 = 0
             while page.phase != .stop {
                 if page.leaves { return leave(host) }
-                host.slowDisk(by: page.diskSlowdown)
+                if page.diskSlowdown != diskSlowdown {
+                    diskSlowdown = page.diskSlowdown
+                    host.slowDisk(by: diskSlowdown)
+                }
                 page.allocations = allocations()
                 if let failure = host.failure {
                     complain(failure)
