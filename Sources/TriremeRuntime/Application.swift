@@ -127,6 +127,8 @@ public protocol Gateway: AnyObject {
     var hasWork: Bool { get }
     /// Whether a client has made room for replies that wait: asked before the reactor sleeps.
     var hasRepliesToMove: Bool { get }
+    /// Whether a client has a command whose outcome is not in its ring yet.
+    var hasWaitingClients: Bool { get }
     /// A turn has ended: clients whose replies came in it are woken, once each.
     func turnEnded()
     /// The log takes no commands, since the disk has no room for the snapshot that would free it: clients hear so, and what waits to be
@@ -153,6 +155,7 @@ extension Gateway {
     public var batchesAwaitingCopies: Int { 0 }
     public var isFedByThreads: Bool { false }
     public var hasRepliesToMove: Bool { false }
+    public var hasWaitingClients: Bool { false }
     public func copied(_ reach: CopyReach) {}
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}

@@ -42,6 +42,36 @@ import TriremeRuntime
         #expect(replies == Array(0..<8))
     }
 
+    @Test func aClientWaitsUntilItsLastOutcomeIsInTheRing() throws {
+        let reactor = HandReactor()
+        let port = try #require(reactor.gateway.makePort(capacity: 64, replyBytes: 64))
+        reactor.turn()
+        var waits = [reactor.gateway.hasWaitingClients]
+        for command in 0..<8 as Range<UInt64> { #expect(append(command, to: port)) }
+        waits.append(reactor.gateway.hasWaitingClients)
+        let batch = try #require(reactor.take())
+        waits.append(reactor.gateway.hasWaitingClients)
+        reactor.execute(batch)
+        waits.append(reactor.gateway.hasWaitingClients)
+        _ = drain(port)
+        reactor.turn()
+        #expect(waits + [reactor.gateway.hasWaitingClients] == [false, true, true, true, false])
+    }
+
+    @Test func aReplyThatComesAfterItsTagWasGivenUpIsIgnored() throws {
+        let reactor = HandReactor()
+        var client = PortClient(port: try #require(reactor.gateway.makePort(capacity: 4)), capacity: 4)
+        defer { client.leave() }
+        reactor.turn()
+        for tag in 0..<3 as Range<UInt64> { #expect(withUnsafeBytes(of: tag) { client.submit($0, tag: tag) } == nil) }
+        client.port.abandon()
+        var unknown: [UInt64] = []
+        client.collect(limit: 1) { if case .unknown = $1 { unknown.append($0) } }
+        reactor.turn()
+        client.collect { if case .unknown = $1 { unknown.append($0) } }
+        #expect(unknown == [0, 1, 2])
+    }
+
     /// A client looks twice before each sleep, and once when its time is up.
     @Test func anEmptyBufferDoesNotWakeAClientThatWaitsForReplies() throws {
         let reactor = HandReactor()

@@ -62,7 +62,9 @@ package struct MemberChangePlan {
         if member.awaitsSuccessor, isRecorded || change.address == 0 {
             return "was replaced already, and waits for its new machine at \(place)"
         }
-        let isCatchingUp = member.isSeated && !member.isVoting && [0, member.address].contains(change.address)
+        let isCatchingUp =
+            member.isSeated && !member.isVoting && !member.isNotExecuting
+            && [0, member.address].contains(change.address)
         return member.isPresent && (isCatchingUp || (isRecorded && member.seat.since != .zero))
             ? "was replaced already, and its new machine runs at \(place)" : nil
     }

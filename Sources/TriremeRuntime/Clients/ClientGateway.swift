@@ -189,6 +189,11 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         return false
     }
 
+    public var hasWaitingClients: Bool {
+        for i in 0..<orderCount where !order[(orderHead + i) % order.count].isAnswered { return true }
+        for port in ports { if let port, !port.hasLeft, !port.overflow.isEmpty { return true } }
+        return pending != nil || hasWork || batchesAwaitingCopies > 0
+    }
     public var hasRepliesToMove: Bool {
         for port in ports { if let port, port.hasNewRoom { return true } }
         return false

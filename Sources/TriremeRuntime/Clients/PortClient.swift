@@ -7,6 +7,8 @@
 public struct PortClient {
     public let port: ClientPort
     @usableFromInline var tags: TagTable
+    /// A tag was given up. A reactor that was left behind may still answer it, so the ring is read no more.
+    @usableFromInline var hasGivenUp = false
 
     /// - Parameter capacity: commands that may be outstanding at a time.
     public init(port: ClientPort, capacity: Int) {
@@ -52,7 +54,7 @@ public struct PortClient {
     /// Takes the outcomes that have arrived, and returns how many. `body` must not use this client.
     @inlinable @inline(__always)
     public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome) -> Void) -> Int {
-        var reader = port.read(limit: min(limit, tags.count))
+        var reader = port.read(limit: hasGivenUp ? 0 : min(limit, tags.count))
         while let run = reader.next() {
             // Two loops, so that the one for replies is compiled without the other cases.
             if case .executed(let reply) = run.outcome {
@@ -73,6 +75,7 @@ public struct PortClient {
         let wanted = max(0, min(limit, tags.count))
         let count = poll(limit: wanted, body)
         guard hasEnded else { return count }
+        if count < wanted { hasGivenUp = true }
         for _ in count..<wanted { body(tags.removeFirst(), .unknown(.ended)) }
         return wanted
     }

@@ -33,12 +33,6 @@ struct ClientProgress {
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
-    /// Whether a command of this replica's clients has no outcome yet.
-    var hasWaitingClients: Bool {
-        standstill == nil
-            && (own.inFlight > 0 || gateway.pendingSince != nil || gateway.hasWork || gateway.batchesAwaitingCopies > 0)
-    }
-
     /// Before anything is sealed.
     mutating func considerStandstill() {
         guard !states.isRefusing else {

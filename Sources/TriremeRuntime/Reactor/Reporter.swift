@@ -32,7 +32,7 @@ struct Reporter {
             report.members[member].hasOtherClusterID =
                 otherAt > 0 && now < otherAt + Self.otherClusterNanoseconds && !report.members[member].isHeard
         }
-        report.idleAt = engine.hasWaitingClients ? 0 : now
+        report.idleAt = engine.gateway.hasWaitingClients ? 0 : now
         report.note(stuck: board.stuck)
         board.put(report)
         chronicle.take(report, now: now)

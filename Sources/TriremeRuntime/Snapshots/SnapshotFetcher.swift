@@ -5,20 +5,8 @@ import TriremeStorage
 import TriremeTransport
 
 struct SnapshotFetcher: ~Copyable {
-    enum Phase {
-        case idle
-        /// Asks one member after another for an offer.
-        case asking
-        /// Reads what an earlier attempt has left of the same snapshot.
-        case resuming
-        case pulling
-        /// All blocks are here: header and superblock are being written. From here on execution waits.
-        case naming
-        /// The state machine takes the state.
-        case restoring
-    }
     private let pinned = Pinned()
-    private(set) var phase = Phase.idle
+    private(set) var phase = FetchPhase.idle
     /// The snapshot that is fetched, as the donor describes it.
     private(set) var file: SnapshotFile
     /// The log is reading a block into ``memory``, or back into its own.

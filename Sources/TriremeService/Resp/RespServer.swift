@@ -101,6 +101,8 @@ package final class RespServer: Sendable {
                 }
             listener = try await Self.bind(bootstrap, host, port, patienceMilliseconds, logger)
         } catch {
+            // The replica must not wake a loop that has ended.
+            for loop in loops.values { try? await loop.eventLoop.submit { loop.close() }.get() }
             try? await group.shutdownGracefully()
             throw error
         }
