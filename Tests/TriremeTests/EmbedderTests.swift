@@ -60,17 +60,26 @@ private final class Counter: PartitionedStateMachine {
     }
 
     @Test func anOrderlyStopAnswersAClientAndRefusesItsNextCommands() async throws {
-        let cluster = TestCluster(members: 3)
-        for id in 0..<3 { try await cluster.start(id, format: true, Misbehaving()) }
-        for replica in cluster.replicas.values { _ = try await replica.submit(command) }
-        let follower = try #require(cluster.replicas.values.first { $0.status.role == .follower })
-        var client = try follower.client()
+        let cluster = TestCluster(members: 1, durability: .memory)
+        cluster.configuration.execution = .split
+        let switches = Misbehaving.Switches()
+        try await cluster.start(0, format: true, Misbehaving(switches))
+        let replica = cluster.replicas[0]!
+        var client = try replica.client()
+        try client.submit(Misbehaving.command(.block).span.bytes, tag: 0)
+        let stopping = Task { await replica.stop(within: .seconds(600)) }
+        var refusal: TriremeError.Code?
+        while refusal == nil || refusal == .overloaded {
+            try? await Task.sleep(for: .milliseconds(10))
+            do { try client.submit(command.span.bytes, tag: 0) } catch { refusal = error.code }
+        }
+        let taken = client.outstanding
+        try? await Task.sleep(for: .milliseconds(50))
+        switches.isBlocking.store(false, ordering: .relaxed)
+        await stopping.value
         var replies = 0
-        func take(_ tag: UInt64, _ outcome: Client.Outcome) { if case .reply = outcome { replies += 1 } }
-        for tag in 0..<5_000 as Range<UInt64> { client.send(command.span.bytes, tag: tag, take) }
-        await follower.stop(within: .seconds(30))
-        client.collectAll(take)
-        #expect(replies == 5_000)
+        client.collectAll { _, outcome in if case .reply = outcome { replies += 1 } }
+        #expect(refusal == .stopped && replies == taken)
     }
 
     @Test func theOldPollLogsOnceThatItDropsTags() async throws {
