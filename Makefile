@@ -21,7 +21,7 @@ COMBINED_SEEDS ?= 100
 DISTANT_SEEDS ?= 100
 DISCORDANT_SEEDS ?= 100
 # Scripts with type annotations: every new one belongs here.
-TYPED_PYTHON = Tests/names-in-docs.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
+TYPED_PYTHON = Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -177,6 +177,7 @@ lint: test-setup
 	pyflakes3 $(TYPED_PYTHON)
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
+	Tests/core-view.py
 	shellcheck --severity=warning $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	! grep -nE '\| *grep -[A-Za-z]*q' $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \

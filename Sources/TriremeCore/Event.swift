@@ -59,6 +59,10 @@ public enum Event {
     indirect case snapshotDurable(slot: UInt64, cut: Cut)
     /// The same of one that came from another replica: whatever lies up to its slot counts as known and executed.
     indirect case snapshotInstalled(slot: UInt64, cut: Cut)
+    /// Segments of the log are about to go: the promise is appended again (PROTOCOL §8 ◆).
+    case carryPromise
+    /// The same for what is to survive of a slot above the snapshot.
+    case carry(slot: UInt64)
     /// The operator asks this sequencer to let go in favour of a successor.
     case handOver(to: ReplicaID)
     /// This replica will end soon: it hands over if it orders, and avoids the next term.

@@ -19,4 +19,24 @@ public enum Fact {
     case rejectsState(Bool)
     /// Whether a replica that may have forgotten a vote may ask to be readmitted.
     case mayAskForReadmission(Bool)
+
+    /// A batch of this name exists somewhere: it will be asked for.
+    case batchExists(ReplicaID, Generation, UInt64)
+    /// Execution waits for batches of this generation.
+    case executionAwaits(ReplicaID, Generation, through: UInt64)
+    /// Execution lacks a batch of this decided slot.
+    case lacksBatch(slot: UInt64)
+    /// Batches were executed. `isCalm` says that their senders are far from their limit.
+    case executedBatches(isCalm: Bool)
+
+    /// Batches of lower slots may have left this replica's log.
+    case releasedSlots(below: UInt64)
+    /// A batch was appended again. This replica has held it since its first record.
+    case carriedBatch
+    /// The disk has lost batches whose names and digests are known. `from` is the lowest of the generation, or nil when all are back.
+    case lostBatches(ReplicaID, Generation, from: UInt64?)
+    /// The start has found damage in the log. It is told after ``ReplicaCore/finishRecovery(generation:)``.
+    case logIsDamaged
+    /// Another replica offers a snapshot of these versions, so they are in force.
+    case offeredSnapshot(Versions)
 }

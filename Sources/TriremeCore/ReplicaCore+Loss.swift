@@ -39,9 +39,8 @@ extension ReplicaCore {
 
     // MARK: Batches that the disk has lost
 
-    /// The disk has lost the content of a batch whose name and digest are known; `sequence` is the lowest such of its
-    /// generation, or nil when all are here again. No vote says any more that it is held until then (PROTOCOL §4 ◆).
-    public mutating func lost(_ lane: ReplicaID, _ generation: Generation, from sequence: UInt64?) {
+    /// No vote says that a lost batch is held, until it is back (PROTOCOL §4 ◆).
+    @usableFromInline mutating func lost(_ lane: ReplicaID, _ generation: Generation, from sequence: UInt64?) {
         lanes.setLost(lane, generation, from: sequence)
         statusDue(in: timing.coalesceNanoseconds)
         // What no status has told yet is looked at again; the rest was true when it was said.
@@ -49,7 +48,7 @@ extension ReplicaCore {
         advanceRun()
     }
     /// After ``finishRecovery(generation:)``: of the votes that the log holds those are reported whose batches are here.
-    public mutating func suspendVotes() {
+    @usableFromInline mutating func suspendVotes() {
         acceptor.runFirst = min(max(acceptor.runFirst, learner.commitIndex + 1), acceptor.nextVote)
         acceptor.runDurable = acceptor.runFirst - 1
         advanceRun()

@@ -118,16 +118,20 @@ extension ReplicaCore {
 
     /// Something that binds may be lost (PROTOCOL §9 ◆). Before ``finishRecovery(generation:)``.
     public mutating func becomeForgetful() {
+        precondition(generation == .zero, "a replica that has started may have voted already")
         recalling.mayHaveLostVows = true
     }
 
     /// The snapshot that the superblock names cannot be read. Before ``finishRecovery(generation:)``.
     public mutating func lackSnapshot() {
+        precondition(generation == .zero, "a replica that has started may have voted already")
         snapshot.isLost = true
     }
 
     /// The log is read: resumes the run of votes, so that votes that were reported stay reported.
     public mutating func finishRecovery(generation: Generation) {
+        let milestones = Milestones(self)
+        defer { milestones.check(self) }
         closeGaps()
         self.generation = generation
         election.currentBallot = acceptor.promise.epoch < epoch ? .none : acceptor.promise

@@ -8,7 +8,7 @@ public struct CoveredState {
     /// It cannot be read (PROTOCOL §9): until another one is installed this replica acts as a forgetful one, and executes nothing.
     public internal(set) var isLost = false
     /// The operator wants another member's state in the place of this one. Until that is installed nothing is executed; votes go on.
-    public var isRejected = false
+    public internal(set) var isRejected = false
 }
 
 extension ReplicaCore {
@@ -24,7 +24,7 @@ extension ReplicaCore {
     }
     /// Appends the promise again, so that its earlier record may go. It binds since its first record; this one is a copy, and
     /// what waits for the first does not wait for the copy.
-    public mutating func carryPromise(into effects: inout Effects) {
+    mutating func carryPromise(into effects: inout Effects) {
         if versions != .first { _ = append(.versions(versions), into: &effects) }
         if epochs.current.slot > 0 { _ = append(.members(epochs.current), into: &effects) }
         carryClosedStarts(into: &effects)
@@ -34,7 +34,7 @@ extension ReplicaCore {
     }
     /// Appends again what is to survive of a slot above the snapshot, so that its earlier records may go (PROTOCOL §8 ◆): its
     /// entry if the log had noted it as decided, else this replica's vote and vow. Whoever starts from a decided entry needs no vote for it.
-    public mutating func carry(slot: UInt64, into effects: inout Effects) {
+    mutating func carry(slot: UInt64, into effects: inout Effects) {
         guard slot > snapshot.slot else { return }
         if slot <= learner.noted {
             guard let entry = learner.history.entry(slot) else {
@@ -52,8 +52,6 @@ extension ReplicaCore {
             _ = append(.closed(slot: slot, ballot: acceptor.vows[slot].ballot), into: &effects)
         }
     }
-    /// The engine appended a batch again. This replica holds it since its first record.
-    public mutating func carriedBatch() { appended += 1 }
 
     /// The superblock names it durably: the core jumps to it. What was decided above its slot stays.
     mutating func installed(slot: UInt64, cut: @_addressable Cut, into effects: inout Effects) {

@@ -27,12 +27,12 @@ extension ReplicaCore {
     /// Batches were executed. Others learn it soon, since how much they may send depends on it.
     ///
     /// - Parameter isCalm: whether that is far from their limit.
-    public mutating func noteReleased(isCalm: Bool) {
+    @usableFromInline mutating func noteReleased(isCalm: Bool) {
         guard !isCalm else { return progressDue(in: timing.calmCoalesceNanoseconds) }
         statusDue(soonIn: timing.coalesceNanoseconds)
     }
 
-    /// Whether one is due. The engine then takes it with ``takeStatus()`` and multicasts it.
+    /// Whether one is due. The engine then takes it with ``writeStatus(isForAll:into:)`` and multicasts it.
     public var isStatusDue: Bool {
         recalling.isProven && (reports.dueAt <= now || (reports.tellAt <= now && gatherer == nil))
     }
@@ -53,7 +53,7 @@ extension ReplicaCore {
     }
 
     /// The status of this moment, for the tests and the explorer.
-    public mutating func takeStatus(isForAll: Bool = true) -> StatusMessage {
+    package mutating func takeStatus(isForAll: Bool = true) -> StatusMessage {
         prepareStatus(isForAll: isForAll)
         return leaving.pointee
     }

@@ -105,6 +105,7 @@ public struct ReplicaCore: ~Copyable {
         election.notePause(paused, now: self.now)
     }
 
+    /// Takes one fact. What this calls is `@usableFromInline`, so that a caller in another module can be left with its one case.
     @inline(__always)
     public mutating func note(_ fact: Fact) {
         switch fact {
@@ -120,6 +121,15 @@ public struct ReplicaCore: ~Copyable {
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .mayAskForReadmission(let isAllowed): readmission.isAllowed = isAllowed
+        case .batchExists(let lane, let generation, let sequence): noteWanted(lane, generation, sequence)
+        case .executionAwaits(let lane, let generation, let last): noteNeeded(lane, generation, through: last)
+        case .lacksBatch(let slot): considerStranded(slot: slot)
+        case .executedBatches(let isCalm): noteReleased(isCalm: isCalm)
+        case .releasedSlots(let slot): learner.oldestEntry = max(learner.oldestEntry, slot)
+        case .carriedBatch: appended += 1
+        case .lostBatches(let lane, let generation, let sequence): lost(lane, generation, from: sequence)
+        case .logIsDamaged: suspendVotes()
+        case .offeredSnapshot(let versions): awaitNote(of: versions)
         }
     }
 
@@ -147,6 +157,8 @@ public struct ReplicaCore: ~Copyable {
             tookSnapshot(slot: slot, cut: cut, into: &effects)
         case .snapshotInstalled(let slot, let cut):
             installed(slot: slot, cut: cut, into: &effects)
+        case .carryPromise: carryPromise(into: &effects)
+        case .carry(let slot): carry(slot: slot, into: &effects)
         case .handOver(let successor):
             election.calmUntil = 0
             sequencing.handOver(

@@ -223,7 +223,7 @@ extension ReplicaCore {
 
     /// Takes a ballot above all that were seen: its own promise first, durably, and only then the prepare (◆). When to do so is no
     /// question of safety: the explorer takes one at any moment.
-    public mutating func takeBallot(_ kind: Ballot.Kind? = nil, into effects: inout Effects) {
+    package mutating func takeBallot(_ kind: Ballot.Kind? = nil, into effects: inout Effects) {
         guard mayPromise, logHasRoom else { return }
         let last = max(election.currentBallot.round, acceptor.promise.round)
         guard last < .max else { return }

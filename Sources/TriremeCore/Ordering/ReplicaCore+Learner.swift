@@ -311,7 +311,7 @@ extension ReplicaCore {
     }
 
     /// The engine lacks a batch of this decided slot: if nobody keeps batches that old, this replica cannot catch up from logs.
-    public mutating func considerStranded(slot: UInt64) {
+    @usableFromInline mutating func considerStranded(slot: UInt64) {
         var ahead = false
         var isGiven = false
         for member in membership.others {
@@ -324,9 +324,6 @@ extension ReplicaCore {
         let isInVain = ahead && learner.batchWait.isOver(slot, now: now, patience: timeouts.stuck)
         learner.lackedSlot = ahead && (!isGiven || isInVain) ? slot : 0
     }
-
-    /// Batches of slots below `slot` may have left this replica's log.
-    public mutating func released(below slot: UInt64) { learner.oldestEntry = max(learner.oldestEntry, slot) }
 
     /// Most datagrams of entries that one request brings.
     private static var burst: Int { 8 }

@@ -12,12 +12,15 @@ extension ReplicaCore {
         learner.notedVersions = versions
         learner.versionsIndex = append(.versions(versions), into: &effects)
     }
-    /// Another replica has a snapshot of these versions. Whether the log says durably that they are in force: before that nothing of it may be
-    /// here, or an earlier program would take this replica for one of the first level ◆.
-    public mutating func hasNoted(_ inForce: Versions) -> Bool {
+    /// Another replica has a snapshot of these versions, which waits for their note.
+    @usableFromInline mutating func awaitNote(of inForce: Versions) {
         learner.versions.join(inForce)
         learner.isNoteAwaited = !learner.notedVersions.covers(inForce)
-        return !learner.isNoteAwaited && learner.versionsIndex <= durable
+    }
+    /// Whether the log says durably that these versions are in force. Before that no part of their snapshot may be stored, or an earlier
+    /// release would take this replica for one of the first level ◆.
+    public func hasNoted(_ inForce: Versions) -> Bool {
+        learner.notedVersions.covers(inForce) && learner.versionsIndex <= durable
     }
 
     /// What this sequencer has to propose, if all members know more than is in force. A member that is not heard holds it back: it may

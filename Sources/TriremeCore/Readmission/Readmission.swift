@@ -20,7 +20,7 @@ public struct Readmission {
         case opening
     }
     /// Whether this replica may ask; the engine decides it.
-    public var isAllowed = false
+    public internal(set) var isAllowed = false
     public internal(set) var step = Step.idle
     var attempt: UInt32 = 0
     /// Who has answered the present question, this replica included.

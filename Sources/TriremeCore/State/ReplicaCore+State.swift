@@ -3,7 +3,7 @@
 extension ReplicaCore {
     /// Writes down the whole state, or takes it back in place of the present one, of a core of the same configuration and window.
     /// Between turns only: effects are not part of it. Cost: microseconds; no allocation but for sentences.
-    public mutating func walk(_ w: inout StateWalk) {
+    package mutating func walk(_ w: inout StateWalk) {
         w.durable = durable
         w.members = width
         w.visit(&generation)
@@ -71,7 +71,7 @@ extension ReplicaCore {
             ? VoteRun(ballot: acceptor.votingBallot, first: acceptor.runFirst, last: acceptor.runDurable) : .none
     }
     /// The status of this moment under ``progress``.
-    public mutating func takeStatusByProgress() -> StatusMessage {
+    package mutating func takeStatusByProgress() -> StatusMessage {
         reports.counter = progress - 1
         return takeStatus()
     }

@@ -133,7 +133,7 @@ struct BatchCache: ~Copyable {
             cell.pointee.buffer = nil
         }
         // Without a disk that was the only copy here: whoever lacks it learns that this replica no longer has it.
-        if !isDurable { core.released(below: item.slot + 1) }
+        if !isDurable { core.note(.releasedSlots(below: item.slot + 1)) }
         drop(item.buffer, .repair, network: &network)
     }
 

@@ -51,7 +51,7 @@ struct DamageRepair {
         guard lost.count > 0 else { return }
         tally.note("log: \(lost.count) batches are damaged; \(advice(core))")
         tell(&core)
-        core.suspendVotes()
+        core.note(.logIsDamaged)
     }
 
     /// A batch's record at a stream offset was read again, and is not what was written.
@@ -68,7 +68,7 @@ struct DamageRepair {
                 + advice(core))
         guard core.snapshot.cut[batch.lane.index] < batch.position else {
             // Only others had a use for it: they learn that this replica no longer has it.
-            return core.released(below: core.snapshot.slot + 1)
+            return core.note(.releasedSlots(below: core.snapshot.slot + 1))
         }
         if lost.add(batch) { dueAt = 0 }
         tell(&core)
@@ -80,7 +80,7 @@ struct DamageRepair {
             lost.isTold = true
             return
         }
-        lost.tell { track, lowest in core.lost(track.lane, track.generation, from: lowest) }
+        lost.tell { track, lowest in core.note(.lostBatches(track.lane, track.generation, from: lowest)) }
     }
 
     // MARK: Repairing
@@ -101,7 +101,7 @@ struct DamageRepair {
         guard log.canCarry(roundedToPages(Limits.headerBytes + Int(batch.payloadBytes))) else { return false }
         pool.hold(buffer, .write)
         _ = log.append(batch, frame: pool.frame(buffer), buffer: buffer)
-        core.carriedBatch()
+        core.note(.carriedBatch)
         lost.copied(batch, index: core.appended, offset: log.lastOffset)
         attempts = 0
         dueAt = min(dueAt, now + settings.core.timing.retryNanoseconds)
@@ -122,7 +122,7 @@ struct DamageRepair {
         }
         if core.snapshot.slot != snapshotSlot {
             snapshotSlot = core.snapshot.slot
-            if lost.dropCovered(by: core.snapshot.cut) { core.released(below: core.snapshot.slot + 1) }
+            if lost.dropCovered(by: core.snapshot.cut) { core.note(.releasedSlots(below: core.snapshot.slot + 1)) }
         }
         if !lost.isTold { tell(&core) }
         let executed = core.executor.cut

@@ -71,7 +71,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         note(
             "log: \(log.recovery.damagedPlaces) places are damaged, the last in segment file \(log.geometry.file(end - 1)). "
                 + "A disk that loses data should be replaced")
-        core.suspendVotes()
+        core.note(.logIsDamaged)
     }
 
     mutating func repairDamage() {

@@ -112,7 +112,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         step(.appended(batch))
         batches.store.insert(
             StoredBatch(batch: batch, offset: offset, buffer: keeping ? buffer : nil, sealedAt: now), lanes: core.lanes)
-        if batches.store.forgotten >= core.learner.oldestEntry { core.released(below: batches.store.forgotten + 1) }
+        if batches.store.forgotten >= core.learner.oldestEntry {
+            core.note(.releasedSlots(below: batches.store.forgotten + 1))
+        }
     }
 
     /// A verified batch arrived, its buffer belongs to the engine.
@@ -195,7 +197,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         tally.counters.early += 1
         cell.pointee = EarlyBatches.Cell(batch: batch, buffer: buffer, isFull: true)
-        core.noteWanted(batch.lane, batch.generation, batch.sequence)
+        core.note(.batchExists(batch.lane, batch.generation, batch.sequence))
     }
 
     /// Those that waited for the batch before `first` follow it, as far as there is room.

@@ -105,13 +105,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 execution.cursor.lacking = execution.cursor.next
                 repair.restart(execution.cursor.lane)
             }
-            core.noteNeeded(execution.cursor.lane, execution.cursor.generation, through: execution.cursor.last)
-            core.considerStranded(slot: execution.cursor.slot)
+            core.note(
+                .executionAwaits(execution.cursor.lane, execution.cursor.generation, through: execution.cursor.last))
+            core.note(.lacksBatch(slot: execution.cursor.slot))
             return false
         }
         guard let buffer = cell.pointee.buffer else {
             // Only others have it, if anybody has.
-            if cell.pointee.isDamaged { core.considerStranded(slot: execution.cursor.slot) }
+            if cell.pointee.isDamaged { core.note(.lacksBatch(slot: execution.cursor.slot)) }
             readAhead()
             return false
         }

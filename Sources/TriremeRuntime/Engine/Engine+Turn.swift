@@ -157,7 +157,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let isRare =
                 tally.counters.executedBatches - executed <= UInt64(core.membership.width)
                 && now - turnState.executedAt > settings.core.timing.coalesceNanoseconds
-            core.noteReleased(isCalm: isRare && settings.unacknowledgedBatches >= Self.calmWindow)
+            core.note(.executedBatches(isCalm: isRare && settings.unacknowledgedBatches >= Self.calmWindow))
             turnState.executedAt = now
         }
         stages.end(.execute, work: Int(tally.counters.executedBatches - executed))

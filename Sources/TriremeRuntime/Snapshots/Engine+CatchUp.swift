@@ -75,6 +75,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 pull, to: from, now: now, mayOffer: mayOffer, width: core.membership.width, log: log, network: &network)
         default:
             guard let offer = SnapshotOffer.decode(body, members: core.membership.width) else { return }
+            core.note(.offeredSnapshot(offer.cut.versions))
             guard core.hasNoted(offer.cut.versions) else { return }
             let mayBegin = mayBeginSnapshot
             let refusal = fetcher.receive(

@@ -74,7 +74,7 @@ struct LogRetention: ~Copyable {
     /// A newer snapshot is durable, and the promise was appended again (◆): what the one before covers goes.
     func releasePrevious<Device: StorageDevice & ~Copyable>(core: inout ReplicaCore, log: inout Log<Device>) {
         guard let previous else { return }
-        core.released(below: previous.slot + 1)
+        core.note(.releasedSlots(below: previous.slot + 1))
         log.release(before: previous.boundary, after: core.appended)
     }
     /// What the last snapshot covers goes, though others may want it. Returns whether there was any such segment.
@@ -86,7 +86,7 @@ struct LogRetention: ~Copyable {
             log.segmentStart(of: previous.boundary) > log.oldestNeeded, previous.slot > gaveUp
         else { return false }
         gaveUp = previous.slot
-        core.carryPromise(into: &effects)
+        core.step(.carryPromise, into: &effects)
         appendEffects(core: core, log: &log)
         releasePrevious(core: &core, log: &log)
         return true
@@ -136,9 +136,9 @@ struct LogRetention: ~Copyable {
         guard !log.isReleasing, carryBatches(before: end, &batches, &core, &log, &tally),
             carrySlots(before: end, &core, &log), log.canCarry(Limits.pageBytes)
         else { return }
-        core.carryPromise(into: &effects)
+        core.step(.carryPromise, into: &effects)
         appendEffects(core: core, log: &log)
-        core.released(below: core.snapshot.slot + 1)
+        core.note(.releasedSlots(below: core.snapshot.slot + 1))
         if let previous { self.previous = (previous.slot, max(previous.boundary, end)) }
         log.release(before: end, after: core.appended)
     }
@@ -183,7 +183,7 @@ struct LogRetention: ~Copyable {
         else { return }
         batches.pool.hold(buffer, .write)
         _ = log.append(batch, frame: batches.pool.frame(buffer), buffer: buffer)
-        core.carriedBatch()
+        core.note(.carriedBatch)
         cell.pointee.offset = log.lastOffset
         tally.counters.carriedBatches += 1
     }
@@ -201,7 +201,7 @@ struct LogRetention: ~Copyable {
             }
             // Its records are where they are appended now, if there are any.
             slotOffsets[slot] = .max
-            core.carry(slot: slot, into: &effects)
+            core.step(.carry(slot: slot), into: &effects)
             appendEffects(core: core, log: &log)
             count += 1
         }

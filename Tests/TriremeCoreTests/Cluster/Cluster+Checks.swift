@@ -57,7 +57,7 @@ extension Cluster {
         while true {
             while let name = node.pending.first {
                 guard node.batches[name] != nil else {
-                    node.core.noteWanted(name.lane, name.generation, node.pending.last!.sequence)
+                    node.core.note(.batchExists(name.lane, name.generation, node.pending.last!.sequence))
                     return
                 }
                 node.pending.removeFirst()

@@ -152,7 +152,7 @@ extension Cluster {
             if let following = node.early.removeValue(forKey: next) { receive(following, node) }
         case .early:
             node.early[BatchName(batch)] = batch
-            node.core.noteWanted(batch.lane, batch.generation, batch.sequence)
+            node.core.note(.batchExists(batch.lane, batch.generation, batch.sequence))
         case .duplicate, .refused: break
         }
     }

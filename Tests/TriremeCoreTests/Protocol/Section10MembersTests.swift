@@ -284,7 +284,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
             log(.item(.members(members)))
         }
         #expect(replica.core.epochs.current == members && replica.core.acceptor.highestVoted == 4)
-        replica.core.carryPromise(into: &replica.effects)
+        replica.core.step(.carryPromise, into: &replica.effects)
         let carried = replica.take().items
         #expect(carried.contains(.members(members)))
         let later = Single { log in for item in carried { log(.item(item)) } }

@@ -112,7 +112,7 @@ import TriremeCore
             log(.item(.decided(first: 1, last: 1)))
         }
         #expect(replica.core.versions == Self.second)
-        replica.core.carryPromise(into: &replica.effects)
+        replica.core.step(.carryPromise, into: &replica.effects)
         let carried = replica.take().items
         #expect(carried.contains(.versions(Self.second)))
         let later = Single { log in for item in carried { log(.item(item)) } }
@@ -127,7 +127,10 @@ import TriremeCore
     // ◆ An earlier program would take the replica for one of the first level, and the snapshot for damaged.
     @Test func aSnapshotOfAnotherLevelWaitsForTheNote() {
         let replica = Single()
-        func hasNoted(_ versions: Versions) -> Bool { replica.core.hasNoted(versions) }
+        func hasNoted(_ versions: Versions) -> Bool {
+            replica.core.note(.offeredSnapshot(versions))
+            return replica.core.hasNoted(versions)
+        }
         // It may be what makes room in the log again.
         replica.core.note(.logHasRoom(false))
         #expect(hasNoted(.first) && !hasNoted(Self.second))

@@ -66,7 +66,7 @@ func b(_ round: UInt32, _ owner: Int, of named: Int...) -> Ballot {
         acceptor.prepare(b(2, 2, of: 1, 2))
         acceptor.durable()
         _ = acceptor.take()
-        acceptor.core.carryPromise(into: &acceptor.effects)
+        acceptor.core.step(.carryPromise, into: &acceptor.effects)
         let carried = acceptor.take().items
         #expect(carried == [.promise(b(2, 2, of: 1, 2)), .outstanding(outstanding([0, 1], top: b(1, 0, of: 0, 1)))])
         let later = Single(4, members: 5, q1: 4, q2: 2) { log in for item in carried { log(.item(item)) } }

@@ -170,7 +170,7 @@ private struct Watch {
         single.durable()
         single.sendPromise(ballot, from: 1)
         _ = single.turn(milliseconds: 1)
-        _ = single.core.hasNoted(Self.level)
+        single.core.note(.offeredSnapshot(Self.level))
         single.append(batch(0, 1))
         #expect(single.turn(milliseconds: 2).proposals.isEmpty)
         for member in 1...2 { tell(single, from: member, wallClock: UInt64(year) + UInt64(member)) }

@@ -231,7 +231,7 @@ import TriremeCore
         let acceptor = acceptor()
         acceptor.close(other, 1...1)
         _ = acceptor.turn()
-        acceptor.core.carry(slot: 1, into: &acceptor.effects)
+        acceptor.core.step(.carry(slot: 1), into: &acceptor.effects)
         #expect(acceptor.take().items == [.closed(slot: 1, ballot: other)])
     }
     // Whoever owned the round proposes in half 0 like anybody when it reigns no more: only a status or half 1 shows that it does.

@@ -55,21 +55,21 @@ import TriremeCore
     @Test func batchesThatNobodyGivesInTime() {
         let single = Single()
         say(single, [1, 2])
-        single.core.considerStranded(slot: 7)
+        single.core.note(.lacksBatch(slot: 7))
         let holds1 = !single.core.isStranded
         #expect(holds1)
         for _ in 0..<60 {
             single.turn(milliseconds: 10)
             say(single, [1, 2])
         }
-        single.core.considerStranded(slot: 8)
+        single.core.note(.lacksBatch(slot: 8))
         let holds2 = single.core.learner.lackedSlot == 0
         #expect(holds2)
         for _ in 0..<60 {
             single.turn(milliseconds: 10)
             say(single, [1, 2])
         }
-        single.core.considerStranded(slot: 8)
+        single.core.note(.lacksBatch(slot: 8))
         let holds3 = single.core.learner.lackedSlot == 8
         #expect(holds3)
         // It came after all, and was executed.

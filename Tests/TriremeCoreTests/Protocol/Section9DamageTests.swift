@@ -18,8 +18,8 @@ import TriremeCore
     // ◆ Its durable votes stay facts for whoever prepares; a status reports only those whose batches are here.
     @Test func aVoteForALostBatchIsReportedToCandidatesAlone() {
         let single = logged()
-        single.core.lost(ReplicaID(1), g1, from: 2)
-        single.core.suspendVotes()
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 2))
+        single.core.note(.logIsDamaged)
         let status = single.core.takeStatus()
         #expect(status.votes == VoteRun(ballot: ballot, first: 1, last: 1))
         #expect(status.received[1] == batch(1, 1).position && status.durable[1] == batch(1, 1).position)
@@ -31,20 +31,20 @@ import TriremeCore
     // ◆ What is found lost before the first status of a start is in none. Found by seed 303914 of the mixed mix.
     @Test func whatIsLostBeforeItWasToldIsNotTold() {
         let single = logged()
-        single.core.lost(ReplicaID(1), g1, from: 2)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 2))
         #expect(single.core.takeStatus().votes == VoteRun(ballot: ballot, first: 1, last: 1))
         // What was told before stays.
-        single.core.lost(ReplicaID(1), g1, from: 1)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 1))
         #expect(single.core.takeStatus().votes == VoteRun(ballot: ballot, first: 1, last: 1))
     }
     @Test func whenItIsHereAgainTheVotesAreToo() {
         let single = logged()
-        single.core.lost(ReplicaID(1), g1, from: 2)
-        single.core.suspendVotes()
-        single.core.lost(ReplicaID(1), g1, from: 3)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 2))
+        single.core.note(.logIsDamaged)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 3))
         single.turn()
         #expect(single.core.takeStatus().votes == VoteRun(ballot: ballot, first: 1, last: 2))
-        single.core.lost(ReplicaID(1), g1, from: nil)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: nil))
         single.turn()
         let status = single.core.takeStatus()
         #expect(status.votes == VoteRun(ballot: ballot, first: 1, last: 3))
@@ -55,10 +55,10 @@ import TriremeCore
         let single = Single()
         for k in 1...2 as ClosedRange<UInt64> { single.append(batch(1, k)) }
         single.durable()
-        single.core.lost(ReplicaID(1), g1, from: 1)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 1))
         single.propose(b(1, 1), slot: 1, entry(2))
         #expect(single.turn().votes == [])
-        single.core.lost(ReplicaID(1), g1, from: nil)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: nil))
         #expect(single.turn().votes == [1])
     }
     // What was reported in truth stays; what was not yet reported waits.
@@ -72,10 +72,10 @@ import TriremeCore
         single.append(batch(1, 2))
         single.propose(b(1, 1), slot: 2, entry(2))
         #expect(single.turn().votes == [2])
-        single.core.lost(ReplicaID(1), g1, from: 1)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 1))
         single.durable()
         #expect(single.core.takeStatus().votes == VoteRun(ballot: b(1, 1), first: 1, last: 1))
-        single.core.lost(ReplicaID(1), g1, from: nil)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: nil))
         #expect(single.core.takeStatus().votes == VoteRun(ballot: b(1, 1), first: 1, last: 2))
     }
     // ◆ §7: nor is a mark of a fast round told meanwhile; candidates hear of the vote, and a vow covers nothing.
@@ -91,20 +91,20 @@ import TriremeCore
         single.durable()
         let vote = Mark.vote(.fast, for: cut(batch(0, 1)))
         #expect(single.core.takeStatus().marks.mark(1, in: round) == vote)
-        single.core.lost(ReplicaID(0), g1, from: 1)
+        single.core.note(.lostBatches(ReplicaID(0), g1, from: 1))
         let marks = single.core.takeStatus().marks
         #expect(marks.mark(1, in: round).isNone && marks.mark(2, in: round) == .closed)
         single.prepare(b(2, 0))
         single.durable()
         #expect(single.promise(b(2, 0))[0].1.map(\.slot) == [1])
-        single.core.lost(ReplicaID(0), g1, from: nil)
+        single.core.note(.lostBatches(ReplicaID(0), g1, from: nil))
         #expect(single.core.takeStatus().marks.mark(1, in: round) == vote)
     }
     // A durable snapshot covers what is lost: it is held again (§4).
     @Test func aSnapshotMakesItDispensable() {
         let single = logged()
-        single.core.lost(ReplicaID(1), g1, from: 2)
-        single.core.suspendVotes()
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 2))
+        single.core.note(.logIsDamaged)
         single.send(
             .entries, from: 1,
             Packet.bytes { w in
@@ -115,7 +115,7 @@ import TriremeCore
         while single.core.nextExecution() != nil {}
         let executed = single.core.executor.cut
         single.core.step(.snapshotDurable(slot: 3, cut: executed), into: &single.effects)
-        single.core.lost(ReplicaID(1), g1, from: nil)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: nil))
         #expect(single.core.takeStatus().durable[1] == batch(1, 3).position)
         single.append(batch(1, 4))
         single.propose(ballot, slot: 4, first: 1, cut(nil, batch(1, 4)))
@@ -135,7 +135,7 @@ import TriremeCore
     // A lost batch is no lost promise: its name and digest are in the log, so nobody's memory exposes it.
     @Test func theOthersMemoryDoesNotExposeIt() {
         let single = logged(isAnswered: false)
-        single.core.lost(ReplicaID(1), g1, from: 1)
+        single.core.note(.lostBatches(ReplicaID(1), g1, from: 1))
         for member in 1...2 {
             single.memory(from: member) {
                 $0.votes = VoteRun(ballot: ballot, first: 1, last: 3)

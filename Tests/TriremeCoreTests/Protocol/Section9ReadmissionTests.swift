@@ -169,7 +169,7 @@ extension [Effect] {
         }
         #expect(restarted.core.status(of: ReplicaID(1)).pointee.commitIndex == 8)
         // A snapshot lets the log go: the note is appended again.
-        restarted.core.carryPromise(into: &restarted.effects)
+        restarted.core.step(.carryPromise, into: &restarted.effects)
         #expect(restarted.take().items.contains(.closedStarts(of: ReplicaID(1), before: g2)))
     }
     // ◆ Nobody tells what a member may have voted for whose starts it has not closed, or while it has forgotten something itself.

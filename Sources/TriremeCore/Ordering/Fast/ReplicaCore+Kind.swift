@@ -8,7 +8,7 @@ extension ReplicaCore {
     }
 
     /// Goes on sequencing in a new round of a kind: phase 1 again, which picks up what is under way. When to do so is no question of safety.
-    public mutating func openRound(_ kind: Ballot.Kind, into effects: inout Effects) {
+    package mutating func openRound(_ kind: Ballot.Kind, into effects: inout Effects) {
         guard election.role == .sequencer, election.currentBallot.kind != kind, sequencing.successor == nil, mayPromise,
             logHasRoom
         else {
