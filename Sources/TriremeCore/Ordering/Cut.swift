@@ -34,7 +34,7 @@ public struct Cut: Sendable {
     /// Takes up what a decided entry adds.
     public mutating func join(_ entry: @_addressable Entry) {
         switch entry.kind {
-        case .cut: join(entry.cut)
+        case .cut: join(entry.storage)
         case .configuration: versions.join(entry.versions)
         // Members that were not decided for the epoch after the present one have no effect ◆.
         case .members: if entry.membersEpoch == nextEpoch { epoch = max(epoch, nextEpoch) }

@@ -2,7 +2,7 @@
 
 /// What a slot decides: a cut, nothing, a configuration, which says what the cluster speaks and executes from then on, or its members.
 ///
-/// Every kind is stored in the room of one cut, so that no entry is larger. Only this file knows how.
+/// Every kind is stored in the room of one cut, so that no entry is larger. Only this file knows how the other kinds use it.
 public struct Entry: Equatable, Sendable {
     public enum Kind: UInt8, Sendable {
         case nothing = 0
@@ -12,52 +12,55 @@ public struct Entry: Equatable, Sendable {
         case members = 3
     }
     public private(set) var kind: Kind
-    /// The cut of an entry of kind `cut`. For the other kinds use ``versions`` and ``membership(at:)``.
-    ///
-    /// It is a stored property because a getter that checked the kind would copy 400 bytes for each read.
-    public private(set) var cut: Cut
+    /// The same as ``cut`` without its check, which may copy 400 bytes. The core reads it for each slot, right after testing the kind.
+    private(set) var storage: Cut
 
     public init(_ cut: Cut) {
         kind = .cut
-        self.cut = cut
-        self.cut.versions = .first
+        storage = cut
+        storage.versions = .first
     }
     public init(_ versions: Versions) {
         kind = .configuration
-        cut = Cut()
-        cut.versions = versions
+        storage = Cut()
+        storage.versions = versions
     }
     /// Each seat takes the place of a lane's position, with its address as the sequence number.
     public init(_ membership: Membership) {
         kind = .members
-        cut = Cut(epoch: membership.epoch)
+        storage = Cut(epoch: membership.epoch)
         for member in 0..<Limits.members {
             let seat = membership.seats[member]
-            cut[member] = Position(seat.since, UInt64(seat.address), digest: 0)
+            storage[member] = Position(seat.since, UInt64(seat.address), digest: 0)
         }
     }
     public init() {
         kind = .nothing
-        cut = Cut()
+        storage = Cut()
     }
     public static var nothing: Entry { Entry() }
 
+    /// What an entry of kind `cut` orders.
+    public var cut: Cut {
+        precondition(kind == .cut)
+        return storage
+    }
     /// The versions that an entry of kind `configuration` puts in force.
     public var versions: Versions {
         precondition(kind == .configuration)
-        return cut.versions
+        return storage.versions
     }
     /// The epoch that an entry of kind `members` begins.
     public var membersEpoch: UInt32 {
         precondition(kind == .members)
-        return cut.epoch
+        return storage.epoch
     }
     /// The members that an entry of kind `members` names, when `slot` has decided it.
     public func membership(at slot: UInt64) -> Membership {
         var membership = Membership(epoch: membersEpoch, slot: slot)
         for member in 0..<Limits.members {
             membership.seats[member] = Seat(
-                since: cut[member].generation, address: UInt32(truncatingIfNeeded: cut[member].sequence))
+                since: storage[member].generation, address: UInt32(truncatingIfNeeded: storage[member].sequence))
         }
         return membership
     }
@@ -65,7 +68,7 @@ public struct Entry: Equatable, Sendable {
     /// Takes up what another entry orders: a cut joins, nothing adds nothing.
     mutating func join(_ other: @_addressable Entry) {
         guard other.kind == .cut else { return }
-        if kind == .cut { cut.join(other.cut) } else { self = other }
+        if kind == .cut { storage.join(other.storage) } else { self = other }
     }
 
     /// Tells entries of one slot apart: 62 bits over everything that makes them equal (PROTOCOL §2: digests included). The same at
@@ -76,15 +79,15 @@ public struct Entry: Equatable, Sendable {
             h = (h ^ word) &* 0xFF51_AFD7_ED55_8CCD
             h ^= h >> 32
         }
-        if kind == .configuration { mix(UInt64(cut.versions.machine) << 8 | UInt64(cut.versions.level)) }
+        if kind == .configuration { mix(UInt64(storage.versions.machine) << 8 | UInt64(storage.versions.level)) }
         guard kind == .cut || kind == .members else { return h >> 2 }
-        mix(cut.timestamp)
-        mix(UInt64(cut.epoch))
-        for lane in 0..<Limits.members where !cut[lane].isEmpty || kind == .members {
+        mix(storage.timestamp)
+        mix(UInt64(storage.epoch))
+        for lane in 0..<Limits.members where !storage[lane].isEmpty || kind == .members {
             mix(UInt64(lane))
-            mix(cut[lane].generation.rawValue)
-            mix(cut[lane].sequence)
-            mix(cut[lane].digest)
+            mix(storage[lane].generation.rawValue)
+            mix(storage[lane].sequence)
+            mix(storage[lane].digest)
         }
         mix(0)
         return h >> 2
@@ -103,27 +106,27 @@ extension Entry {
     }
 
     @_addressableSelf func pack(into cells: UnsafeMutablePointer<Position>, width: Int) -> Header {
-        if kind == .cut || kind == .members { for lane in 0..<width { cells[lane] = cut[lane] } }
+        if kind == .cut || kind == .members { for lane in 0..<width { cells[lane] = storage[lane] } }
         return Header(
-            timestamp: cut.timestamp, epoch: cut.epoch, kind: kind, level: cut.versions.level,
-            machine: cut.versions.machine)
+            timestamp: storage.timestamp, epoch: storage.epoch, kind: kind, level: storage.versions.level,
+            machine: storage.versions.machine)
     }
     init(unpacking header: Header, cells: UnsafePointer<Position>, width: Int) {
         kind = header.kind
-        cut = Cut(epoch: header.epoch)
-        cut.timestamp = header.timestamp
-        cut.versions = Versions(level: header.level, machine: header.machine)
-        if kind == .cut || kind == .members { for lane in 0..<width { cut[lane] = cells[lane] } }
+        storage = Cut(epoch: header.epoch)
+        storage.timestamp = header.timestamp
+        storage.versions = Versions(level: header.level, machine: header.machine)
+        if kind == .cut || kind == .members { for lane in 0..<width { storage[lane] = cells[lane] } }
     }
 }
 
 extension Entry {
     mutating func walk(_ w: inout StateWalk) {
         w.visit(&kind)
-        if kind != .cut, kind != .members, w.isReading { cut = Cut() }
+        if kind != .cut, kind != .members, w.isReading { storage = Cut() }
         switch kind {
-        case .cut, .members: w.visit(&cut)
-        case .configuration: w.visit(&cut.versions)
+        case .cut, .members: w.visit(&storage)
+        case .configuration: w.visit(&storage.versions)
         case .nothing: break
         }
     }

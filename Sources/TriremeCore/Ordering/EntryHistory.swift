@@ -46,12 +46,12 @@ public struct EntryHistory: ~Copyable {
     /// Whether a slot is known to have decided this.
     func holds(_ slot: UInt64, _ entry: @_addressable Entry) -> Bool {
         guard let cells = positions(slot) else { return self.entry(slot) == entry }
-        guard entry.kind == .cut, entry.cut.timestamp == heads[slot].entry.timestamp,
-            entry.cut.epoch == heads[slot].entry.epoch
+        guard entry.kind == .cut, entry.storage.timestamp == heads[slot].entry.timestamp,
+            entry.storage.epoch == heads[slot].entry.epoch
         else {
             return false
         }
-        for lane in 0..<laneCapacity where entry.cut[lane] != cells[lane] { return false }
+        for lane in 0..<laneCapacity where entry.storage[lane] != cells[lane] { return false }
         return true
     }
     /// How far a slot's cut goes in each lane; `nil` where the slot decided none, or is forgotten.

@@ -161,7 +161,7 @@ extension ReplicaCore {
         {
             openRun(proposal)
         }
-        if proposal.entry.kind == .cut { want(proposal.entry.cut) }
+        if proposal.entry.kind == .cut { want(proposal.entry.storage) }
     }
 
     /// Starts to vote in a higher ballot: from the first slot that it proposed, but for no slot known to be decided.
@@ -190,7 +190,7 @@ extension ReplicaCore {
         guard isProposed(slot, in: acceptor.votingBallot), acceptor.proposals[slot].entry.kind == .cut else {
             return false
         }
-        let position = acceptor.proposals[slot].entry.cut[lane.index]
+        let position = acceptor.proposals[slot].entry.storage[lane.index]
         return position.generation == generation && sequence <= position.sequence
     }
 
@@ -246,9 +246,9 @@ extension ReplicaCore {
         // Nobody else relies on what one member alone holds.
         guard entry.kind == .cut, !membership.isAlone else { return .held }
         guard slot > learner.commitIndex else {
-            return lanes.possesses(entry.cut, snapshot: snapshot.cut, passed: snapshot.cut)
+            return lanes.possesses(entry.storage, snapshot: snapshot.cut, passed: snapshot.cut)
         }
-        return lanes.possesses(entry.cut, snapshot: snapshot.cut, passed: learner.committed)
+        return lanes.possesses(entry.storage, snapshot: snapshot.cut, passed: learner.committed)
     }
 
     /// Appends a vote. It raises the promise (PROTOCOL §4); the vote's record says so, no further one is needed.

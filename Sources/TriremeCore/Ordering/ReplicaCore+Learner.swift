@@ -161,7 +161,7 @@ extension ReplicaCore {
         joinDecided(entry, at: slot)
         if isEpochOver { leaveOffice() }
         if entry.kind == .cut {
-            want(entry.cut)
+            want(entry.storage)
             compare(slot)
             compareOwnLane()
         }

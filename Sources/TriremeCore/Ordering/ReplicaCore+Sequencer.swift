@@ -94,7 +94,7 @@ extension ReplicaCore {
         let slot = sequencing.nextSlot
         let proposal = Propose(ballot: election.currentBallot, slot: slot, first: sequencing.firstSlot, entry: entry)
         effects.add(.immediate(.propose(proposal), .all))
-        if entry.kind == .cut { sequencing.lastCut.join(entry.cut) }
+        if entry.kind == .cut { sequencing.lastCut.join(entry.storage) }
         if endsEpoch(entry) { sequencing.lastSlot = slot }
         sequencing.nextSlot = slot + 1
         keep(proposal)

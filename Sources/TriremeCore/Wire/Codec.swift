@@ -45,9 +45,9 @@ public struct WireWriter: ~Copyable {
             put(entry.versions)
         case .members: put(entry.membership(at: 0), members: members)
         case .cut:
-            put(entry.cut.timestamp)
-            put(entry.cut.epoch)
-            for lane in 0..<members { put(entry.cut[lane]) }
+            put(entry.storage.timestamp)
+            put(entry.storage.epoch)
+            for lane in 0..<members { put(entry.storage[lane]) }
         }
     }
     /// Programs of lower levels cannot read what follows.
@@ -132,7 +132,7 @@ public struct WireReader: ~Copyable, ~Escapable {
         return position
     }
     /// The cut of a snapshot, which is written as an entry. Zeros, where there is no snapshot, give the empty cut.
-    public mutating func takeCut(members: Int) -> Cut { takeEntry(members: members).cut }
+    public mutating func takeCut(members: Int) -> Cut { takeEntry(members: members).storage }
     public mutating func takeEntry(members: Int) -> Entry {
         switch Entry.Kind(rawValue: take()) {
         case .nothing: return .nothing

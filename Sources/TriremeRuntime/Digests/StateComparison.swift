@@ -41,6 +41,8 @@ package struct StateComparison {
     }
 
     private let me: Int
+    /// The members of the membership, whose majority outvotes.
+    private let voters: MemberSet
     private var members: [Member]
     /// This replica's state against that of a majority which agrees. A difference stays until the state is replaced.
     package private(set) var verdict = Comparison()
@@ -48,9 +50,10 @@ package struct StateComparison {
     package private(set) var majority = MemberSet()
 
     /// - Parameter divergedSlot: where an earlier incarnation was outvoted; 0: none was. Its verdict holds until a majority agrees with this one.
-    package init(members count: Int, me: ReplicaID, start: Generation, divergedSlot: UInt64 = 0) {
+    package init(members voters: MemberSet, me: ReplicaID, start: Generation, divergedSlot: UInt64 = 0) {
         self.me = me.index
-        members = Array(repeating: Member(), count: count)
+        self.voters = voters
+        members = Array(repeating: Member(), count: voters.members.last! + 1)
         members[me.index].start = start
         verdict.firstUnequalSlot = divergedSlot
     }
@@ -116,14 +119,13 @@ package struct StateComparison {
             digests[member] = members[member].history.digest(at: slot)
             if member != me, let digest = digests[member] { members[member].note(isEqual: digest == own, at: slot) }
         }
-        // A majority has one of the first half of the members in it.
-        for first in 0...members.count / 2 where first < members.count && digests[first] != nil {
+        for first in voters where digests[first.index] != nil {
             var alike = MemberSet()
-            for member in members.indices where digests[member] == digests[first] { alike.insert(ReplicaID(member)) }
-            guard alike.count > members.count / 2 else { continue }
+            for member in voters where digests[member.index] == digests[first.index] { alike.insert(member) }
+            guard alike.count > voters.count / 2 else { continue }
             guard !alike.contains(ReplicaID(me)) else { return agree(at: slot) }
             let votes = members.indices.count { alike.contains(ReplicaID($0)) && !members[$0].isCopy }
-            if votes > members.count / 2 { lose(to: alike, at: slot) }
+            if votes > voters.count / 2 { lose(to: alike, at: slot) }
             return
         }
     }

@@ -20,12 +20,12 @@ struct StateWatch {
     private var ofSnapshot: UInt64?
 
     /// - Parameter divergedSlot: as the superblock has it.
-    init(_ application: any Application, settings: EngineSettings, divergedSlot: UInt64) {
+    init(_ application: any Application, settings: EngineSettings, members: MemberSet, divergedSlot: UInt64) {
         self.application = application
         self.settings = settings
         notedSlot = divergedSlot
         comparison = StateComparison(
-            members: settings.core.members, me: settings.core.me, start: settings.generation,
+            members: members, me: settings.core.me, start: settings.generation,
             divergedSlot: settings.refusesWhenDiverged ? divergedSlot : 0)
         pending.reserveCapacity(16)
     }

@@ -85,7 +85,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         server = SnapshotServer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
-        states = StateWatch(application, settings: settings, divergedSlot: log.divergedSlot)
+        states = StateWatch(
+            application, settings: settings, members: core.membership.all, divergedSlot: log.divergedSlot)
         tally.notices = recovered.notices
         self.log = log
         self.network = network

@@ -8,7 +8,7 @@ struct LogPace {
     private static var packedNanoseconds: UInt64 { 10_000_000 }
     private static var packingNanoseconds: UInt64 { 60_000_000_000 }
 
-    var writes: WritePace
+    var writes = WritePace()
     private let me: Int
     private var packsUntil: UInt64 = 0
     /// The most segments that the operator was told to give the log.
@@ -16,7 +16,6 @@ struct LogPace {
 
     init(_ settings: EngineSettings) {
         me = settings.core.me.index
-        writes = WritePace(members: settings.core.members)
     }
 
     /// Where the log is small, batches are filled before they are sealed: a record takes whole pages, however little it holds, so the log
@@ -34,7 +33,7 @@ struct LogPace {
     ) {
         writes.turn(
             now: now, free: log.freeBytes, blocksLeft: blocks - min(blocks, log.snapshotBlocks.durable),
-            end: log.endOffset)
+            end: log.endOffset, members: core.membership.all.count)
         if core.reports.limitsRelease { release(store: store, core: &core) }
         guard writes.isBinding(now: now) else { return }
         let segment = UInt64(log.geometry.segmentBytes)

@@ -332,7 +332,7 @@ struct SnapshotTaker {
     ) {
         if tally.counters.turns % 16 == 0, isLogSmall(log) { pace.pack(now: now) }
         guard inFlight != nil else {
-            pace.writes.rest(now: now, end: log.endOffset)
+            pace.writes.rest(now: now, end: log.endOffset, members: core.membership.all.count)
             core.note(.limitsRelease(false))
             return
         }

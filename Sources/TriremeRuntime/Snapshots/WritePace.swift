@@ -6,10 +6,11 @@ public struct WritePace: Sendable {
     /// a fast disk was held to four batches a turn, however much of the log was free.
     private static let fullBudget = ShareBudget(burstBytes: 256 << 10, burstNanoseconds: 4_000_000)
 
-    private let members: UInt64
     /// How long the disk takes for a block of the snapshot; 0: not known yet.
     private var blockNanoseconds: UInt64 = 0
     private var bytesPerSecond: UInt64 = .max
+    /// This replica's share of it.
+    private var ownBytesPerSecond: UInt64 = .max
     /// What all replicas together may append here, and what this one may, however much the others do.
     private var all = fullBudget
     private var own = fullBudget
@@ -23,7 +24,7 @@ public struct WritePace: Sendable {
     private var growth: UInt64 = 0
     private var growthSince: (at: UInt64, end: UInt64)?
 
-    public init(members: Int) { self.members = UInt64(members) }
+    public init() {}
 
     /// A block of the snapshot is durable; it kept the disk for so long.
     public mutating func tookBlock(nanoseconds: UInt64) {
@@ -32,11 +33,11 @@ public struct WritePace: Sendable {
     }
 
     /// No snapshot is being written: the log may grow as it likes.
-    public mutating func rest(now: UInt64, end: UInt64) {
+    public mutating func rest(now: UInt64, end: UInt64, members: Int) {
         self.end = end
         boundAt = nil
         measureGrowth(now: now, end: end)
-        refill(bytesPerSecond: .max, now: now)
+        refill(bytesPerSecond: .max, members: members, now: now)
     }
 
     /// Once a turn while a snapshot is written.
@@ -45,19 +46,21 @@ public struct WritePace: Sendable {
     ///   - free: bytes that may be appended before the log is full.
     ///   - blocksLeft: of the snapshot, as far as that is known.
     ///   - end: where the log ends.
-    public mutating func turn(now: UInt64, free: UInt64, blocksLeft: UInt64, end: UInt64) {
+    ///   - members: how many share the pace.
+    public mutating func turn(now: UInt64, free: UInt64, blocksLeft: UInt64, end: UInt64, members: Int) {
         let milliseconds = blocksLeft * blockNanoseconds / 1_000_000
         // A quarter stays for a disk that gets slower meanwhile.
-        refill(bytesPerSecond: milliseconds == 0 ? .max : free * 750 / milliseconds, now: now)
+        refill(bytesPerSecond: milliseconds == 0 ? .max : free * 750 / milliseconds, members: members, now: now)
         all.spend(end - min(end, self.end))
         self.end = end
         if !isBinding(now: now) { measureGrowth(now: now, end: end) }
     }
-    private mutating func refill(bytesPerSecond: UInt64, now: UInt64) {
+    private mutating func refill(bytesPerSecond: UInt64, members: Int, now: UInt64) {
         self.bytesPerSecond = bytesPerSecond
+        ownBytesPerSecond = bytesPerSecond / UInt64(members)
         turnAt = now
         all.refill(bytesPerSecond: bytesPerSecond, now: now)
-        own.refill(bytesPerSecond: bytesPerSecond / members, now: now)
+        own.refill(bytesPerSecond: ownBytesPerSecond, now: now)
         released.refill(bytesPerSecond: bytesPerSecond, now: now)
     }
 
@@ -68,7 +71,7 @@ public struct WritePace: Sendable {
         turnAt
             + min(
                 all.wait(for: 0, bytesPerSecond: bytesPerSecond),
-                own.wait(for: 0, bytesPerSecond: bytesPerSecond / members))
+                own.wait(for: 0, bytesPerSecond: ownBytesPerSecond))
     }
     /// This replica has appended a batch of its own clients.
     public mutating func took(ownBytes: Int) { own.spend(UInt64(ownBytes)) }

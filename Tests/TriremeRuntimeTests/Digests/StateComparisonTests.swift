@@ -9,7 +9,7 @@ private struct Members {
 
     init(_ count: Int) {
         all = (0..<count).map {
-            StateComparison(members: count, me: ReplicaID($0), start: Generation(epoch: 1, counter: 1))
+            StateComparison(members: .first(count), me: ReplicaID($0), start: Generation(epoch: 1, counter: 1))
         }
     }
     /// Each member that has a value computes it after the slot; then all tell each other.
@@ -66,7 +66,7 @@ private struct Members {
         members.checkpoint(10, [1, 9, nil])
         members.all[2].replaceOwnState()
         members.checkpoint(20, [2, 8, 8])
-        members.all[1] = StateComparison(members: 3, me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
+        members.all[1] = StateComparison(members: .first(3), me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
         members.checkpoint(25, [3, 7, 7])
         #expect(members.outvoted.isEmpty)
         // The operator settles it, and the next difference is judged as usual.
@@ -90,7 +90,7 @@ private struct Members {
     @Test func anEarlierIncarnationsVerdictHoldsUntilAMajorityAgreesAtOrAfterItsSlot() {
         var members = Members(3)
         members.all[2] = StateComparison(
-            members: 3, me: ReplicaID(2), start: Generation(epoch: 1, counter: 2), divergedSlot: 20)
+            members: .first(3), me: ReplicaID(2), start: Generation(epoch: 1, counter: 2), divergedSlot: 20)
         members.checkpoint(10, [1, 1, 1])
         #expect(members.outvoted == [2])
         members.checkpoint(20, [2, nil, 2])
@@ -101,7 +101,7 @@ private struct Members {
         var members = Members(3)
         members.checkpoint(10, [nil, nil, 9])
         let old = members.all[2].digests
-        members.all[2] = StateComparison(members: 3, me: ReplicaID(2), start: Generation(epoch: 1, counter: 2))
+        members.all[2] = StateComparison(members: .first(3), me: ReplicaID(2), start: Generation(epoch: 1, counter: 2))
         members.checkpoint(10, [nil, nil, 1])
         members.all[0].take(old, from: ReplicaID(2))
         members.checkpoint(10, [1, nil, nil])

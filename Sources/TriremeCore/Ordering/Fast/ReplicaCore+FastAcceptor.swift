@@ -133,7 +133,7 @@ extension ReplicaCore {
     func awaitsForFastVote(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) -> Bool {
         func covers(_ entry: @_addressable Entry) -> Bool {
             guard entry.kind == .cut else { return false }
-            let position = entry.cut[lane.index]
+            let position = entry.storage[lane.index]
             return position.generation == generation && sequence <= position.sequence
         }
         let last = min(fast.highest, learner.commitIndex + UInt64(Limits.fastWindowSlots))

@@ -80,7 +80,7 @@ extension ReplicaCore {
         fast.isInUse = true
         sawSlot(slot)
         guard slot > learner.commitIndex, slot <= learner.commitIndex + UInt64(Limits.fastWindowSlots) else { return }
-        if fast.proposals.keep(slot, election.currentBallot, entry), entry.kind == .cut { want(entry.cut) }
+        if fast.proposals.keep(slot, election.currentBallot, entry), entry.kind == .cut { want(entry.storage) }
     }
 
     /// A slot of the present fast round is in use.
