@@ -13,6 +13,8 @@ public struct Loss {
     /// The last place that the operator was told of.
     private var told: (generation: Generation, sequence: UInt64) = (.zero, 0)
     var isQuorumLossTold = false
+    /// The way back to voting, where this replica may have lost a promise or a vote.
+    var readmission = ReadmissionPolicy()
 
     /// Whether this is the first time for that batch.
     mutating func tells(_ generation: Generation, _ sequence: UInt64) -> Bool {

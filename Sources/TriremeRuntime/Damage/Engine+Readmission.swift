@@ -13,12 +13,12 @@ struct ReadmissionPolicy {
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The operator's word that this replica may take part again although its disk has forgotten something twice.
-    public mutating func allowReadmission() { readmission.isAsked = true }
+    public mutating func allowReadmission() { loss.readmission.isAsked = true }
 
     /// The others remember more than this replica has: it is made durable that it observes, and told.
     mutating func takeExposure() {
-        guard let exposure = core.recalling.exposure, exposure != readmission.handledExposure else { return }
-        readmission.handledExposure = exposure
+        guard let exposure = core.recalling.exposure, exposure != loss.readmission.handledExposure else { return }
+        loss.readmission.handledExposure = exposure
         note(exposure.sentence)
         if let used = exposure.usedGeneration, log.isForgetful, used <= log.generation {
             // The superblock says all of it already.
@@ -29,7 +29,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
     /// The superblock says it. A start whose number was used before ends; the next one has a new number, and observes.
     mutating func forgetfulBecameDurable() {
-        guard let exposure = readmission.handledExposure, exposure.usedGeneration != nil else { return }
+        guard let exposure = loss.readmission.handledExposure, exposure.usedGeneration != nil else { return }
         failure = EngineFailure(exposure.sentence)
     }
 
@@ -37,22 +37,22 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard core.recalling.mayHaveLostVows, let time = core.clock.time else { return }
         let seconds = time / 1_000_000
         core.note(.mayAskForReadmission(mayAskForReadmission(seconds)))
-        guard core.readmission.step == .recorded, !readmission.isWritten else { return }
+        guard core.readmission.step == .recorded, !loss.readmission.isWritten else { return }
         guard log.isForgetful else { return becameWhole() }
-        readmission.isWritten = true
+        loss.readmission.isWritten = true
         log.becomeWhole(at: UInt32(clamping: seconds))
     }
 
     private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
         // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
         guard core.versions.level >= Versions.readmissionLevel, retention.damagedBefore == nil else { return false }
-        if readmission.isAsked { return true }
+        if loss.readmission.isAsked { return true }
         // A note from far in the future was made by a wrong clock.
         let since = UInt64(log.readmittedAt)
         let isEarly = since > 0 && max(seconds, since) - min(seconds, since) < settings.readmissionPauseSeconds
         if settings.readmits, !isEarly { return true }
-        if !readmission.isToldToWait {
-            readmission.isToldToWait = true
+        if !loss.readmission.isToldToWait {
+            loss.readmission.isToldToWait = true
             note(
                 (isEarly
                     ? "this replica's disk has forgotten something for the second time within a day. Check the disk (smartctl, dmesg)"
@@ -64,7 +64,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// The superblock says so, or there is none.
     mutating func becameWhole() {
-        readmission = ReadmissionPolicy()
+        loss.readmission = ReadmissionPolicy()
         step(.readmitted)
         tally.counters.readmissions += 1
         note(

@@ -10,6 +10,7 @@ struct StateWatch {
     private let settings: EngineSettings
     private var schedule = DigestSchedule()
     private(set) var comparison: StateComparison
+    private(set) var resync = Resync()
     /// Digests that other threads compute, oldest first.
     private var pending: [(slot: UInt64, purpose: Purpose)] = []
     private var dueAt: UInt64 = 0
@@ -115,5 +116,19 @@ struct StateWatch {
             digests.encode(into: &writer)
             network.multicast(.digests, writer.bytes)
         }
+    }
+
+    // MARK: Taking another member's state
+
+    /// Returns the members whose snapshots will do: `donor`, or else the majority that has outvoted this replica.
+    mutating func beginResync(from donor: ReplicaID?, stateBytes: UInt64, now: UInt64, core: inout ReplicaCore)
+        -> MemberSet
+    {
+        let donors = donor.map { MemberSet([$0.index]) } ?? comparison.majority
+        resync.begin(donors: donors, stateBytes: stateBytes, now: now, core: &core)
+        return donors
+    }
+    mutating func followResync(now: UInt64, fetched: UInt64?, core: inout ReplicaCore, tally: inout Tally) {
+        if let line = resync.turn(now: now, fetched: fetched, comparison: comparison, core: &core) { tally.note(line) }
     }
 }

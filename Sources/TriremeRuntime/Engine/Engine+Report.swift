@@ -73,7 +73,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.timeOffsetMicroseconds = core.clock.time.map { Int64(clamping: $0) - Int64(core.now / 1_000) }
         report.knowsMajority = isOutvoted
         report.isRefusing = states.isRefusing
-        report.resyncs = resync.counts
+        report.resyncs = states.resync.counts
         if executedSlot >= reporting.target {
             reporting.target = decided
             reporting.targetMetAt = now
@@ -82,7 +82,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         snapshots.fill(&report, core: core)
         // One in memory is no news.
         report.snapshotBytes = log.device.isDurable ? log.snapshotDescription?.lengthBytes ?? 0 : 0
-        (report.progressBytes, report.progressTotalBytes) = fetcher.progress(log)
+        (report.progressBytes, report.progressTotalBytes) = transfer.fetcher.progress(log)
         report.electionCause = core.election.suspicions > reporting.toldSuspicions ? core.election.cause : .handOver
         if core.sequencer != nil { reporting.toldSuspicions = core.election.suspicions }
         report.readiness = readiness(knowsSequencer: report.sequencer != nil)
@@ -138,7 +138,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Whether this replica's votes will count again without an operator's word.
     private var expectsReadmission: Bool {
-        guard core.recalling.mayHaveLostVows, settings.readmits, !readmission.isToldToWait, !core.bindsAlone else {
+        guard core.recalling.mayHaveLostVows, settings.readmits, !loss.readmission.isToldToWait, !core.bindsAlone else {
             return false
         }
         return core.membership.all.allSatisfy {
@@ -150,12 +150,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private func readiness(knowsSequencer: Bool) -> Readiness {
         if loss.isStopped { return .damaged }
         if !core.recalling.isProven { return .recalling }
-        if states.isRefusing { return resync.donors == nil ? .diverged : .needsSnapshot }
+        if states.isRefusing { return states.resync.donors == nil ? .diverged : .needsSnapshot }
         if let standstill { return Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
         if progress.diskIsFull { return .diskFull }
         if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
-        if core.isStranded || fetcher.isActive { return .needsSnapshot }
+        if core.isStranded || transfer.fetcher.isActive { return .needsSnapshot }
         if !knowsSequencer { return .noSequencer }
         if now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready

@@ -49,17 +49,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         takeExposure()
         considerReadmission()
         if failure == nil { states.turn(now: now, slot: wholeSlot, core: core, log: &log, network: &network) }
-        if resync.donors != nil {
-            let fetched = fetcher.holdsExecution ? nil : fetcher.progress(log).0
-            if let line = resync.turn(now: now, fetched: fetched, comparison: states.comparison, core: &core) {
-                note(line)
-            }
+        if states.resync.donors != nil {
+            let fetched = transfer.fetcher.holdsExecution ? nil : transfer.fetcher.progress(log).0
+            states.followResync(now: now, fetched: fetched, core: &core, tally: &tally)
         }
         vouch()
         rounds.turnDueAt = roundDue
         let hasSnapshotWork =
             snapshots.isWanted || snapshots.isTaking || log.isWritingSnapshot || retention.isCarrying
-            || fetcher.phase != .idle || server.isActive
+            || transfer.hasWork
         let hasLostSomething =
             damage.hasWork || loss.isStopped || core.snapshot.isLost
             || core.recalling.mayHaveLostVows

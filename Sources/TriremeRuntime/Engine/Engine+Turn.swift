@@ -140,7 +140,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private mutating func order() {
-        core.endTurn(into: &effects, isLogBusy: log.isBusy)
+        outbox.collectEndOfTurn(from: &core, isLogBusy: log.isBusy)
         carryOut()
         stages.end(.order, work: Int(core.learner.commitIndex - turnState.countedSlots))
         turnState.countedSlots = core.learner.commitIndex

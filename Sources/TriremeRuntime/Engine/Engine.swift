@@ -19,7 +19,6 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var now: UInt64 = 0
     var turnState: TurnState
     var rounds = Rounds()
-    var effects = Effects()
     var outbox: Outbox
     var execution = Execution()
     var progress = ClientProgress()
@@ -34,16 +33,13 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     // Damage.
     var damage: DamageRepair
     public internal(set) var loss = Loss()
-    var readmission = ReadmissionPolicy()
     var scrubber: DiskScrubber
     var states: StateWatch
-    var resync = Resync()
 
     // Snapshots.
     var snapshots: SnapshotTaker
     var retention: LogRetention
-    var fetcher: SnapshotFetcher
-    var server: SnapshotServer
+    var transfer: SnapshotTransfer
 
     /// Opens an engine: reads its log, and restores the state machine from the snapshot. Nothing is sent before ``start()``.
     ///
@@ -81,8 +77,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         core = recovered.core
         // The log remembers it, whatever the caller says (PROTOCOL §9 ◆).
         if log.isForgetful, !core.membership.isAlone { core.becomeForgetful() }
-        fetcher = SnapshotFetcher(settings: settings, blockBytes: log.snapshotBlockBytes)
-        server = SnapshotServer(settings: settings, blockBytes: log.snapshotBlockBytes)
+        transfer = SnapshotTransfer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
         states = StateWatch(
@@ -150,8 +145,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     /// The operator's word that this replica takes the state of `donor`; without one, that of the majority which has outvoted it.
     public mutating func beginResync(from donor: ReplicaID?) {
-        let donors = donor.map { MemberSet([$0.index]) } ?? states.comparison.majority
-        resync.begin(donors: donors, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)
+        let donors = states.beginResync(
+            from: donor, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)
         // A sequencer that executes nothing would soon order nothing.
         if let successor = donors.members.first { step(.handOver(to: ReplicaID(successor))) }
     }
@@ -159,22 +154,12 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     // MARK: The core's effects
 
     public mutating func step(_ event: Event) {
-        core.step(event, into: &effects)
+        outbox.collect(event, from: &core)
         carryOut()
     }
 
     mutating func carryOut() {
-        for i in 0..<effects.count {
-            switch effects[i] {
-            case .append(let item): retention.append(item, core: core, log: &log)
-            case .immediate(let message, let destination):
-                outbox.send(message, to: destination, core: core, network: &network, counters: &tally.counters)
-            case .afterDurable(let index, let message, let destination):
-                outbox.hold(message, to: destination, until: index)
-            }
-        }
-        effects.removeAll()
-        if outbox.isHolding { outbox.release(core: core, network: &network, counters: &tally.counters) }
+        outbox.carryOut(core: core, retention: &retention, log: &log, network: &network, counters: &tally.counters)
     }
     mutating func sendStatus() { outbox.sendStatus(core: &core, network: &network, counters: &tally.counters) }
 
@@ -211,7 +196,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .buffer(let buffer): if pool.sent(buffer) { batches.reclaimed(buffer, network: &network) }
             case .snapshotBlock(let block):
                 rounds.isWanted = true
-                server.sent(block: block)
+                transfer.server.sent(block: block)
             }
         }
     }

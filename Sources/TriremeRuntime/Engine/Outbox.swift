@@ -1,9 +1,11 @@
-// The core's messages on their way to the network: encoded, held until their records are durable, and sent to where the members are.
+// The core's effects on their way out. Records go to the log. Messages are encoded, held until their records are durable, and sent.
 import TriremeCore
+import TriremeStorage
 import TriremeTransport
 
 struct Outbox: ~Copyable {
     private let message: UnsafeMutableRawBufferPointer
+    private var effects = Effects()
     private var gate = Gate()
     /// The members of this epoch are reached at their addresses.
     private var addressed = Membership(epoch: 0)
@@ -25,12 +27,32 @@ struct Outbox: ~Copyable {
         addressed = next
     }
 
-    mutating func hold(_ message: BindingMessage, to destination: Destination, until index: LogIndex) {
-        gate.hold(message, to: destination, until: index)
+    mutating func collect(_ event: @_addressable Event, from core: inout ReplicaCore) {
+        core.step(event, into: &effects)
     }
-    var isHolding: Bool { gate.isWaiting }
+    mutating func collectEndOfTurn(from core: inout ReplicaCore, isLogBusy: Bool) {
+        core.endTurn(into: &effects, isLogBusy: isLogBusy)
+    }
+    /// Carries out the collected effects, in order.
+    mutating func carryOut<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+        core: borrowing ReplicaCore, retention: inout LogRetention, log: inout Log<Device>, network: inout Wire,
+        counters: inout EngineCounters
+    ) {
+        for i in 0..<effects.count {
+            switch effects[i] {
+            case .append(let item): retention.append(item, core: core, log: &log)
+            case .immediate(let message, let destination):
+                send(message, to: destination, core: core, network: &network, counters: &counters)
+            case .afterDurable(let index, let message, let destination):
+                gate.hold(message, to: destination, until: index)
+            }
+        }
+        effects.removeAll()
+        if gate.isWaiting { release(core: core, network: &network, counters: &counters) }
+    }
+
     /// Lets messages go whose records are durable.
-    mutating func release<Wire: Network & ~Copyable>(
+    private mutating func release<Wire: Network & ~Copyable>(
         core: borrowing ReplicaCore, network: inout Wire, counters: inout EngineCounters
     ) {
         while let (binding, destination) = gate.release(durable: core.durable) {
@@ -44,7 +66,7 @@ struct Outbox: ~Copyable {
         }
     }
 
-    func send<Wire: Network & ~Copyable>(
+    private func send<Wire: Network & ~Copyable>(
         _ free: FreeMessage, to destination: Destination, core: borrowing ReplicaCore, network: inout Wire,
         counters: inout EngineCounters
     ) {

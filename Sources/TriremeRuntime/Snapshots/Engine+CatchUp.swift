@@ -25,38 +25,41 @@ extension EngineSettings {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Nothing is executed while another state is on its way in, or while the snapshot has to keep up with what it changes.
     var executionWaits: Bool {
-        fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
+        transfer.fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
             || snapshots.holdsExecution
     }
     /// The last slot whose state the application has whole.
-    public var restoredSlot: UInt64? { fetcher.phase == .restoring || core.snapshot.isLost ? nil : core.executor.slot }
+    public var restoredSlot: UInt64? {
+        transfer.fetcher.phase == .restoring || core.snapshot.isLost ? nil : core.executor.slot
+    }
 
     mutating func catchUp() {
         let mayBegin = mayBeginSnapshot
-        guard fetcher.phase == .restoring else {
-            fetcher.donors = resync.donors
-            return fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
+        guard transfer.fetcher.phase == .restoring else {
+            transfer.fetcher.donors = states.resync.donors
+            return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }
         do throws(EngineFailure) {
-            if let warning = try fetcher.restore(into: application, log: &log) { note(warning) }
+            if let warning = try transfer.fetcher.restore(into: application, log: &log) { note(warning) }
         } catch {
             failure = error
         }
     }
     mutating func serveSnapshot() {
-        server.turn(now: now, members: core.membership.all, log: &log, network: &network, counters: &tally.counters)
+        transfer.server.turn(
+            now: now, members: core.membership.all, log: &log, network: &network, counters: &tally.counters)
     }
 
     /// A replica without a disk keeps a snapshot only while another one may fetch it.
     mutating func discardSnapshots() {
-        guard !log.device.isDurable, !fetcher.isActive, server.isAtRest(now: now) else { return }
+        guard !log.device.isDurable, transfer.isAtRest(now: now) else { return }
         snapshots.discard(now: now, log: &log)
     }
 
     /// When snapshots want the next turn.
     var snapshotDue: UInt64 {
         min(
-            server.dueAt, fetcher.nextDue(now: now, log: log),
+            transfer.nextDue(now: now, log: log),
             snapshots.nextDue(now: now, core: core, store: batches.store, log: log))
     }
 
@@ -71,14 +74,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         case .snapshotPull:
             guard let pull = SnapshotPull.decode(body, members: core.membership.width) else { return }
             let mayOffer = !core.snapshot.isLost
-            server.serve(
+            transfer.server.serve(
                 pull, to: from, now: now, mayOffer: mayOffer, width: core.membership.width, log: log, network: &network)
         default:
             guard let offer = SnapshotOffer.decode(body, members: core.membership.width) else { return }
             core.note(.offeredSnapshot(offer.cut.versions))
             guard core.hasNoted(offer.cut.versions) else { return }
             let mayBegin = mayBeginSnapshot
-            let refusal = fetcher.receive(
+            let refusal = transfer.fetcher.receive(
                 offer, from: from, now: now, mayBegin: mayBegin, core: &core, log: &log, notices: &tally.notices)
             if let refusal { snapshots.refuse(offer.lengthBytes, refusal, now: now, tally: &tally) }
         }
@@ -86,17 +89,20 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func serve(_ request: SnapshotRequest, to member: ReplicaID) {
         // One that is nearly written lasts longer than one that the next will soon replace.
         guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log)),
-            !server.offer(above: request.above, to: member, width: core.membership.width, log: log, network: &network)
+            !transfer.server.offer(
+                above: request.above, to: member, width: core.membership.width, log: log, network: &network)
         else { return }
         // No log still has the batches that the member needs, so a new snapshot is taken.
         let isNewer = core.executor.slot > core.snapshot.slot || !log.device.isDurable
-        if core.executor.slot > request.above, isNewer, mayBeginSnapshot, !fetcher.isActive, server.mayTake(now: now) {
+        if core.executor.slot > request.above, isNewer, mayBeginSnapshot, !transfer.fetcher.isActive,
+            transfer.server.mayTake(now: now)
+        {
             snapshots.wantForOthers()
         }
     }
     mutating func receive(_ piece: SnapshotPiece, bytes: Int, frame: UnsafeRawPointer) {
         let payload = UnsafeRawBufferPointer(start: frame + Limits.headerBytes, count: bytes)
-        if fetcher.receive(piece, payload, now: now, core: &core, log: &log) {
+        if transfer.fetcher.receive(piece, payload, now: now, core: &core, log: &log) {
             tally.counters.snapshotPiecesReceived += 1
         }
     }
@@ -108,14 +114,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         switch reader {
         case .fetcher:
             do throws(EngineFailure) {
-                try fetcher.readEnded(ok: ok, now: now, log: &log)
+                try transfer.fetcher.readEnded(ok: ok, now: now, log: &log)
             } catch {
                 failure = error
             }
         case .server(let place):
             let free = log.freeBytes - min(log.freeBytes, snapshots.bytesDuringNext(log))
             let left = snapshots.pace.writes.nanosecondsUntilFull(free: free)
-            let damaged = server.readEnded(
+            let damaged = transfer.server.readEnded(
                 place: place, ok: ok, now: now, untilReplaced: left, members: core.membership.all, log: log)
             if let damaged { foundDamaged(damaged) }
         case .scrubber:
@@ -128,8 +134,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         while let event = log.next() {
             switch event {
             case .read(.scrubber, _), .snapshotRead(.scrubber, _): scrubber.forgetRead()
-            case .snapshotRead(.fetcher, _): fetcher.forgetRead()
-            case .snapshotRead(.server(let place), _): server.forgetRead(place: place)
+            case .snapshotRead(.fetcher, _): transfer.fetcher.forgetRead()
+            case .snapshotRead(.server(let place), _): transfer.server.forgetRead(place: place)
             default: continue
             }
         }

@@ -7,8 +7,8 @@ import TriremeTransport
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The superblock names the fetched snapshot (◆ first of all).
     mutating func install() {
-        let slot = fetcher.file.name.slot
-        let cut = fetcher.file.description.cut
+        let slot = transfer.fetcher.file.name.slot
+        let cut = transfer.fetcher.file.description.cut
         // Its own batches would be executed a second time.
         guard cut.covers(core.executor.cut) else {
             failure = EngineFailure(
@@ -27,10 +27,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let boundary = retention.keep(after: slot, cut: cut, from: end, store: batches.store)
         log.release(before: boundary, after: core.appended)
         tally.counters.snapshotsInstalled += 1
-        fetcher.beginRestore()
+        transfer.fetcher.beginRestore()
         guard follow(cut.versions) else { return }
         do throws(EngineFailure) {
-            try fetcher.taking { try application.beginRestore() }
+            try transfer.fetcher.taking { try application.beginRestore() }
         } catch {
             failure = error
         }

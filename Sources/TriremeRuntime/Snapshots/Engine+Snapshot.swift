@@ -14,12 +14,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func snapshotInMemory(from slot: UInt64) -> SnapshotFile? {
         if let file = log.currentSnapshot, file.name.slot >= slot { return file }
         snapshots.keepInMemory(now: now)
-        if mayBeginSnapshot, !fetcher.isActive { snapshots.wantForOthers() }
+        if mayBeginSnapshot, !transfer.fetcher.isActive { snapshots.wantForOthers() }
         return nil
     }
 
     /// Whether the last one is over, and no read that was begun for it may still end in the memory of its blocks.
-    var mayBeginSnapshot: Bool { snapshots.inFlight == nil && !log.isWritingSnapshot && !fetcher.isReading }
+    var mayBeginSnapshot: Bool { snapshots.inFlight == nil && !log.isWritingSnapshot && !transfer.fetcher.isReading }
     /// Soon nothing could be appended any more: what is only kept for others must go.
     var logRunsShort: Bool {
         log.freeBytes < settings.snapshotBytes / 8 || !log.canAppend(batches.largestBatchBytes)
@@ -27,13 +27,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     var snapshotDemand: SnapshotTaker.Demand {
         SnapshotTaker.Demand(
             logRunsShort: logRunsShort, coversDamage: damage.wantsSnapshot,
-            isServingFormer: server.isServingFormer(now: now, log: log))
+            isServingFormer: transfer.server.isServingFormer(now: now, log: log))
     }
 
     mutating func considerSnapshot() {
         retention.carryForward(batches: &batches, core: &core, log: &log, tally: &tally)
         writeSnapshot()
-        guard mayBeginSnapshot, !fetcher.isActive else { return }
+        guard mayBeginSnapshot, !transfer.fetcher.isActive else { return }
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             let demand = snapshotDemand
             let hasSomethingToTake = snapshots.review(demand, core: core, store: batches.store, log: log)
@@ -73,14 +73,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func snapshotRefused(_ refusal: StorageError) {
         let reached = log.writtenSnapshot.description.lengthBytes
         snapshots.refuse(reached + reached / 8, refusal, now: now, tally: &tally)
-        if snapshots.inFlight != nil { snapshots.giveUp() } else { fetcher.refused(now: now, log: &log) }
+        if snapshots.inFlight != nil { snapshots.giveUp() } else { transfer.fetcher.refused(now: now, log: &log) }
     }
 
     /// The superblock names the snapshot: the promise is carried forward, then segments before everything that is not
     /// covered may go (◆). A segment that holds an uncovered batch, vote or decision stays until room runs short.
     mutating func snapshotBecameDurable(_ slot: UInt64) {
         guard let cut = snapshots.becameDurable(slot: slot) else {
-            if fetcher.phase == .naming, fetcher.file.name.slot == slot { install() }
+            if transfer.fetcher.phase == .naming, transfer.fetcher.file.name.slot == slot { install() }
             return
         }
         tally.counters.snapshots += 1
