@@ -41,16 +41,18 @@ let package = Package(
         .target(name: "CTrireme"),
         .target(name: "TriremeCore", swiftSettings: settings),
         .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
+        .target(name: "TriremeStateMachine", swiftSettings: settings),
         .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(
-            name: "TriremeRuntime", dependencies: ["CTrireme", "TriremeCore", "TriremeStorage", "TriremeTransport"],
+            name: "TriremeRuntime",
+            dependencies: ["CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport"],
             swiftSettings: settings),
         .target(
             name: "Trireme",
             dependencies: [
-                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStorage",
-                "TriremeTransport",
+                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine",
+                "TriremeStorage", "TriremeTransport",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(

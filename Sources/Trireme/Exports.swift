@@ -1,2 +1,3 @@
-// A service imports Trireme alone, and may write `Trireme.Configuration`.
+// A service imports Trireme alone, and may write `Trireme.Configuration` or `Trireme.StateMachine`.
 @_exported import TriremeConfiguration
+@_exported import TriremeStateMachine

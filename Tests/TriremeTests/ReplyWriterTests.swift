@@ -11,6 +11,11 @@ import Trireme
         }
     }
 
+    /// Neither module imports the other, so each has the number.
+    @Test func defaultLimitIsThatOfTheConfiguration() {
+        #expect(ReplyWriter.defaultMaximumBytes == Configuration.defaultMaximumReplyBytes)
+    }
+
     @Test func wholeAndPieces() {
         var writer = ReplyWriter(capacity: 1)
         writer.beginBatch(count: 5, isWanted: true)

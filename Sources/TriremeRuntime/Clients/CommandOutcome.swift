@@ -1,4 +1,5 @@
 // What became of a command: the one type that the gateway, the library and the front ends share. Any thread.
+import TriremeStateMachine
 
 /// How a command ended.
 public enum CommandOutcome {
@@ -34,11 +35,4 @@ public enum CommandOutcome {
     }
 
     @inlinable public var reply: UnsafeRawBufferPointer? { if case .executed(let reply) = self { reply } else { nil } }
-}
-
-/// Why an executed command has no reply. In a batch's replies, the raw value stands in place of that reply's length.
-public enum ReplyFault: UInt32, Sendable {
-    /// The state machine wrote more or fewer replies than the batch has commands.
-    case miscounted = 0xFFFF_FFF9
-    case tooLarge = 0xFFFF_FFF8
 }

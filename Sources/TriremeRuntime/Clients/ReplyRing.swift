@@ -1,5 +1,6 @@
 // Replies on their way from the thread that executes to one client thread: bytes in a bounded ring.
 import CTrireme
+import TriremeStateMachine
 
 /// One producer, one consumer. An entry is a u32 length and the bytes, padded to four; entries never wrap: where one
 /// does not fit before the end, a marker sends the consumer to the start.

@@ -55,7 +55,7 @@ public protocol StateMachine: ~Copyable {
     /// as the old program did. Then an entry of the order switches all of them at the same command. 1 unless you say otherwise.
     var newestVersion: Int { get }
 
-    /// A number that replicas compare after the same slot to see that their states agree (``ReplicaStatus/divergence``).
+    /// A number that replicas compare after the same slot to see that their states agree (`ReplicaStatus.divergence`).
     ///
     /// Keep it up to date in ``apply(_:replies:)``. One that walks the state pauses execution, and is read so rarely that it takes 1 % of a
     /// processor at most; differences then show later. It must be the same after a snapshot was restored, in every process, and in every program

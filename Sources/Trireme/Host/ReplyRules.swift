@@ -3,13 +3,6 @@ import CTrireme
 import Synchronization
 import TriremeRuntime
 
-/// What was wrong with the replies to one batch.
-package enum ReplyMistake: Equatable {
-    case tooMany(replies: Int, commands: Int)
-    case tooFew(replies: Int, commands: Int)
-    case tooLarge(limitBytes: Int)
-}
-
 package final class ReplyRules: Sendable {
     private static let repeatNanoseconds: UInt64 = 60_000_000_000
     let maximumBytes: Int
@@ -60,5 +53,13 @@ package final class ReplyRules: Sendable {
         case .tooLarge(let limit):
             "wrote a reply of more than \(limit) bytes (Configuration.maximumReplyBytes), so its client gets outcomeUnknown: reply in parts"
         }
+    }
+}
+
+extension ReplyWriter {
+    /// Call after `apply`: logs what is wrong with the batch's replies, and fails its commands where the rules say so.
+    @inline(__always)
+    package mutating func check(_ rules: ReplyRules, slot: UInt64) {
+        if mayHaveMistakes { checkClosely(isStrict: rules.isStrict) { rules.report($0, slot: slot) } }
     }
 }

@@ -42,7 +42,7 @@ public struct SnapshotWriter: ~Copyable {
     public internal(set) var byteCount = 0
     /// The version of the state machine in force (``StateMachine/newestVersion``): what is written must be readable by a program that
     /// knows no later one.
-    public internal(set) var version = 1
+    public package(set) var version = 1
     let limitBytes: Int
     /// A copy of what was written so far. A replica does without.
     public var bytes: [UInt8] { withBytes { Array($0) } }
@@ -130,7 +130,7 @@ extension SnapshotWriter {
     package mutating func removeAll() { byteCount = 0 }
 
     /// Writes over the first eight bytes, for a length that is known at the end.
-    mutating func replaceFirst(_ value: UInt64) {
+    package mutating func replaceFirst(_ value: UInt64) {
         precondition(byteCount >= 8, "nothing was written that could be replaced")
         base.storeBytes(of: value.littleEndian, as: UInt64.self)
     }

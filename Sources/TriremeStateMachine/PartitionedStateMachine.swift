@@ -2,9 +2,9 @@
 
 /// One part of a state machine whose commands mostly touch one part each.
 ///
-/// A cluster has a fixed number of partitions (``Configuration/partitions``). Each is a plain ``StateMachine`` with memory of its own, and
+/// A cluster has a fixed number of partitions (`Configuration.partitions`). Each is a plain ``StateMachine`` with memory of its own, and
 /// sees only the commands that touch it alone. Partitions execute on several threads where a replica has processors for them
-/// (``Configuration/execution``); the order of all commands stays one, and so do its guarantees.
+/// (`Configuration.execution`); the order of all commands stays one, and so do its guarantees.
 ///
 /// ```swift
 /// struct Accounts: PartitionedStateMachine {
@@ -68,7 +68,7 @@ extension PartitionedStateMachine where Self: ~Copyable {
 public struct Partitions<Partition: StateMachine & ~Copyable>: ~Copyable {
     private let machines: [AnyStateMachine]
 
-    init(_ machines: [AnyStateMachine]) { self.machines = machines }
+    package init(_ machines: [AnyStateMachine]) { self.machines = machines }
 
     /// Partitions without a replica, to test a state machine.
     ///

@@ -1,5 +1,4 @@
 // Where replies are written: on the origin only, into one buffer that is reused from batch to batch.
-import TriremeRuntime
 
 /// Takes one reply for each command of a batch, in the order of the commands. Hand it to ``CommandBatch/forEach(replies:_:)``.
 ///
@@ -7,9 +6,9 @@ import TriremeRuntime
 /// ``finish()``). Replies find their commands by their count alone, so one that is skipped gives all later ones to the wrong clients:
 ///
 /// - Commands at the end of a batch that got no reply get an empty one, so a service without replies calls nothing at all. Where a batch has
-///   some replies and not all, the replica logs it; with ``Configuration/strictReplies`` the batch's commands fail.
+///   some replies and not all, the replica logs it; with `Configuration.strictReplies` the batch's commands fail.
 /// - More replies than commands fail the batch's commands.
-/// - A reply beyond ``Configuration/maximumReplyBytes`` fails its command.
+/// - A reply beyond `Configuration.maximumReplyBytes` fails its command.
 ///
 /// On all replicas but the one that the client talks to nobody waits: there ``isWanted`` is `false` and every call returns at
 /// once without storing anything. Ask ``isWanted`` before work that only the reply needs.
@@ -30,15 +29,17 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     var count = 0
     /// Most bytes of the open reply; negative once that has outgrown ``maximumBytes``.
     @usableFromInline var limit: Int
-    private let maximumBytes: Int
+    @usableFromInline let maximumBytes: Int
     /// Of this batch: replies beyond its commands, and whether one was too large.
-    private var surplus = 0
-    private var hasTooLarge = false
+    @usableFromInline var surplus = 0
+    @usableFromInline var hasTooLarge = false
     /// The buffer never shrinks below this.
     private let leastCapacity: Int
     /// The most that it has held since the last ``trim()``.
     private var peakBytes = 0
     private static let largeBytes = 4 << 20
+    /// The default of `Configuration.maximumReplyBytes`, for a state machine's tests. A replica passes its own limit.
+    package static let defaultMaximumBytes = 1 << 30
 
     /// Whether anybody waits for the replies of this batch. Differs between replicas: the state must not depend on it.
     public internal(set) var isWanted = false
@@ -46,7 +47,7 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     package var openBytes: Int { end - start - 4 }
 
     /// A writer whose buffer has `capacity` bytes at first.
-    package init(capacity: Int = 65_536, maximumBytes: Int = Configuration.defaultMaximumReplyBytes) {
+    package init(capacity: Int = 65_536, maximumBytes: Int = ReplyWriter.defaultMaximumBytes) {
         self.capacity = max(capacity, 64)
         leastCapacity = self.capacity
         self.maximumBytes = maximumBytes
@@ -83,7 +84,8 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
         finish(as: .tooLarge)
     }
     /// Stores a fault in place of the open reply.
-    private mutating func finish(as fault: ReplyFault) {
+    @usableFromInline
+    mutating func finish(as fault: ReplyFault) {
         left -= 1
         base.storeBytes(of: fault.rawValue.littleEndian, toByteOffset: start, as: UInt32.self)
         start += 4
@@ -240,17 +242,19 @@ extension ReplyWriter {
         (limit, surplus, hasTooLarge) = (maximumBytes, 0, false)
     }
 
-    /// After the state machine has returned: counts its replies, and fails the batch's commands where the rules say so.
-    @inline(__always)
-    package mutating func check(_ rules: ReplyRules, slot: UInt64) {
-        if isWanted, left > 0 || surplus > 0 || hasTooLarge { checkClosely(rules, slot: slot) }
-    }
-    private mutating func checkClosely(_ rules: ReplyRules, slot: UInt64) {
+    /// After the state machine has returned: whether ``checkClosely(isStrict:report:)`` may find anything.
+    @inlinable @inline(__always)
+    package var mayHaveMistakes: Bool { isWanted && (left > 0 || surplus > 0 || hasTooLarge) }
+
+    /// Reports each mistake, and fails the batch's commands where their replies may be mixed up.
+    ///
+    /// - Parameter isStrict: too few replies fail the commands, too.
+    package mutating func checkClosely(isStrict: Bool, report: (ReplyMistake) -> Void) {
         let isShort = left > 0 && (left < count || openBytes > 0 || limit < 0)
-        if hasTooLarge { rules.report(.tooLarge(limitBytes: maximumBytes), slot: slot) }
-        if surplus > 0 { rules.report(.tooMany(replies: count + surplus, commands: count), slot: slot) }
-        if isShort { rules.report(.tooFew(replies: count - left, commands: count), slot: slot) }
-        guard surplus > 0 || isShort && rules.isStrict else { return }
+        if hasTooLarge { report(.tooLarge(limitBytes: maximumBytes)) }
+        if surplus > 0 { report(.tooMany(replies: count + surplus, commands: count)) }
+        if isShort { report(.tooFew(replies: count - left, commands: count)) }
+        guard surplus > 0 || isShort && isStrict else { return }
         (start, left) = (batchStart, count)
         while left > 0 { finish(as: .miscounted) }
     }
@@ -272,7 +276,8 @@ extension ReplyWriter {
     }
 
     /// Gives a finished reply, which begins at an offset, to another writer as its next one. Returns the bytes that it takes.
-    mutating func copyReply(at offset: Int, to other: inout ReplyWriter) -> Int {
+    @inlinable
+    package mutating func copyReply(at offset: Int, to other: inout ReplyWriter) -> Int {
         let length = Int(UInt32(littleEndian: base.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
         if length > maximumBytes, let fault = ReplyFault(rawValue: UInt32(length)) {
             other.finish(as: fault)
@@ -300,9 +305,10 @@ extension ReplyWriter {
     package var capacityBytes: Int { capacity }
 
     /// Bytes of all finished replies, headers and padding included.
-    package var byteCount: Int { start }
+    @inlinable package var byteCount: Int { start }
 
     /// The finished replies. Valid during `body`.
+    @inlinable
     package func withBytes<R, E>(_ body: (UnsafeRawBufferPointer) throws(E) -> R) throws(E) -> R {
         try body(UnsafeRawBufferPointer(start: base, count: start))
     }

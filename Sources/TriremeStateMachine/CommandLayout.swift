@@ -29,5 +29,5 @@ package enum CommandLayout {
     }
 }
 
-/// ``CommandLayout/footprint(_:)`` for the public code that is inlined into services.
-@inlinable func commandFootprint(_ length: Int) -> Int { (length + 7) & ~3 }
+/// ``CommandLayout/footprint(_:)`` for code that is inlined into other modules.
+@inlinable package func commandFootprint(_ length: Int) -> Int { (length + 7) & ~3 }
