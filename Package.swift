@@ -49,10 +49,14 @@ let package = Package(
             dependencies: ["CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport"],
             swiftSettings: settings),
         .target(
+            name: "TriremeReports",
+            dependencies: ["CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"],
+            swiftSettings: settings),
+        .target(
             name: "Trireme",
             dependencies: [
-                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine",
-                "TriremeStorage", "TriremeTransport",
+                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeReports", "TriremeRuntime",
+                "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(
@@ -80,8 +84,8 @@ let package = Package(
         .target(
             name: "TriremeServerCommands",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeRuntime", "TriremeService",
-                "TriremeStorage", "TriremeTerminal", "TriremeTuning",
+                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeReports", "TriremeRuntime",
+                "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -93,8 +97,8 @@ let package = Package(
         .executableTarget(
             name: "TriremeCLI",
             dependencies: [
-                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeRuntime",
-                "TriremeServerCommands", "TriremeService", "TriremeTerminal", "TriremeTuning",
+                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeReports",
+                "TriremeRuntime", "TriremeServerCommands", "TriremeService", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
             ], swiftSettings: settings),
 
@@ -105,8 +109,8 @@ let package = Package(
         .target(
             name: "TriremeBench",
             dependencies: [
-                "CAuthentication", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeRuntime",
-                "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning",
+                "CAuthentication", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeReports",
+                "TriremeRuntime", "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning",
                 program("Histogram", "hdrhistogram-swift"),
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Tools/TriremeBench", swiftSettings: settings),
@@ -160,7 +164,8 @@ let package = Package(
         .testTarget(
             name: "TriremeTests",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeMetrics", "TriremeRuntime", "TriremeStorage",
+                "CTrireme", "Trireme", "TriremeCore", "TriremeMetrics", "TriremeReports", "TriremeRuntime",
+                "TriremeStorage",
                 .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
             ],
             swiftSettings: unoptimized),
@@ -176,8 +181,8 @@ let package = Package(
         .testTarget(
             name: "TriremeCLITests",
             dependencies: [
-                "Trireme", "TriremeCLI", "TriremeCLISupport", "TriremeCore", "TriremeRuntime", "TriremeServerCommands",
-                "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
+                "Trireme", "TriremeCLI", "TriremeCLISupport", "TriremeCore", "TriremeReports", "TriremeRuntime",
+                "TriremeServerCommands", "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
             ],
             swiftSettings: unoptimized),
         .testTarget(
@@ -191,7 +196,7 @@ let package = Package(
             name: "TriremeExplorerTests", dependencies: ["TriremeCore", "TriremeExplorer"], swiftSettings: settings),
         .testTarget(
             name: "TriremeSimulatorTests",
-            dependencies: ["TriremeCore", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
+            dependencies: ["TriremeCore", "TriremeReports", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
             resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeSimulatorCLITests", dependencies: ["TriremeSimulatorCLI"], swiftSettings: unoptimized),

@@ -3,6 +3,7 @@ import CTrireme
 import Logging
 import Synchronization
 import TriremeCore
+import TriremeReports
 import TriremeRuntime
 import TriremeStorage
 import TriremeTransport
@@ -82,7 +83,7 @@ package final class ReplicaHost: Sendable {
         }
         do {
             let reactor = try Reactor(
-                options,
+                options, observer: ReplicaNarrator(members: options.engine.core.members, tell: log.tell),
                 onEnd: {
                     made.clients?.shut()
                     calls.close()

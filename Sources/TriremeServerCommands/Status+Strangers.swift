@@ -1,6 +1,7 @@
 // What `trireme status` says of datagrams that name a member and do not come from its address.
 import CTrireme
 import Trireme
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

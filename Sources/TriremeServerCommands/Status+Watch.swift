@@ -1,5 +1,6 @@
 // `trireme status --watch`: how the replicas fare, written anew each second.
 import Glibc
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

@@ -1,4 +1,5 @@
 // The head of `trireme status`: whether a replica serves, who orders, and how the members look from there.
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

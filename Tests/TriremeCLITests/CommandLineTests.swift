@@ -3,6 +3,7 @@ import Testing
 import Trireme
 import TriremeCLI
 import TriremeCore
+import TriremeReports
 import TriremeRuntime
 import TriremeServerCommands
 import TriremeStorage

@@ -1,6 +1,7 @@
 // Wrong clocks and states that differ, with whole engines in virtual time.
 import Testing
 import TriremeCore
+import TriremeReports
 import TriremeRuntime
 import TriremeSimulator
 

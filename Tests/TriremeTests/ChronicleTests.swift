@@ -1,6 +1,7 @@
 // What a replica's log says of changes between two reports, and reports as counters.
 import Testing
 import TriremeCore
+import TriremeReports
 import TriremeRuntime
 
 private let second: UInt64 = 1_000_000_000

@@ -4,6 +4,7 @@ import Logging
 import Synchronization
 import Testing
 import Trireme
+import TriremeReports
 import TriremeRuntime
 
 /// The test writes a cluster file, and its child process finds it by the test's process id.

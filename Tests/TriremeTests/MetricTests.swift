@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 import Trireme
 import TriremeMetrics
+import TriremeReports
 import TriremeRuntime
 
 @Suite struct MetricTests {

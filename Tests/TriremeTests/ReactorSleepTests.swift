@@ -1,6 +1,7 @@
 // What wakes a reactor up, and what does not.
 import Testing
 import Trireme
+import TriremeReports
 import TriremeRuntime
 
 @Suite(.serialized, .timeLimit(.minutes(1))) struct ReactorSleepTests {

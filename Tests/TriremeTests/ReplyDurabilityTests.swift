@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 import Trireme
 import TriremeCore
+import TriremeReports
 import TriremeRuntime
 
 @Suite(.serialized) struct ReplyDurabilityTests {

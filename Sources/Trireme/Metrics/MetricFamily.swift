@@ -1,5 +1,6 @@
 // A replica's counters as collectors want them: names, units and kinds by the conventions of Prometheus.
 import TriremeCore
+import TriremeReports
 import TriremeRuntime
 import TriremeTransport
 

@@ -1,4 +1,5 @@
 // Everything that a running replica counts, for whoever collects it.
+import TriremeReports
 import TriremeRuntime
 
 extension ReplicaHost {

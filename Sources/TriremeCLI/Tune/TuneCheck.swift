@@ -1,6 +1,7 @@
 // `trireme tune check`: a line for each setting of a profile, and an exit code for scripts.
 import ArgumentParser
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 import TriremeTuning

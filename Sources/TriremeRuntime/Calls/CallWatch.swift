@@ -51,7 +51,9 @@ public struct CallWatch {
         guard let stuck else {
             toldAt = nil
             return former.map {
-                .info("state machine: it has returned from \($0.call.text), after \(Chronicle.time($0.nanoseconds))")
+                .info(
+                    "state machine: it has returned from \($0.call.text), after \(durationText(nanoseconds: $0.nanoseconds))"
+                )
             }
         }
         if let toldAt, now - toldAt < Self.repeatNanoseconds { return nil }

@@ -40,6 +40,6 @@ public struct StuckCall: Sendable, Equatable {
     public var nanoseconds: UInt64
 
     public var sentence: String {
-        "its state machine has not returned from \(call.text) for \(Chronicle.time(nanoseconds))"
+        "its state machine has not returned from \(call.text) for \(durationText(nanoseconds: nanoseconds))"
     }
 }

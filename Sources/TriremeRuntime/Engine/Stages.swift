@@ -19,20 +19,6 @@ public enum Stage: Int, CaseIterable, Sendable {
     case log
     /// In the kernel: submissions, what they do at once (sending), completions, sleep. Work: completions.
     case kernel
-
-    /// What a stage's work is counted in.
-    var unit: String {
-        switch self {
-        case .tick: "none, it only checks timers"
-        case .receive: "datagrams that arrived"
-        case .complete: "log writes that ended"
-        case .seal: "own batches sealed"
-        case .order: "slots decided"
-        case .execute: "batches executed"
-        case .log: "writes begun"
-        case .kernel: "completions taken from the kernel"
-        }
-    }
 }
 
 /// Counts since start; plain words with one writer.

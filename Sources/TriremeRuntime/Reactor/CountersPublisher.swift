@@ -4,13 +4,12 @@ import TriremeCore
 import TriremeStorage
 import TriremeTransport
 
-/// Fills the counters page: first ``CounterRow/all``, then the report.
+/// Takes samples of the counters, and hands them to the page.
 struct CountersPublisher {
     /// How fresh the costly counters are. No timeout depends on it.
     private static let slowNanoseconds: UInt64 = 100_000_000
     private let options: ReactorOptions
-    private let names: [String]
-    private var page: CountersPage?
+    private var page: (any CountersSink)?
     private let configuredBytes: UInt64
     /// Of the next report while the replica starts.
     private var dueAt: UInt64 = 0
@@ -22,18 +21,13 @@ struct CountersPublisher {
     init(_ options: ReactorOptions, configuredBytes: UInt64) {
         self.options = options
         self.configuredBytes = configuredBytes
-        names = CounterRow.all.map(\.name) + ReplicaReport.names(members: options.engine.core.members)
     }
 
     /// Takes the page over from the process before. The data directory must be there, and locked.
-    mutating func open() {
+    mutating func open(with observer: any ReactorObserver) {
         guard let path = options.countersPath else { return }
-        do {
-            page = try CountersPage(path: path, names: names)
-            publish(StartProgress(readBytes: 0, snapshotBytes: 0))
-        } catch {
-            options.tell(.warning(error.description))
-        }
+        page = observer.openCounters(path: path)
+        publish(StartProgress(readBytes: 0, snapshotBytes: 0))
     }
 
     /// While the replica starts.
@@ -47,11 +41,7 @@ struct CountersPublisher {
         report.readiness = .starting
         report.progressBytes = reached.readBytes
         report.progressTotalBytes = reached.snapshotBytes
-        var index = CounterRow.all.count
-        report.forEachValue {
-            page.set(index, $0)
-            index += 1
-        }
+        page.publish(starting: report)
     }
 
     mutating func count(systemCalls more: UInt64) { systemCalls &+= more }
@@ -69,25 +59,15 @@ struct CountersPublisher {
             resident = trm_resident_bytes()
             systemCalls &+= 3
         }
-        var source = CounterSource(engine)
-        source.ring = trm_ring_statistics(ring)
-        source.stateDigest = engine.freshDigest()
-        source.snapshotPause = application.longestSnapshotPause
-        source.execution = application.execution
-        source.residentBytes = resident
-        source.configuredBytes = configuredBytes
-        source.cpuNanoseconds = trm_process_cpu_nanoseconds()
-        source.systemCalls = systemCalls
-        var index = 0
-        func put(_ value: UInt64) {
-            page.set(index, value)
-            index += 1
-        }
-        // Where they lie: a loop over the array itself counts references to each row's texts.
-        CounterRow.all.withUnsafeBufferPointer { rows in
-            for row in rows.indices { put(rows[row].value(source)) }
-        }
-        report.forEachValue(put)
-        precondition(index == names.count, "counters and their names differ in number")
+        var sample = CounterSample(engine)
+        sample.ring = trm_ring_statistics(ring)
+        sample.stateDigest = engine.freshDigest()
+        sample.snapshotPause = application.longestSnapshotPause
+        sample.execution = application.execution
+        sample.residentBytes = resident
+        sample.configuredBytes = configuredBytes
+        sample.cpuNanoseconds = trm_process_cpu_nanoseconds()
+        sample.systemCalls = systemCalls
+        page.publish(sample, report)
     }
 }

@@ -6,7 +6,8 @@ extension Reactor {
     /// Sets everything up, runs until told to stop, and takes everything down.
     func run() throws(RuntimeError) {
         let ground = try ReactorRing.make(
-            bytes: ShardOpener.memoryBytes(options), files: ShardOpener.files(options), waker: waker, options)
+            bytes: ShardOpener.memoryBytes(options), files: ShardOpener.files(options), waker: waker, options,
+            observer: observer)
         let opener = ShardOpener(self, on: ground)
         // Whoever executes beside this thread reads the buffers.
         defer { opener.neighbours.application.end() }

@@ -25,6 +25,8 @@ public final class Reactor: @unchecked Sendable {
     }
     public let options: ReactorOptions
     public let waker: Waker
+    /// Used on the reactor's thread only.
+    let observer: any ReactorObserver
     let makeNeighbours: (BufferPool, Waker) -> Neighbours
     /// Called on the reactor's thread when it has ended, with the reason if it did so by itself. Ports and files are free again.
     let onEnd: (RuntimeError?) -> Void
@@ -47,10 +49,11 @@ public final class Reactor: @unchecked Sendable {
     let errands = Mutex(Errands())
 
     public init(
-        _ options: ReactorOptions, onEnd: @escaping (RuntimeError?) -> Void,
+        _ options: ReactorOptions, observer: any ReactorObserver, onEnd: @escaping (RuntimeError?) -> Void,
         neighbours: @escaping (BufferPool, Waker) -> Neighbours
     ) throws(RuntimeError) {
         self.options = options
+        self.observer = observer
         addresses = AddressDesk(options.introduction)
         waker = try Waker()
         makeNeighbours = neighbours

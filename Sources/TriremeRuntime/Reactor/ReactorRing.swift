@@ -36,9 +36,9 @@ struct ReactorRing: ~Copyable {
     /// - Parameters:
     ///   - bytes: of all buffers.
     ///   - files: places in the ring's table of files, from 0 on, that the shards may fill.
-    static func make(bytes: Int, files: UInt32, waker: Waker, _ options: ReactorOptions) throws(RuntimeError)
-        -> ReactorRing
-    {
+    static func make(
+        bytes: Int, files: UInt32, waker: Waker, _ options: ReactorOptions, observer: any ReactorObserver
+    ) throws(RuntimeError) -> ReactorRing {
         if let refusal = ContainerLimits.here.refusal(bufferBytes: bytes) { throw RuntimeError(.machine, refusal) }
         var message = [CChar](repeating: 0, count: 512)
         var ring: OpaquePointer?
@@ -48,7 +48,7 @@ struct ReactorRing: ~Copyable {
         guard trm_ring_create(&ring, &ringOptions, &message, message.count) == 0, let ring else {
             throw RuntimeError(.machine, Self.text(message))
         }
-        if message[0] != 0 { options.tell(.warning(ThreadsAdvice.sentence(Self.text(message)))) }
+        if message[0] != 0 { observer.note(.uringRefused(reason: Self.text(message))) }
         var region = trm_region()
         var regionOptions = trm_region_options(
             node: Int32(options.placement.node ?? -1), huge_table: false, shared: false)

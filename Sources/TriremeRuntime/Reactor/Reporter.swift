@@ -1,4 +1,4 @@
-// Takes a report of the engine, leaves it for other threads, and has the log say what changed.
+// Takes a report of the engine, leaves it for other threads, and hands it to the observer.
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
@@ -8,17 +8,15 @@ struct Reporter {
     static let everyNanoseconds: UInt64 = 10_000_000
     /// Longer than the pause between two probes.
     private static let otherClusterNanoseconds: UInt64 = 3_000_000_000
-    private let tell: @Sendable (LogLine) -> Void
-    private var chronicle: Chronicle
+    private let observer: any ReactorObserver
     private(set) var report: ReplicaReport
-    /// The board and the chronicle keep the last report's list of members. Two lists take turns, so that a report allocates nothing.
+    /// The board and the observer keep the last report's list of members. Two lists take turns, so that a report allocates nothing.
     private var spareMembers: [ReplicaReport.Member]
 
-    init(_ options: ReactorOptions) {
-        tell = options.tell
+    init(_ options: ReactorOptions, observer: any ReactorObserver) {
+        self.observer = observer
         report = ReplicaReport(members: options.engine.core.members)
         spareMembers = report.members
-        chronicle = Chronicle(members: options.engine.core.members)
     }
 
     mutating func report<Device: StorageDevice & ~Copyable>(
@@ -35,7 +33,6 @@ struct Reporter {
         report.idleAt = engine.gateway.hasWaitingClients ? 0 : now
         report.note(stuck: board.stuck)
         board.put(report)
-        chronicle.take(report, now: now)
-        while let line = chronicle.next() { tell(line) }
+        observer.note(report, now: now)
     }
 }

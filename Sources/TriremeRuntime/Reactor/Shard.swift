@@ -31,14 +31,12 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         self.pages = pages
         self.directory = directory
         self.reactor = reactor
-        reporter = Reporter(reactor.options)
+        reporter = Reporter(reactor.options, observer: reactor.observer)
     }
 
     mutating func start() {
         engine.reporting.diskTimes = reactor.board.diskTimes
-        for line in MembersAdvice.lines(engine.core.epochs.newest, reactor.options.network) {
-            reactor.options.tell(line)
-        }
+        reactor.observer.note(.startsWith(engine.core.epochs.newest, reactor.options.network))
         engine.start()
         // Whoever waits for the start reads the replica's real role.
         reporter.report(&engine, board: reactor.board, now: trm_monotonic_nanoseconds())
@@ -88,11 +86,10 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     // MARK: Beside the turns
 
     private mutating func lookOut(ring: OpaquePointer, now: UInt64) {
-        let tell = reactor.options.tell
         lookAt = now + Self.lookNanoseconds
         if now >= slowAt {
             slowAt = now + Self.slowNanoseconds
-            if let line = neighbours.application.reviewExecution(now: now) { tell(.info(line)) }
+            if let line = neighbours.application.reviewExecution(now: now) { reactor.options.tell(.info(line)) }
             let mayTell = engine.network.level >= Versions.introductionLevel && !engine.core.membership.isAlone
             reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
@@ -102,9 +99,9 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         engine.askForSnapshot(request: snapshotRequest)
         pursueErrands(now: now)
         if let stranger = engine.network.strangers.takeNotice(now: now) {
-            tell(.warning(StrangerAdvice.sentence(stranger, at: engine.network.options)))
+            reactor.observer.note(.unknownSender(stranger, engine.network.options))
         }
-        if let change = engine.network.takePathChange(now: now) { tell(.warning(PathAdvice.sentence(change))) }
+        if let change = engine.network.takePathChange(now: now) { reactor.observer.note(.pathChanged(change)) }
         reporter.report(&engine, board: reactor.board, now: now)
         pages.publish(reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: now)
     }

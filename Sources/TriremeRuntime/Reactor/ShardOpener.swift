@@ -62,7 +62,7 @@ final class ShardOpener {
                 format: options.format, joiningAs: joiningEpoch)
             let generation = opened.generation
             directory = consume opened
-            pages.open()
+            pages.open(with: reactor.observer)
             options.onLocked()
             return Log(
                 volatile: MemoryDevice(), identity: options.identity, generation: generation,
@@ -171,7 +171,7 @@ final class ShardOpener {
                 joiningAs: joiningEpoch)
         }
         // The directory is locked, so nobody else writes the page.
-        pages.open()
+        pages.open(with: reactor.observer)
         options.onLocked()
         var reached = StartProgress(readBytes: 0, snapshotBytes: 0)
         for (index, descriptor) in device.directory.ringFiles.enumerated()

@@ -9,12 +9,4 @@ public struct StartProgress: Sendable, Equatable {
         self.readBytes = readBytes
         self.snapshotBytes = snapshotBytes
     }
-
-    /// After "it is starting: ".
-    public var sentence: String {
-        guard readBytes + snapshotBytes > 0 else { return "it prepares its data directory" }
-        guard snapshotBytes > 0 else { return "it has read \(readBytes >> 20) MiB of its log" }
-        return
-            "it has read \(min(100, readBytes * 100 / snapshotBytes)) % of its state, which is \(snapshotBytes >> 20) MiB"
-    }
 }

@@ -5,6 +5,7 @@ import Glibc
 import Synchronization
 import Trireme
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 import TriremeService
 import TriremeTerminal

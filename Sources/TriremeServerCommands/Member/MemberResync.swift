@@ -2,6 +2,7 @@
 import ArgumentParser
 import Glibc
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

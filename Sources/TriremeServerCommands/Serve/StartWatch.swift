@@ -1,5 +1,6 @@
 // A replica that starts reads its state, perhaps for minutes: the terminal and the service manager hear how far it is, and a signal ends it.
 import CTrireme
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

@@ -3,6 +3,7 @@ import CTrireme
 import FoundationEssentials
 import Glibc
 import Trireme
+import TriremeReports
 import TriremeRuntime
 import TriremeStorage
 import TriremeTerminal

@@ -4,6 +4,7 @@ import Glibc
 import Synchronization
 import Trireme
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

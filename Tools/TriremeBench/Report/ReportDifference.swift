@@ -1,6 +1,7 @@
 // `trireme bench diff`: what differs between two reports, the circumstances first, since they may explain the rest.
 import FoundationEssentials
 import Glibc
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

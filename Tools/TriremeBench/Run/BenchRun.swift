@@ -3,6 +3,7 @@ import CTrireme
 import Glibc
 import Trireme
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 

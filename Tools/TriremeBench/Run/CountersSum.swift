@@ -1,5 +1,6 @@
 // The replicas' counters at one moment, and what was counted between two.
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 
 package struct CountersSum: Sendable {

@@ -3,6 +3,7 @@ import CTrireme
 import Foundation
 import Trireme
 import TriremeCLISupport
+import TriremeReports
 import TriremeRuntime
 import TriremeStorage
 import TriremeTerminal

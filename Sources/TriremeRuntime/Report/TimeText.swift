@@ -1,3 +1,4 @@
+// Times as the log and error messages write them.
 import Glibc
 
 /// A moment since 1970 as people write it.
@@ -9,4 +10,11 @@ public func utcText(microseconds: UInt64) -> String {
     return
         "\(parts.tm_year + 1900)-\(two(parts.tm_mon + 1))-\(two(parts.tm_mday)) \(two(parts.tm_hour)):\(two(parts.tm_min)):"
         + "\(two(parts.tm_sec)) UTC"
+}
+
+/// In seconds, with tenths below ten.
+public func durationText(nanoseconds: UInt64) -> String {
+    nanoseconds < 10_000_000_000
+        ? "\(nanoseconds / 100_000_000 / 10).\(nanoseconds / 100_000_000 % 10) s"
+        : "\(nanoseconds / 1_000_000_000) s"
 }

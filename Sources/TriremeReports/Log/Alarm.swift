@@ -1,4 +1,5 @@
 // What is wrong with clocks, states and clusterIDs, in the words that the log and `trireme status` share.
+import TriremeRuntime
 
 public enum Alarm: Hashable, Sendable {
     case wrongClock(member: Int)

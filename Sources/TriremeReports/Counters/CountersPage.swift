@@ -9,6 +9,7 @@
 import CTrireme
 import Glibc
 import TriremeCore
+import TriremeRuntime
 import TriremeStorage
 
 /// Shape of the file, the same for all.

@@ -2,6 +2,7 @@
 // docs/COUNTERS.md are made from this list. To add a counter, add a row.
 import CTrireme
 import TriremeCore
+import TriremeRuntime
 import TriremeStorage
 import TriremeTransport
 
@@ -19,11 +20,11 @@ public struct CounterRow: Sendable {
     public let name: String
     public let sentence: String
     public let kind: Kind
-    let value: @Sendable (borrowing CounterSource) -> UInt64
+    let value: @Sendable (borrowing CounterSample) -> UInt64
 
     init(
         _ name: String, _ sentence: String, _ kind: Kind = .count,
-        _ value: @escaping @Sendable (borrowing CounterSource) -> UInt64
+        _ value: @escaping @Sendable (borrowing CounterSample) -> UInt64
     ) {
         self.name = name
         self.kind = kind

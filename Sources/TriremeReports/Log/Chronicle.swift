@@ -1,15 +1,7 @@
 // What the log of a replica tells: changes between two reports, one line each. Pure: time is a value, in nanoseconds. Its durations only
 // limit how much is logged, so they follow no measurement.
 import TriremeCore
-
-/// A line for the log of the process.
-public struct LogLine: Sendable, Equatable {
-    /// Somebody may have to act. Others only say what happened.
-    public var isWarning: Bool
-    public var text: String
-    public static func warning(_ text: String) -> LogLine { LogLine(isWarning: true, text: text) }
-    public static func info(_ text: String) -> LogLine { LogLine(isWarning: false, text: text) }
-}
+import TriremeRuntime
 
 public struct Chronicle {
     /// Between two lines about the progress of one thing.
@@ -134,7 +126,9 @@ public struct Chronicle {
                 if let since = silent[member] {
                     silent[member] = nil
                     say(
-                        .member, now, .info("member: replica \(member) is heard again, after \(Self.time(now - since))")
+                        .member, now,
+                        .info(
+                            "member: replica \(member) is heard again, after \(durationText(nanoseconds: now - since))")
                     )
                 }
             } else if silent[member] == nil {
@@ -178,13 +172,17 @@ public struct Chronicle {
             still[member] = nil
             let isKnown = member == report.me || state.isHeard
             if isKnown {
-                say(.disk, now, .info("disk: the disk of \(name) writes again, after \(Self.time(now - since))"))
+                say(
+                    .disk, now,
+                    .info("disk: the disk of \(name) writes again, after \(durationText(nanoseconds: now - since))"))
             }
         } else if state.isDiskStill {
             still[member] = now - min(now, state.diskNanoseconds)
             say(
                 .disk, now,
-                .warning("disk: the disk of \(name) has written nothing for \(Self.time(state.diskNanoseconds))"))
+                .warning(
+                    "disk: the disk of \(name) has written nothing for \(durationText(nanoseconds: state.diskNanoseconds))"
+                ))
         }
     }
 
@@ -231,7 +229,9 @@ public struct Chronicle {
                     "quorum: lost; of \(report.members.count) replicas only replica \(heard.joined(separator: " and ")) \(heard.count == 1 ? "is" : "are") heard here, so nothing "
                         + "can be decided"))
         case .ended(let took):
-            say(.quorum, now, .info("quorum: enough replicas are heard again, after \(Self.time(took))"))
+            say(
+                .quorum, now, .info("quorum: enough replicas are heard again, after \(durationText(nanoseconds: took))")
+            )
         case .unchanged: break
         }
     }
@@ -245,7 +245,9 @@ public struct Chronicle {
             progressToldAt = now
             say(.catchUp, now, .info("catching up: \(Self.progress(report))"))
         case .ended(let took):
-            say(.catchUp, now, .info("catching up: done after \(Self.time(took)), at slot \(report.executedSlot)"))
+            say(
+                .catchUp, now,
+                .info("catching up: done after \(durationText(nanoseconds: took)), at slot \(report.executedSlot)"))
         case .unchanged:
             guard catchingUp.isTold, now >= progressToldAt + Self.progressNanoseconds else { return }
             progressToldAt = now
@@ -284,12 +286,6 @@ public struct Chronicle {
     private mutating func noteEpoch(_ report: ReplicaReport, _ now: UInt64) {
         guard let last, report.epoch != last.epoch else { return }
         say(.members, now, .info("members: epoch \(report.epoch) has begun; the order says who takes part from now on"))
-    }
-
-    static func time(_ nanoseconds: UInt64) -> String {
-        nanoseconds < 10_000_000_000
-            ? "\(nanoseconds / 100_000_000 / 10).\(nanoseconds / 100_000_000 % 10) s"
-            : "\(nanoseconds / 1_000_000_000) s"
     }
 }
 

@@ -14,6 +14,7 @@ public enum ThreadsAdvice {
         var ring: OpaquePointer?
         _ = trm_ring_create(&ring, &options, &message, message.count)
         trm_ring_destroy(ring)
-        return message[0] == 0 ? nil : sentence(ReactorRing.text(message))
+        let reason = message.prefix { $0 != 0 }.map(UInt8.init(bitPattern:))
+        return reason.isEmpty ? nil : sentence(String(decoding: reason, as: UTF8.self))
     }
 }

@@ -1,5 +1,6 @@
 // What an operator reads where the cluster's file and what the members have agreed on differ.
 import TriremeCore
+import TriremeRuntime
 import TriremeTransport
 
 enum MembersAdvice {

@@ -4,52 +4,52 @@ import TriremeStorage
 import TriremeTransport
 
 /// What the counters are read from, all of one moment.
-struct CounterSource {
-    var engine = EngineCounters()
-    var network = TransportCounters()
-    var ring = trm_ring_counters()
-    var log: LogWriteCounters
-    var stages = StageCounters()
-    var fast = FastCounts()
+public struct CounterSample {
+    public var engine = EngineCounters()
+    public var network = TransportCounters()
+    public var ring = trm_ring_counters()
+    public var log: LogWriteCounters
+    public var stages = StageCounters()
+    public var fast = FastCounts()
 
     // The core.
-    var commitIndex: UInt64 = 0
-    var executedSlot: UInt64 = 0
-    var isSequencer = false
-    var ballot = Ballot.none
-    var versions = Versions.first
-    var epoch: UInt32 = 1
-    var isForgetful = false
-    var readmissionSlot: UInt64 = 0
-    var isProven = false
-    var isStranded = false
-    var snapshotSlot: UInt64 = 0
+    public var commitIndex: UInt64 = 0
+    public var executedSlot: UInt64 = 0
+    public var isSequencer = false
+    public var ballot = Ballot.none
+    public var versions = Versions.first
+    public var epoch: UInt32 = 1
+    public var isForgetful = false
+    public var readmissionSlot: UInt64 = 0
+    public var isProven = false
+    public var isStranded = false
+    public var snapshotSlot: UInt64 = 0
     // The engine and its neighbours.
-    var ownInFlight: UInt64 = 0
-    var awaitingCopies: UInt64 = 0
-    var stateDigest: UInt64 = 0
-    var snapshotPause: UInt64 = 0
-    var execution = ExecutionReport()
-    var isStoppedByDamage = false
-    var skippedBatches: UInt64 = 0
-    var skippedCommands: UInt64 = 0
+    public var ownInFlight: UInt64 = 0
+    public var awaitingCopies: UInt64 = 0
+    public var stateDigest: UInt64 = 0
+    public var snapshotPause: UInt64 = 0
+    public var execution = ExecutionReport()
+    public var isStoppedByDamage = false
+    public var skippedBatches: UInt64 = 0
+    public var skippedCommands: UInt64 = 0
     // The log.
-    var appendedIndex: UInt64 = 0
-    var durableIndex: UInt64 = 0
-    var logEnd: UInt64 = 0
-    var logFree: UInt64 = 0
+    public var appendedIndex: UInt64 = 0
+    public var durableIndex: UInt64 = 0
+    public var logEnd: UInt64 = 0
+    public var logFree: UInt64 = 0
     // The network.
-    var paceBytesPerSecond: UInt64 = 0
-    var mtuBytes: UInt64 = 0
-    var membersByUnicast: UInt64 = 0
-    var strangerAddress: UInt64 = 0
-    var strangerMember: UInt64 = 0
-    var strangerHeard: UInt64 = 0
+    public var paceBytesPerSecond: UInt64 = 0
+    public var mtuBytes: UInt64 = 0
+    public var membersByUnicast: UInt64 = 0
+    public var strangerAddress: UInt64 = 0
+    public var strangerMember: UInt64 = 0
+    public var strangerHeard: UInt64 = 0
     // The process.
-    var residentBytes: UInt64 = 0
-    var configuredBytes: UInt64 = 0
-    var cpuNanoseconds: UInt64 = 0
-    var systemCalls: UInt64 = 0
+    public var residentBytes: UInt64 = 0
+    public var configuredBytes: UInt64 = 0
+    public var cpuNanoseconds: UInt64 = 0
+    public var systemCalls: UInt64 = 0
 
     init<Device: StorageDevice & ~Copyable>(_ engine: borrowing Engine<Device, UDPNetwork>) {
         self.engine = engine.counters

@@ -1,0 +1,30 @@
+// Puts a replica's counters on its page. The reactor's thread, about a hundred times a second.
+import TriremeRuntime
+
+/// Fills the counters page: first ``CounterRow/all``, then the report.
+final class CountersWriter: CountersSink {
+    private let page: CountersPage
+
+    init(path: String, members: Int) throws(CountersPageError) {
+        page = try CountersPage(path: path, names: CounterRow.all.map(\.name) + ReplicaReport.names(members: members))
+    }
+
+    func publish(starting report: ReplicaReport) { put(report) }
+
+    func publish(_ sample: CounterSample, _ report: ReplicaReport) {
+        // In place: a loop over the array itself counts references to each row's texts.
+        CounterRow.all.withUnsafeBufferPointer { rows in
+            for row in rows.indices { page.set(row, rows[row].value(sample)) }
+        }
+        put(report)
+    }
+
+    private func put(_ report: ReplicaReport) {
+        var index = CounterRow.all.count
+        report.forEachValue {
+            page.set(index, $0)
+            index += 1
+        }
+        precondition(index == page.count, "counters and their names differ in number")
+    }
+}
