@@ -72,7 +72,7 @@ private final class Run {
     }
 
     @Test(arguments: [0, 3]) func anOutvotedReplicaRefusesUntilItsResync(partitions: Int) throws {
-        let run = try Run { ($0.partitions, $0.processors, $0.workload.lengthUnit) = (partitions, 4, 4) }
+        let run = try Run { ($0.partitions, $0.processors) = (partitions, 4) }
         let odd = try #require(run.world.sequencer)
         let before = run.report(odd).executedSlot
         run.diverge(odd)

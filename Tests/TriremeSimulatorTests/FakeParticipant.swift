@@ -1,6 +1,7 @@
 // An engine that cheats: its cluster shares one order in memory, outside the simulated machines. It uses network and disk
 // as an engine does, so the world can be tried without one; and it can break each promise on demand.
 import TriremeCore
+import TriremeRuntime
 import TriremeSimulator
 import TriremeStorage
 import TriremeTransport
@@ -32,6 +33,10 @@ final class FakeParticipant: Participant {
     let generation: Generation
     var network: SimulatedNetwork
     var disk: SimulatedDisk
+    /// The buffers that the clients fill.
+    let pool: BufferPool
+    let gateway: ClientGateway
+    var sealedCommands = 0
     let memory: UnsafeMutableRawPointer
     let bufferBytes: Int
     var free: [UInt32] = []
@@ -55,6 +60,9 @@ final class FakeParticipant: Participant {
         self.order = order
         network = SimulatedNetwork(birth.endpoint)
         disk = SimulatedDisk(birth.image)
+        pool = BufferPool(batchBytes: birth.scenario.batchBytes, own: 16, receive: 0, reserve: 0)
+        // A fake has no window: what a breach loses is never executed.
+        gateway = birth.clients.connect(to: birth.application, pool: pool, windowBatches: 1_024)
         bufferBytes = birth.scenario.batchBytes + 2 * Limits.pageBytes
         memory = .allocate(byteCount: bufferBytes * Self.buffers, alignment: Limits.pageBytes)
         memory.initializeMemory(as: UInt8.self, repeating: 0, count: bufferBytes * Self.buffers)
@@ -83,6 +91,7 @@ final class FakeParticipant: Participant {
     func payload(_ buffer: UInt32) -> UnsafeMutableRawPointer { address(buffer) + Limits.headerBytes }
 
     func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
+        birth.clients.beforeTurn(now: now)
         while let arrival = network.next() {
             switch arrival {
             case .control: break
@@ -105,17 +114,19 @@ final class FakeParticipant: Participant {
             statusAt = now + 5_000_000
             withUnsafeBytes(of: commitIndex) { network.multicast(.status, $0) }
         }
-        return min(statusAt, own == nil ? birth.gateway.due(now: now) : .max)
+        gateway.turnEnded()
+        let arrival = birth.clients.afterTurn(sealedCommands: sealedCommands)
+        if own == nil && gateway.hasWork || gateway.hasRepliesToMove { return now }
+        return min(statusAt, own == nil ? arrival : .max)
     }
 
     func seal(now: UInt64) {
+        guard let submission = gateway.poll(now: now, mustSeal: true, pool: pool) else { return }
+        let (bytes, count, stride) = (submission.payloadBytes, submission.count, submission.stride)
         let buffer = free.removeLast()
-        let room = UnsafeMutableRawBufferPointer(
-            start: payload(buffer), count: birth.scenario.batchBytes - Limits.headerBytes)
-        guard let (bytes, count, stride) = birth.gateway.fill(room, now: now, mustSeal: true) else {
-            free.append(buffer)
-            return
-        }
+        payload(buffer).copyMemory(from: pool.payload(submission.buffer), byteCount: bytes)
+        _ = pool.drop(submission.buffer, .filling)
+        sealedCommands += count
         if order.breach == .foreignCommand, sequence == 20 { payload(buffer).storeBytes(of: 1 << 40, as: UInt64.self) }
         if order.breach != .reusedSequence || sequence != 10 { sequence += 1 }
         let checksum = Wire.checksum(payload(buffer), bytes: bytes)

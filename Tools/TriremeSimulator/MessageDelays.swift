@@ -86,7 +86,7 @@ package enum MessageDelays {
         let begun = world.now
         let commands = origins.compactMap { origin -> Range<Int>? in
             let node = world.nodes[origin]
-            let range = node.gateway?.offer(1, now: node.local(world.now))
+            let range = node.clients?.offer(1)
             world.wake(node, after: 0)
             return range
         }

@@ -10,6 +10,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// Buffers that idle clients leave free for those that submit.
     private let spare: Int
     private let wake: @Sendable () -> Void
+    private let clock: () -> UInt64
     private let arrivals: UnsafeMutablePointer<trm_mpsc>
     private let storage: UnsafeMutableRawPointer
     /// Clients that have a port or are about to; counted by whoever makes one.
@@ -39,7 +40,11 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// - Parameters:
     ///   - windowBatches: own batches under way at most.
     ///   - wake: wakes a sleeping reactor; cheap when it is awake.
-    public init(pool: BufferPool, windowBatches: Int, wake: @escaping @Sendable () -> Void) {
+    ///   - clock: the engine's time, for ``answerTimes``; `nil`: the monotonic clock.
+    public init(
+        pool: BufferPool, windowBatches: Int, wake: @escaping @Sendable () -> Void, clock: (() -> UInt64)? = nil
+    ) {
+        self.clock = clock ?? { trm_monotonic_nanoseconds() }
         self.pool = pool
         self.wake = wake
         spare = windowBatches
@@ -278,7 +283,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     func takeOldest() -> (port: ClientPort, commands: Range<UInt64>)? {
         precondition(orderCount > 0, "an own batch was executed that was never sealed")
         let (index, commands, since, isAnswered) = order[orderHead]
-        let now = trm_monotonic_nanoseconds()
+        let now = clock()
         answerTimes.count(nanoseconds: now - min(now, since), times: commands.upperBound - commands.lowerBound)
         orderHead = (orderHead + 1) % order.count
         orderCount -= 1

@@ -116,8 +116,8 @@ package enum LinkSets {
         let bound = bound(world.scenario.timing, isDeaf: isDeaf)
         var ranges: [Range<Int>] = []
         for node in members {
-            guard let gateway = node.gateway else { continue }
-            ranges.append(gateway.offer(1, now: node.local(world.now)))
+            guard let clients = node.clients else { continue }
+            ranges.append(clients.offer(1))
             world.wake(node, after: 0)
         }
         func isDone() -> Bool { ranges.allSatisfy { $0.allSatisfy { world.book.commands[$0].isAcknowledged } } }

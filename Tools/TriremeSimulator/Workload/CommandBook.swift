@@ -8,6 +8,8 @@ package final class CommandBook {
         var length: UInt16
         var isExecuted = false
         var isAcknowledged = false
+        /// It was refused, and is not submitted again yet.
+        var isRefused = false
         /// When its client submitted it.
         var submittedAt: UInt64 = 0
     }
@@ -28,6 +30,9 @@ package final class CommandBook {
     private(set) var commands: [Command] = []
     package private(set) var executedCount = 0
     package private(set) var acknowledgedCount = 0
+    /// Outcomes other than a reply.
+    package private(set) var refusedCount = 0
+    package private(set) var unknownCount = 0
     package init() {}
     package var count: Int { commands.count }
 
@@ -62,6 +67,12 @@ package final class CommandBook {
             at += 1
         }
     }
+    func withBytes<Result>(of id: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+        withUnsafeTemporaryAllocation(byteCount: Int(commands[id].length), alignment: 8) {
+            write(id, to: $0.baseAddress!)
+            return body(UnsafeRawBufferPointer($0))
+        }
+    }
     /// The number of the command in these bytes, if they are one that was submitted.
     func read(_ bytes: UnsafeRawBufferPointer) -> Int? {
         guard bytes.count >= Self.minimumBytes else { return nil }
@@ -74,7 +85,7 @@ package final class CommandBook {
         }
     }
 
-    /// Calls `body` for each command of a batch, whose commands have one length or carry each its own.
+    /// Calls `body` for each command of a batch, whose commands have one length, or carry each its own and are padded to four bytes.
     static func forEach(
         _ payload: UnsafeRawBufferPointer, count: Int, stride: Int, _ body: (UnsafeRawBufferPointer) -> Void
     ) -> Bool {
@@ -88,7 +99,7 @@ package final class CommandBook {
             }
             guard length >= 0, at + length <= payload.count else { return false }
             body(UnsafeRawBufferPointer(rebasing: payload[at..<at + length]))
-            at += length
+            at += stride == 0 ? (length + 3) & ~3 : length
         }
         return at == payload.count
     }
@@ -108,6 +119,7 @@ package final class CommandBook {
             referee.demand(
                 commands[id].origin == batch.lane,
                 "command \(id) of replica \(commands[id].origin) is in lane \(batch.lane)")
+            referee.demand(!commands[id].isRefused, "replica \(replica) executes command \(id), which was refused")
             commands[id].isExecuted = true
             order.append((Int32(id), slot))
             executedCount += 1
@@ -115,20 +127,16 @@ package final class CommandBook {
         referee.demand(whole, "replica \(replica) executes batch \(batch.name), whose bytes are not its commands")
     }
 
-    /// `replica` answers the clients of a batch that it has just executed; `isOwn` as the engine says. The replies are the
-    /// outputs of its commands, the first of which is number `first` of all that the replica executed.
-    func acknowledge(
-        _ payload: UnsafeRawBufferPointer, batch: BatchDescriptor, isOwn: Bool, outputs: [UInt64] = [],
-        slot: UInt64 = 0,
-        first: Int = 0, by replica: ReplicaID, incarnation: Int, referee: Referee
+    /// `replica` has executed a batch. The engine must call it its own exactly if its clients are those of this incarnation.
+    func checkOwner(
+        _ payload: UnsafeRawBufferPointer, batch: BatchDescriptor, isOwn: Bool, by replica: ReplicaID, incarnation: Int,
+        referee: Referee
     ) {
         guard batch.lane == replica else {
             referee.demand(!isOwn, "replica \(replica) takes batch \(batch.name) for its own")
             return
         }
-        var index = -1
         _ = Self.forEach(payload, count: Int(batch.count), stride: Int(batch.stride)) { bytes in
-            index += 1
             guard bytes.count >= 8 else { return }
             let id = Int(truncatingIfNeeded: bytes.loadUnaligned(as: UInt64.self))
             guard commands.indices.contains(id) else { return }
@@ -138,15 +146,29 @@ package final class CommandBook {
                 waits
                     ? "replica \(replica) executes command \(id) of its own client and does not answer"
                     : "replica \(replica) answers command \(id), whose client went with an earlier start")
-            guard waits, isOwn else { return }
-            referee.demand(!commands[id].isAcknowledged, "replica \(replica) answers command \(id) twice")
-            commands[id].isAcknowledged = true
-            acknowledgedCount += 1
-            guard index < outputs.count else { return }
-            replies.append(
-                Reply(command: id, time: clock?.now ?? 0, output: outputs[index], slot: slot, number: first + index))
         }
     }
+
+    // MARK: What clients see
+
+    /// A port has taken the command.
+    func submitted(_ id: Int) { commands[id].isRefused = false }
+    func acknowledge(_ id: Int, _ reply: CommandReply, by replica: ReplicaID, referee: Referee) {
+        referee.demand(!commands[id].isAcknowledged, "replica \(replica) answers command \(id) twice")
+        commands[id].isAcknowledged = true
+        acknowledgedCount += 1
+        replies.append(
+            Reply(command: id, time: clock?.now ?? 0, output: reply.output, slot: reply.slot, number: reply.number))
+    }
+    /// A refusal promises that the command is executed nowhere, unless it is submitted again.
+    func refuse(_ id: Int, by replica: ReplicaID, referee: Referee) {
+        referee.demand(!commands[id].isExecuted, "replica \(replica) refuses command \(id), which was executed")
+        commands[id].isRefused = true
+        refusedCount += 1
+    }
+    /// A client was told that an outcome is unknown, which promises nothing.
+    func noteUnknown() { unknownCount += 1 }
+
     /// For tests of the checkers: one client was told something else; the first command was submitted after all was answered.
     package func forge() { replies[replies.count / 2].output &+= 1 }
     package func pretendLate() { commands[0].submittedAt = (replies.last?.time ?? 0) + 1 }

@@ -173,7 +173,10 @@ package final class PartitionedExecution: Application {
         recording.use(version: version)
         sideBySide.use(version: version)
     }
-    package func skipOwn(batches count: Int) { sideBySide.skipOwn(batches: count) }
+    package func skipOwn(batches count: Int) {
+        recording.skipOwn(batches: count)
+        sideBySide.skipOwn(batches: count)
+    }
 
     // MARK: Snapshots
 

@@ -13,8 +13,8 @@ package final class RecordingApplication: Application {
     package private(set) var count = 0
     package private(set) var chain: UInt64 = 0
     private var registers = Registers()
-    /// Its clients that wait for more than a quorum's copies.
-    package let answers = HeldAnswers()
+    /// Takes the replies to own batches.
+    var sink: (any ReplySink)?
     /// Commands executed so far: the number of the next one.
     private var executedCommands = 0
     private var outputs: [UInt64] = []
@@ -64,21 +64,23 @@ package final class RecordingApplication: Application {
         }
         let first = executedCommands
         executedCommands += outputs.count
-        guard isOwn else {
-            return ledger.commands.acknowledge(
-                bytes, batch: batch, isOwn: false, by: replica, incarnation: incarnation, referee: referee)
-        }
-        answers.executed(batch.sequence) { [self, payload = Array(bytes), outputs] copies in
-            ledger.images?.answered(batch, slot: slot, copies: copies, by: replica)
-            payload.withUnsafeBytes {
-                ledger.commands.acknowledge(
-                    $0, batch: batch, isOwn: true, outputs: outputs, slot: slot, first: first, by: replica,
-                    incarnation: incarnation, referee: referee)
+        ledger.commands.checkOwner(
+            bytes, batch: batch, isOwn: isOwn, by: replica, incarnation: incarnation, referee: referee)
+        // The gateway traps on a batch that it does not expect, which would hide the checkers' finding.
+        if isOwn, referee.violation == nil { answer(slot: slot, first: first) }
+    }
+    /// Hands the outputs of the last batch to the gateway. `first` is the number of its first command.
+    private func answer(slot: UInt64, first: Int) {
+        withUnsafeTemporaryAllocation(byteCount: outputs.count * CommandReply.footprint, alignment: 8) { replies in
+            for (i, output) in outputs.enumerated() {
+                CommandReply(output: output, slot: slot, number: first + i, item: count - 1)
+                    .write(to: replies.baseAddress! + i * CommandReply.footprint)
             }
+            sink?.executed(count: outputs.count, replies: UnsafeRawBufferPointer(replies))
         }
     }
 
-    package func skipOwn(batches count: Int) {}
+    package func skipOwn(batches count: Int) { sink?.skipped(batches: count) }
 
     // MARK: Snapshots
 

@@ -18,7 +18,6 @@ extension Scenario {
         s.diverging = random.below(2) == 0 ? Int(random.below(UInt64(s.members))) : nil
         s.partitions = random.pick([0, 0, 0, 3])
         s.processors = 4
-        s.workload.lengthUnit = 4
         // Long enough for some checkpoints, which come once a second.
         s.healAtNanoseconds = random.pick([1_200_000_000, 2_500_000_000])
         s.faultIntervalNanoseconds = random.pick([40_000_000, 120_000_000])

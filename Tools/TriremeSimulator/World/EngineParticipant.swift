@@ -6,6 +6,8 @@ import TriremeStorage
 /// One life of a replica that runs the production engine.
 package final class EngineParticipant: Participant {
     private var engine: Engine<SimulatedDisk, SimulatedNetwork>
+    private let clients: SimulatedClients
+    private let gateway: ClientGateway
 
     /// Makes engines; they share nothing but the world.
     package static let maker: ParticipantFactoryMaker = { { try EngineParticipant($0) } }
@@ -17,16 +19,19 @@ package final class EngineParticipant: Participant {
         settings.core.knows = birth.program.knows
         settings.core.offers = birth.program.offers
         settings.executesApart = birth.execution != nil
+        settings.clients = birth.clients.count
         let application: any Application = birth.execution ?? birth.application
         let pool = BufferPool(
             batchBytes: birth.scenario.largestBatchBytes, ownBatchBytes: settings.batchBytes, own: settings.ownBuffers,
             receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
         birth.endpoint.payloadRoom = pool.batchBytes - Limits.headerBytes
+        clients = birth.clients
+        gateway = clients.connect(to: birth.application, pool: pool, windowBatches: settings.windowBatches)
         var hidesVersions = false
         engine = try Engine.open(
             settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: application,
-            gateway: birth.gateway,
+            gateway: gateway,
             openLog: { recovered in
                 let log = try Self.openLog(birth, into: &recovered)
                 hidesVersions = !birth.program.knows.covers(log.snapshotDescription?.cut.versions ?? .first)
@@ -61,7 +66,14 @@ package final class EngineParticipant: Participant {
     }
 
     package var generation: Generation { engine.settings.generation }
-    package func turn(now: UInt64, wallClock: UInt64) -> UInt64 { engine.turn(now: now, wallClock: wallClock) }
+    package func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
+        clients.beforeTurn(now: now)
+        let due = engine.turn(now: now, wallClock: wallClock)
+        let arrival = clients.afterTurn(sealedCommands: Int(engine.counters.ownCommands))
+        // What the reactor asks before it sleeps.
+        let hasWork = gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove
+        return hasWork ? now : min(due, arrival)
+    }
     package var commitIndex: UInt64 { engine.core.learner.commitIndex }
     package func decidedEntry(_ slot: UInt64) -> Entry? { engine.core.decidedEntry(slot) }
     /// While another replica's state is on its way in, that of the last time.
@@ -178,6 +190,7 @@ extension Scenario {
         settings.catchUpPercent = file.catchUpPercent
         settings.scrubNanoseconds = scrubNanoseconds
         settings.readmissionPauseSeconds = 0
+        settings.refuseAfterNanoseconds = refuseAfterNanoseconds
         settings.refusesWhenDiverged = refusesWhenDiverged
         settings.waitsForSlowMembers = waitsForSlowMembers
         if ring ?? usesRing { settings.way = .ring }

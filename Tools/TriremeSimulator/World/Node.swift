@@ -8,7 +8,7 @@ final class Node {
     var endpoint: Endpoint?
     var application: RecordingApplication?
     var execution: PartitionedExecution?
-    var gateway: SeededGateway?
+    var clients: SimulatedClients?
     var incarnation = 0
     var isFormatted = false
     var startsAt: UInt64?
@@ -77,7 +77,7 @@ final class Node {
         swap(&other.participant, &participant)
         swap(&other.endpoint, &endpoint)
         swap(&other.application, &application)
-        swap(&other.gateway, &gateway)
+        swap(&other.clients, &clients)
         self.image = image
         return other
     }

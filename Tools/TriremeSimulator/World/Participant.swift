@@ -120,7 +120,7 @@ package struct Birth {
     package let application: RecordingApplication
     /// Executes beside it, where the scenario has partitions.
     package let execution: PartitionedExecution?
-    package let gateway: SeededGateway
+    package let clients: SimulatedClients
     /// Whether its disk has never been formatted.
     package let isFounding: Bool
     /// Whether its identity has lived before, on a disk that is gone.

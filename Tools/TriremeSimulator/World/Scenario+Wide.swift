@@ -106,7 +106,6 @@ extension Scenario {
         var random = CoreRandom(seed: seed &* 0xC2B2_AE3D &+ 0x9A27)
         s.partitions = random.between(1, 5)
         s.processors = random.between(1, s.partitions + 1)
-        s.workload.lengthUnit = 4
         if random.below(8) > 0 { s.shorten(&random) }
         return s
     }

@@ -31,6 +31,8 @@ package struct Scenario: Sendable {
     package var retainedBatches = 6
     package var writesInFlight = 2
     package var workload = Workload()
+    /// Clients are refused when nothing of theirs was decided for so long; 0: never.
+    package var refuseAfterNanoseconds: UInt64 = 0
     package var snapshotPaddingBytes = 0
     /// What a link is taken to carry where little is sent: giving a snapshot takes a tenth of it.
     package var catchUpLinkBytesPerSecond: UInt64 = 20_000_000

@@ -24,6 +24,9 @@ package struct Situations: Sendable {
     package var batches = 0
     package var executed = 0
     package var acknowledged = 0
+    /// Commands that a port had taken, and that got no reply.
+    package var refusedCommands = 0
+    package var unknownOutcomes = 0
     /// Batches of which more copies than a quorum's were wanted.
     package var heldAnswers = 0
     package var slots = 0
@@ -139,6 +142,7 @@ package struct Situations: Sendable {
             ("damaged segments given up", \.damagedSegments),
             ("elections before the first command", \.earlyElections), ("datagrams of unknown senders", \.strange),
             ("datagrams that a path did not carry", \.swallowed), ("slow commands", \.slowCommands),
+            ("commands refused", \.refusedCommands), ("unknown outcomes", \.unknownOutcomes),
         ]
     package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("given up", \.retired),

@@ -78,7 +78,7 @@ extension World {
         node.image.lacksRoom = false
         node.image.waitingWritesUntilStop = nil
         node.diskEventsUntilCrash = nil
-        node.gateway?.isOpen = false
+        node.clients?.isOpen = false
         node.isHeldDown = false
         finishUpgrade(node)
         if node.isUp {
@@ -123,7 +123,7 @@ extension World {
     }
     private func afflict(_ node: Node, _ affliction: Affliction) {
         trace.note(queue.now, node.replica.index, "is left \(affliction)")
-        node.gateway?.isOpen = false
+        node.clients?.isOpen = false
         node.image.stalledUntil = 0
         let i = node.replica.index
         switch affliction {
@@ -157,9 +157,9 @@ extension World {
     /// What is asked of a replica in the end; of one that is down, when it has started. What an earlier life was offered may have
     /// gone with it (a flip of memory is found only when the batch is executed): it is offered anew.
     func offerLast(_ node: Node) {
-        guard phase == .progress, healed.contains(node.replica), let gateway = node.gateway else { return }
+        guard phase == .progress, healed.contains(node.replica), let clients = node.clients else { return }
         finalCommands.removeAll { $0.by === node }
-        let range = gateway.offer(scenario.finalCommands, now: node.local(queue.now))
+        let range = clients.offer(scenario.finalCommands)
         trace.note(queue.now, node.replica.index, "is offered the last commands \(range)")
         finalCommands.append((node, range))
         wake(node, after: 0)
@@ -194,9 +194,9 @@ extension World {
         if scenario.diverging != nil, !areStatesAlike { return }
         // Everybody is up and has kept everything since: nobody stays outside.
         if scenario.mix.changesMembers, nodes.contains(where: { $0.hasForgotten && !isExcused($0) }) { return }
-        // Nobody lacks a disk, and all hear one another: whoever waits for more copies gets them.
+        // Nobody lacks a disk, and all hear one another: every client gets its outcomes, also one that waits for more copies.
         if asked == .all, scenario.frail.bits == 0, scenario.circumstance != .bridgedMember,
-            nodes.contains(where: { $0.application?.answers.count != 0 })
+            nodes.contains(where: { $0.clients?.unfinished != 0 })
         {
             return
         }

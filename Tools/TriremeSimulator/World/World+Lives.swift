@@ -30,10 +30,10 @@ extension World {
         let application = RecordingApplication(
             replica: node.replica, incarnation: node.incarnation, ledger: ledger, referee: referee,
             paddingBytes: scenario.snapshotPaddingBytes)
-        let gateway = SeededGateway(
-            replica: node.replica, incarnation: node.incarnation, workload: scenario.workload, book: book,
-            answers: application.answers, random: random.fork(), now: node.local(queue.now))
-        gateway.isOpen = phase == .faults
+        let clients = SimulatedClients(
+            replica: node.replica, incarnation: node.incarnation, workload: scenario.workload, ledger: ledger,
+            referee: referee, random: random.fork(), now: node.local(queue.now))
+        clients.isOpen = phase == .faults
         node.program = program(of: node)
         endpoint.newestLevel = node.program.knows.level
         node.endpoint = endpoint
@@ -45,11 +45,11 @@ extension World {
             : PartitionedExecution(
                 application, partitions: scenario.partitions, processors: scenario.processors,
                 seed: scenario.seed &+ UInt64(node.incarnation * 16 + node.replica.index), referee: referee)
-        node.gateway = gateway
+        node.clients = clients
         let birth = Birth(
             replica: node.replica, incarnation: node.incarnation, seed: random.next(), scenario: scenario,
             endpoint: endpoint,
-            image: node.image, application: application, execution: node.execution, gateway: gateway,
+            image: node.image, application: application, execution: node.execution, clients: clients,
             isFounding: !node.isFormatted, isJoining: !node.isFormatted && node.hasForgotten,
             program: node.program)
         do {
@@ -151,7 +151,7 @@ extension World {
     /// A replica's machine loses its power, and comes back soon.
     package func crashAndRestart(_ replica: Int) { crash(nodes[replica], .power, restartAfter: 1_000_000) }
     /// Batches of a replica's clients that were executed and wait for more copies.
-    package func awaitingCopies(at replica: Int) -> Int { nodes[replica].application?.answers.count ?? 0 }
+    package func awaitingCopies(at replica: Int) -> Int { nodes[replica].clients?.batchesAwaitingCopies ?? 0 }
 
     func crash(_ node: Node, _ kind: DiskImage.Crash, restartAfter: UInt64) {
         guard node.isUp else { return }
@@ -176,10 +176,9 @@ extension World {
         node.participant = nil
         node.endpoint?.close()
         node.endpoint = nil
-        node.application?.answers.forget()
         node.application = nil
         node.execution = nil
-        node.gateway = nil
+        node.clients = nil
         node.wakeAt = .max
         node.ticket &+= 1
         node.diskEventsUntilCrash = nil

@@ -81,7 +81,7 @@ package final class World {
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
         referee.replay = scenario.replay ?? (scenario.mix == .standard ? nil : "--mix \(scenario.mix)")
     }
-    /// What watches the disks holds them, and they it; and clients that still wait hold what would answer them.
+    /// What watches the disks holds them, and they it.
     deinit {
         wire.neighbour?.neighbour = nil
         wire.neighbour = nil
@@ -288,6 +288,8 @@ package final class World {
         situations.batches = ledger.items.count
         situations.executed = book.executedCount
         situations.acknowledged = book.acknowledgedCount
+        situations.refusedCommands = book.refusedCount
+        situations.unknownOutcomes = book.unknownCount
         situations.slots = Int(entries.highest)
         situations.raises = entries.raises
         situations.epochs = max(1, Int(entries.cut(entries.highest).epoch)) - 1
@@ -304,7 +306,7 @@ package final class World {
     func retire(_ node: Node) {
         countLife(node)
         situations.snapshots += node.application?.snapshots ?? 0
-        situations.heldAnswers += node.application?.answers.held ?? 0
+        situations.heldAnswers += node.clients?.batchesWithCopies ?? 0
         situations.restores += node.application?.restores ?? 0
         situations.carriedSegments += node.participant?.carriedSegments ?? 0
         situations.readmissions += node.participant?.readmissions ?? 0

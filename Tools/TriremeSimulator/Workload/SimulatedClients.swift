@@ -1,0 +1,110 @@
+// The clients of one incarnation of a replica, and the production gateway that serves them. Commands come at seeded times.
+// Clients run before and after each turn, in place of threads of their own.
+import TriremeCore
+import TriremeRuntime
+
+package final class SimulatedClients {
+    private let replica: ReplicaID
+    private let incarnation: Int
+    private let workload: Workload
+    private let ledger: Ledger
+    private let referee: Referee
+    private var book: CommandBook { ledger.commands }
+    private var random: CoreRandom
+    private var gateway: ClientGateway?
+    /// The first one wants no more copies than a quorum's.
+    private var clients: [SimulatedClient] = []
+    /// The client that gets new commands until the next batch is sealed.
+    private var current = 0
+    private var issued = 0
+    private var sealed = 0
+    /// By the replica's clock.
+    private var now: UInt64
+    private var nextArrival: UInt64
+    /// Whether new commands come by themselves.
+    var isOpen = true
+
+    init(
+        replica: ReplicaID, incarnation: Int, workload: Workload, ledger: Ledger, referee: Referee, random: CoreRandom,
+        now: UInt64
+    ) {
+        self.replica = replica
+        self.incarnation = incarnation
+        self.workload = workload
+        self.ledger = ledger
+        self.referee = referee
+        self.random = random
+        self.now = now
+        nextArrival = now
+        nextArrival += self.random.tailed(workload.intervalNanoseconds)
+    }
+
+    var count: Int { workload.copies == nil ? 1 : 2 }
+    /// Operations that have no final outcome yet.
+    var unfinished: Int { clients.reduce(0) { $0 + $1.unfinished } }
+    var batchesAwaitingCopies: Int { gateway?.batchesAwaitingCopies ?? 0 }
+    /// Answered batches that wanted more copies than a quorum's.
+    var batchesWithCopies: Int { clients.count > 1 ? clients[1].answeredBatches : 0 }
+
+    /// Makes the gateway, and gives each client a port. `application` sends its replies there.
+    package func connect(to application: RecordingApplication, pool: BufferPool, windowBatches: Int) -> ClientGateway {
+        // Nobody sleeps, so nobody is woken: whoever gives turns asks the gateway for work.
+        let gateway = ClientGateway(
+            pool: pool, windowBatches: windowBatches, wake: {}, clock: { [unowned self] in now })
+        var copies = [0]
+        if let range = workload.copies { copies.append(random.between(range.lowerBound, range.upperBound)) }
+        clients = copies.map {
+            SimulatedClient(
+                gateway, of: replica, copies: $0, isImpatient: workload.isImpatient, ledger: ledger, referee: referee)
+        }
+        application.sink = gateway
+        self.gateway = gateway
+        return gateway
+    }
+
+    /// Commands that come now, whatever the schedule says. Returns their numbers.
+    func offer(_ count: Int) -> Range<Int> {
+        let start = book.count
+        for _ in 0..<count { issue(to: clients[0]) }
+        return start..<book.count
+    }
+
+    /// Submits what has come by now.
+    package func beforeTurn(now: UInt64) {
+        self.now = now
+        while isOpen, nextArrival <= now {
+            if issued - sealed < workload.backlog { arrive() }
+            nextArrival += random.tailed(workload.intervalNanoseconds)
+        }
+        for client in clients { client.submit() }
+    }
+
+    /// Takes the turn's outcomes, and submits into the room that it has made.
+    ///
+    /// - Parameter sealedCommands: how many this incarnation has sealed in all.
+    /// - Returns: when the next command comes.
+    package func afterTurn(sealedCommands: Int) -> UInt64 {
+        if sealedCommands > sealed, clients.count > 1 { current = Int(random.below(UInt64(clients.count))) }
+        sealed = sealedCommands
+        for client in clients {
+            client.collect()
+            client.submit()
+        }
+        return isOpen ? nextArrival : .max
+    }
+
+    private func arrive() {
+        let count = workload.burst > 1 && random.below(8) == 0 ? random.between(1, workload.burst) : 1
+        // A client that waits for copies in vain must not fill the backlog.
+        let hasRoom = clients[current].unfinished + count <= SimulatedClient.capacity
+        for _ in 0..<count { issue(to: clients[hasRoom ? current : 0]) }
+    }
+    private func issue(to client: SimulatedClient) {
+        var length = workload.commandBytes
+        if workload.isVariable {
+            length = random.between(CommandBook.minimumBytes, max(length, CommandBook.minimumBytes))
+        }
+        issued += 1
+        client.add(.command(book.issue(origin: replica, incarnation: incarnation, length: length)))
+    }
+}
