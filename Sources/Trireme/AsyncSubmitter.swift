@@ -32,9 +32,12 @@ final class AsyncSubmitter: @unchecked Sendable {
         lock.withLock { _ in state.held = held }
     }
 
-    func submit(_ command: [UInt8], whenFull: WhenFull, timeout: Duration?) async throws(TriremeError) -> [UInt8] {
+    /// - Parameter strength: makes it a read.
+    func submit(_ command: [UInt8], reading strength: ReadStrength? = nil, whenFull: WhenFull, timeout: Duration?)
+        async throws(TriremeError) -> Submission.Reply
+    {
         let deadline = timeout.map { trm_monotonic_nanoseconds() + $0.wholeNanoseconds } ?? .max
-        let submission = Submission(command, deadline: deadline)
+        let submission = Submission(command, strength: strength, deadline: deadline)
         let result = await withTaskCancellationHandler {
             await withCheckedContinuation { answer in
                 guard submission.begin(answer) else { return }
@@ -43,7 +46,7 @@ final class AsyncSubmitter: @unchecked Sendable {
                 }
             }
         } onCancel: {
-            submission.end(underWay: .cancelledUnderWay, waiting: .cancelled)
+            submission.cancel()
         }
         return try result.get()
     }
@@ -59,7 +62,9 @@ final class AsyncSubmitter: @unchecked Sendable {
     private func take(_ submission: Submission, _ whenFull: WhenFull) -> TriremeError? {
         if state.isRetired { return .ended }
         if submission.deadline < .max {
-            if submission.deadline <= trm_monotonic_nanoseconds() { return .late }
+            if submission.deadline <= trm_monotonic_nanoseconds() {
+                return submission.strength == nil ? .late : .readLate
+            }
             state.timed.append(submission)
             setAlarm(submission.deadline)
         }
@@ -81,7 +86,12 @@ final class AsyncSubmitter: @unchecked Sendable {
         let command = submission.command
         let tag = Unmanaged.passRetained(submission)
         do throws(TriremeError) {
-            try held.client.submit(command.span.bytes, tag: UInt64(UInt(bitPattern: tag.toOpaque())))
+            let number = UInt64(UInt(bitPattern: tag.toOpaque()))
+            if let strength = submission.strength {
+                try held.client.submitRead(command.span.bytes, strength, tag: number)
+            } else {
+                try held.client.submit(command.span.bytes, tag: number)
+            }
         } catch {
             tag.release()
             submission.comeBack()
@@ -108,7 +118,7 @@ final class AsyncSubmitter: @unchecked Sendable {
             let now = trm_monotonic_nanoseconds()
             var next = UInt64.max
             state.timed.removeAll { submission in
-                if submission.deadline <= now { submission.end(underWay: .lateUnderWay, waiting: .late) }
+                if submission.deadline <= now { submission.timeOut() }
                 if submission.isOver { return true }
                 next = min(next, submission.deadline)
                 return false
@@ -133,13 +143,13 @@ final class AsyncSubmitter: @unchecked Sendable {
     }
 
     private func replied() {
-        var done: [(Submission, Result<[UInt8], TriremeError>)] = []
+        var done: [(Submission, Result<Submission.Reply, TriremeError>)] = []
         lock.withLock { _ in
             guard let held = state.held else { return }
             let hasEnded = held.client.isStopped
-            held.client.collect { tag, outcome in
+            held.client.collectWithPositions { tag, outcome, position in
                 switch outcome {
-                case .reply(let bytes): done.append((Self.submission(tag), .success(Array(bytes))))
+                case .reply(let bytes): done.append((Self.submission(tag), .success((Array(bytes), position!))))
                 case .refused(let error), .unknown(let error): done.append((Self.submission(tag), .failure(error)))
                 }
             }

@@ -2,7 +2,7 @@
 import TriremeRuntime
 
 extension Client {
-    /// What became of a command.
+    /// What became of a command or a read.
     public enum Outcome {
         /// It was executed. The reply's memory is valid only during the call.
         case reply(UnsafeRawBufferPointer)
@@ -47,14 +47,7 @@ extension Client {
     public mutating func collect(
         limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome) -> Void
     ) -> Int {
-        if let timeout { _ = try? wait(atMost: timeout) }
-        return base.collect(limit: limit) { tag, outcome in
-            switch outcome {
-            case .executed(let reply): body(tag, .reply(reply))
-            case .refused(let refusal): body(tag, .refused(TriremeError(refusal)))
-            case .unknown(let uncertainty): body(tag, .unknown(TriremeError(uncertainty)))
-            }
-        }
+        collectWithPositions(limit: limit, waitingAtMost: timeout) { tag, outcome, _ in body(tag, outcome) }
     }
 
     /// Sleeps and takes outcomes until nothing is outstanding.

@@ -3,10 +3,10 @@ import CTrireme
 import TriremeCore
 import TriremeRuntime
 
-/// Submits commands to one replica and takes the replies.
+/// Submits commands and reads to one replica and takes the replies.
 ///
 /// For one thread at a time; it can move to another one. ``send(_:tag:_:)-(RawSpan,_,_)`` copies the command once, into the batch that leaves next.
-/// Each tag comes back exactly once with its ``Outcome``, in the order of submission.
+/// Each tag comes back exactly once with its ``Outcome``: those of commands in their order, and those of reads in theirs.
 /// A client that was made with ``ReplyDurability/quorumPlus(_:)`` gets them once so many more members hold the commands.
 ///
 /// A client keeps its replica running, as a reference to ``Replica`` does. When the replica ends all the same, what is unanswered has an
@@ -21,11 +21,12 @@ public struct Client: ~Copyable, @unchecked Sendable {
     @usableFromInline var base: PortClient
     private var port: ClientPort { base.port }
     private let largest: Int
+    @usableFromInline let cluster: ClusterID
     /// The replica, which runs as long as this client is there.
     private let replica: AnyObject?
     /// Told when a poll has had no closure for a tag.
     private let onDroppedTags: (@Sendable () -> Void)?
-    /// Commands that were submitted and not answered yet.
+    /// Commands and reads that were submitted and not answered yet.
     public var outstanding: Int { base.outstanding }
 
     /// What a client may have unanswered unless it is told otherwise: small commands then fill the default window of batches.
@@ -34,11 +35,13 @@ public struct Client: ~Copyable, @unchecked Sendable {
     static let outstandingRange = 1...1 << 24
 
     package init(
-        port: ClientPort, capacity: Int, largestCommandBytes: Int, keeping replica: AnyObject? = nil,
+        port: ClientPort, capacity: Int, largestCommandBytes: Int, cluster: ClusterID = ClusterID(high: 0, low: 0),
+        keeping replica: AnyObject? = nil,
         onDroppedTags: (@Sendable () -> Void)? = nil
     ) {
         self.onDroppedTags = onDroppedTags
         largest = largestCommandBytes
+        self.cluster = cluster
         self.replica = replica
         base = PortClient(port: port, capacity: capacity)
     }
@@ -103,12 +106,12 @@ public struct Client: ~Copyable, @unchecked Sendable {
     }
 
     /// Whether a command of so many bytes fits into a batch.
-    private func check(_ bytes: Int) throws(TriremeError) {
+    func check(_ bytes: Int, of kind: StaticString = "command") throws(TriremeError) {
         guard bytes <= largest else {
             let fitsLargerBatch = bytes <= Limits.batchBytesMaximum - Limits.headerBytes - 8
             throw TriremeError(
                 .commandTooLarge,
-                "a command of \(bytes) bytes was submitted; one batch holds at most \(largest): split it"
+                "a \(kind) of \(bytes) bytes was submitted; one batch holds at most \(largest): split it"
                     + (fitsLargerBatch ? ", or raise batchBytes" : " into several commands")
             )
         }
@@ -144,6 +147,11 @@ public struct Client: ~Copyable, @unchecked Sendable {
         _ = port.sleep(until: .max, wantsBuffer: !isFull) {
             port.hasReplies || !isFull && port.hasBuffer || port.refusal != nil
         }
+    }
+
+    /// Reads that were given up still take room while a stuck thread has them. Nothing announces the end of that.
+    func awaitReadRoom() {
+        _ = port.sleep(until: trm_monotonic_nanoseconds() + 1_000_000, wantsBuffer: false) { port.isClosed }
     }
 
     // MARK: Replies

@@ -153,7 +153,7 @@ extension ReplicaHost {
     /// Clients that wait for replies are long gone.
     private final class Nobody: ReplySink {
         var wantsReplies: Bool { false }
-        func executed(count: Int, replies: UnsafeRawBufferPointer) {}
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {}
         func skipped(batches: Int) {}
     }
 }

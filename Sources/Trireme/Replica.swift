@@ -16,8 +16,12 @@ import TriremeRuntime
 public final class Replica: Sendable {
     let host: ReplicaHost
     private let submitter: AsyncSubmitter
-    /// Those of the classes that want more copies, by how many: each has a client of its own, from its first command on.
-    private let patient = Mutex<[Int: AsyncSubmitter]>([:])
+    /// What waits for different things has a client each, from its first use on. So no class holds up another.
+    private enum WaitClass: Hashable {
+        case commands(moreCopies: Int)
+        case reads(ReadStrength.Kind)
+    }
+    private let others = Mutex<[WaitClass: AsyncSubmitter]>([:])
     private let logger: Logger
     let dataDirectory: String
     let isDurable: Bool
@@ -141,16 +145,55 @@ public final class Replica: Sendable {
     public func submit(
         _ command: [UInt8], durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {
-        try await submitter(of: durability).submit(command, whenFull: whenFull, timeout: timeout)
+        try await submitWithPosition(command, durability: durability, whenFull: whenFull, timeout: timeout).reply
     }
 
-    private func submitter(of durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
-        guard durability.more != 0 else { return submitter }
-        return try patient.withLock { patient in
+    /// As ``submit(_:durability:whenFull:timeout:)``, and with the command's position in the order.
+    public func submitWithPosition(
+        _ command: [UInt8], durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
+        let submitter =
+            durability.more == 0 ? submitter : try submitter(for: .commands(moreCopies: durability.more), durability)
+        return try await submitter.submit(command, whenFull: whenFull, timeout: timeout)
+    }
+
+    /// Reads the state at this replica. The state machine's `answer(queries:replies:)` answers, and nothing is logged.
+    ///
+    /// ```swift
+    /// let balance = try await replica.read(query)
+    /// let (_, position) = try await replica.submitWithPosition(deposit)
+    /// let mine = try await otherReplica.read(query, .atLeast(position))
+    /// ```
+    ///
+    /// A read that throws had no effect, and may be repeated at any replica.
+    ///
+    /// - Parameters:
+    ///   - query: no more bytes than a command may have.
+    ///   - strength: what the read has to see. Each of the three takes one of the replica's 64 clients, from its first read on.
+    ///   - timeout: how long to wait for the answer; `nil`: until the replica answers or refuses.
+    /// - Throws: ``TriremeError`` `unavailable` when the replica cannot confirm that its state is fresh enough, or the time is up; the message
+    ///   says why. `invalidArgument` when the state machine answers no reads, or the position is not decided. `wrongCluster` for another
+    ///   cluster's position. `commandTooLarge`, `damagedLog`, `unsupportedVersion`, `stopped`; `notSubmitted` when the task was cancelled.
+    public func read(
+        _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> [UInt8] {
+        try await readWithPosition(query, strength, timeout: timeout).reply
+    }
+
+    /// As ``read(_:_:timeout:)``, and with the position of the state that was read. A later read at that position sees no older state.
+    public func readWithPosition(
+        _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
+        try await submitter(for: .reads(strength.kind), .quorum)
+            .submit(query, reading: strength, whenFull: .wait, timeout: timeout)
+    }
+
+    private func submitter(for kind: WaitClass, _ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
+        try others.withLock { others in
             Result { () throws(TriremeError) in
-                if let known = patient[durability.more] { return known }
+                if let known = others[kind] { return known }
                 let new = try Self.submitter(of: host, durability)
-                patient[durability.more] = new
+                others[kind] = new
                 return new
             }
         }.get()
@@ -214,7 +257,7 @@ public final class Replica: Sendable {
     ///   keeps the ports and the data directory until it returns.
     public func stop(within patience: Duration) async {
         let deadline = trm_monotonic_nanoseconds() + patience.wholeNanoseconds
-        let submitters = patient.withLock { [submitter] + $0.values }
+        let submitters = others.withLock { [submitter] + $0.values }
         for submitter in submitters { submitter.retire() }
         await host.letGo(milliseconds: Int(patience.wholeNanoseconds / 2_000_000))
         while trm_monotonic_nanoseconds() < deadline, submitters.contains(where: \.isBusy) {

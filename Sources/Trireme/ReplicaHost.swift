@@ -201,6 +201,7 @@ package final class ReplicaHost: Sendable {
         return Client(
             port: port, capacity: outstanding,
             largestCommandBytes: reactor.options.engine.batchBytes - Limits.headerBytes - 8,
+            cluster: ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow),
             keeping: keepsReplica ? self : nil
         ) { [log, hasDroppedTags] in
             guard !hasDroppedTags.set() else { return }

@@ -1,9 +1,10 @@
-// One command of a task that waits for its reply.
+// One command or read of a task that waits for its reply.
 import Synchronization
 
 /// Whoever ends it first resumes the task: the reply, a cancellation, a timeout, or the end of the replica.
 final class Submission: @unchecked Sendable {
-    typealias Answer = CheckedContinuation<Result<[UInt8], TriremeError>, Never>
+    typealias Reply = (reply: [UInt8], position: CommandPosition)
+    typealias Answer = CheckedContinuation<Result<Reply, TriremeError>, Never>
     private enum Stage {
         static let new: UInt8 = 0
         /// No replica has it yet: nobody executes it.
@@ -15,10 +16,13 @@ final class Submission: @unchecked Sendable {
     /// Written before the first stage ends.
     private var answer: Answer?
     let command: [UInt8]
+    /// Of a read.
+    let strength: ReadStrength?
     /// When its task waits no longer, on the monotonic clock.
     let deadline: UInt64
 
-    init(_ command: [UInt8], deadline: UInt64) {
+    init(_ command: [UInt8], strength: ReadStrength?, deadline: UInt64) {
+        self.strength = strength
         self.command = command
         self.deadline = deadline
     }
@@ -27,7 +31,7 @@ final class Submission: @unchecked Sendable {
     func begin(_ answer: Answer) -> Bool {
         self.answer = answer
         let isNew = move(from: Stage.new, to: Stage.waitsForRoom)
-        if !isNew { answer.resume(returning: .failure(.cancelled)) }
+        if !isNew { answer.resume(returning: .failure(strength == nil ? .cancelled : .readCancelled)) }
         return isNew
     }
     /// Called before the client gets the command, so that nobody calls it unexecuted who ends it from here on. False when it is over.
@@ -40,12 +44,20 @@ final class Submission: @unchecked Sendable {
 
     var isOver: Bool { stage.load(ordering: .relaxed) == Stage.over }
 
-    func end(_ result: Result<[UInt8], TriremeError>) {
+    func end(_ result: Result<Reply, TriremeError>) {
         guard stage.exchange(Stage.over, ordering: .acquiringAndReleasing) != Stage.over else { return }
         answer?.resume(returning: result)
     }
+    func cancel() {
+        strength == nil
+            ? end(underWay: .cancelledUnderWay, waiting: .cancelled)
+            : end(underWay: .readCancelled, waiting: .readCancelled)
+    }
+    func timeOut() {
+        strength == nil ? end(underWay: .lateUnderWay, waiting: .late) : end(underWay: .readLate, waiting: .readLate)
+    }
     /// Ends it for a reason that is not the command's own.
-    func end(underWay: TriremeError, waiting: TriremeError) {
+    private func end(underWay: TriremeError, waiting: TriremeError) {
         switch stage.exchange(Stage.over, ordering: .acquiringAndReleasing) {
         case Stage.isUnderWay: answer?.resume(returning: .failure(underWay))
         case Stage.waitsForRoom: answer?.resume(returning: .failure(waiting))

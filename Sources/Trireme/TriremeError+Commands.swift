@@ -1,4 +1,5 @@
 // What a client is told of a command that has no reply.
+import TriremeCore
 import TriremeRuntime
 
 extension TriremeError {
@@ -10,6 +11,10 @@ extension TriremeError {
             case .diskFull: .diskFull
             case .damaged: .damaged
             case .stalled(let reason): .undecided(reason)
+            case .unread(let reason): .unread[reason]!
+            case .unknownPosition: .unknownPosition
+            case .clusterVersion: .readNeedsVersion
+            case .unreadable: .unreadable
             }
     }
     @usableFromInline init(_ uncertainty: CommandOutcome.Uncertainty) {
@@ -19,6 +24,7 @@ extension TriremeError {
             case .unresolved: .unanswerable
             case .faulty(.miscounted): .miscounted
             case .faulty(.tooLarge): .replyTooLarge
+            case .faulty(.unreadable): .unreadable
             }
     }
 
@@ -55,6 +61,29 @@ extension TriremeError {
         .diskFull,
         "this replica's disk is full and its log takes no more commands: free some room there; commands go to another one meanwhile"
     )
+
+    static let readCancelled = TriremeError(.notSubmitted, "the task was cancelled before the read was answered")
+    static let readLate = TriremeError(
+        .unavailable, "the read was not answered within its timeout: try again, or at another replica")
+    static let unreadable = TriremeError(
+        .invalidArgument,
+        "the state machine answers no such reads: implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions"
+    )
+    static let unknownPosition = TriremeError(
+        .invalidArgument,
+        "the read's position is later than anything that this cluster has decided: use a position from one of its replies, or .linearizable"
+    )
+    static let readNeedsVersion = TriremeError(
+        .unsupportedVersion,
+        "the read needs the present time, and that needs cluster version \(Versions.emptyBatchLevel): run this release on every member, or submit "
+            + "the query as a command")
+    private static let unread: [Standstill: TriremeError] = Dictionary(
+        uniqueKeysWithValues: Standstill.allCases.map {
+            let sentence = Wording.library().of($0.sentence)
+            return (
+                $0, TriremeError(.unavailable, "the read was refused: \(sentence); try again, or at another replica")
+            )
+        })
 
     static func undecided(_ reason: Standstill?) -> TriremeError { refusals[reason]! }
     /// Made once: a stall refuses thousands of commands at a time.

@@ -13,6 +13,8 @@ public enum Fact {
     case limitsRelease(Bool)
     /// One lane's limit.
     case releaseLimit(lane: Int, Position)
+    /// The next status leaves at once, and asks the others to echo it (PROTOCOL §15).
+    case wantsEchoes
     /// How long a member's disk takes.
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.

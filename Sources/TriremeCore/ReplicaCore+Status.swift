@@ -9,6 +9,8 @@ public struct StatusReports {
     var usesRing = false
     /// This replica ends.
     var isLast = false
+    /// Reads wait for echoes of the next status.
+    var wantsEchoes = false
     var counter: UInt64 = 0
     public internal(set) var dueAt: UInt64 = 0
     /// When the sequencer alone is to have one.
@@ -102,6 +104,7 @@ extension ReplicaCore {
             status.pointee.flags.insert(.wantsEcho)
         }
         if isForAll {
+            if exchange(&reports.wantsEchoes, with: false) { status.pointee.flags.insert(.wantsEcho) }
             timeouts.noteSent(counter: reports.counter, wantsEcho: status.pointee.flags.contains(.wantsEcho), now: now)
         }
         status.pointee.suspected = election.suspectedAt == nil ? .none : election.currentBallot

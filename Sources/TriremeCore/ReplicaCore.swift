@@ -117,6 +117,9 @@ public struct ReplicaCore: ~Copyable {
             reports.limitsRelease = limits
             if limits { reports.releaseLimit = executor.cut }
         case .releaseLimit(let lane, let position): reports.releaseLimit[lane] = position
+        case .wantsEchoes:
+            reports.wantsEchoes = true
+            statusDue(in: 0)
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected

@@ -30,6 +30,11 @@ public protocol Application: AnyObject {
     /// their replies.
     func skipOwn(batches count: Int)
 
+    /// Answers reads from the state after every batch that was handed over. `sink` gets the answers in this call, or in a later one if other
+    /// threads execute.
+    func answer(_ reads: ReadBatch, to sink: any AnswerSink)
+    var hasRoomForReads: Bool { get }
+
     // MARK: Execution by other threads
 
     /// Executes the next batch, or hands it to other threads: then the answer is false, and the payload stays as it is until
@@ -93,6 +98,10 @@ extension Application {
     }
     public var execution: ExecutionReport { ExecutionReport() }
     public var hasRoom: Bool { true }
+    public var hasRoomForReads: Bool { true }
+    public func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
+        preconditionFailure("a gateway has reads, and the application answers none")
+    }
     public func takeExecuted() -> Int { 0 }
     public var hasExecuted: Bool { false }
     public var awaitsSnapshot: Bool { false }
@@ -149,6 +158,18 @@ public protocol Gateway: AnyObject {
     var isFedByThreads: Bool { get }
     /// While any wait, at the end of every turn: how far the own lane lies on how many members.
     func copied(_ reach: CopyReach)
+    /// The engine has sealed a batch without commands. It takes a sequence of the own lane, and is never reported as executed.
+    func sealedEmptyBatch()
+
+    /// Its clients' reads; `nil` where none ever reads. Asked once.
+    var readQueues: ReadQueues? { get }
+    /// How many commands of this queue's client were refused, or are in the own batches up to `sequence`.
+    func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64
+    /// Whether this queue's client has room for more answers.
+    func takesAnswers(_ queue: ReadQueue) -> Bool
+    /// The reads with these numbers have seen a state of this slot. `replies` are as for ``ReplySink/executed(count:replies:at:)``.
+    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64)
+    func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal)
 }
 
 extension Gateway {
@@ -160,6 +181,12 @@ extension Gateway {
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}
     public func tell(standstill: Standstill?) {}
+    public func sealedEmptyBatch() {}
+    public var readQueues: ReadQueues? { nil }
+    public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 { .max }
+    public func takesAnswers(_ queue: ReadQueue) -> Bool { true }
+    public func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {}
+    public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {}
 }
 
 /// Where the replies to own commands go. Called on the thread that executes.
@@ -168,7 +195,9 @@ public protocol ReplySink: AnyObject {
     var wantsReplies: Bool { get }
     /// The next own batch, in the order of sealing, was executed: `count` replies, each a u32 length and bytes padded to
     /// four, or a ``ReplyFault``. Without ``wantsReplies`` the bytes are empty.
-    func executed(count: Int, replies: UnsafeRawBufferPointer)
+    ///
+    /// - Parameter place: that of its first command.
+    func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace)
     /// The next `batches` own batches, in the order of sealing, were decided and executed by others; their replies are not to be
     /// had here, so that to their clients the outcome is unknown.
     func skipped(batches: Int)

@@ -10,6 +10,7 @@ package class AnyStateMachine {
     }
 
     package func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) { fatalError("abstract") }
+    package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) { fatalError("abstract") }
     package func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress { fatalError("abstract") }
     package func continueSnapshot(to writer: inout SnapshotWriter, budgetBytes: Int) throws -> SnapshotProgress {
         fatalError("abstract")
@@ -33,6 +34,9 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
 
     override func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         machine.apply(batch, replies: &replies)
+    }
+    override func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        machine.answer(queries: queries, replies: &replies)
     }
     override func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try machine.beginSnapshot(to: &writer)

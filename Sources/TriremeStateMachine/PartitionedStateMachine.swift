@@ -19,6 +19,8 @@ public protocol PartitionedStateMachine: StateMachine, ~Copyable {
     /// Says which partition a command touches: any number, such as an account's or a key's hash. Commands with equal numbers meet in one
     /// partition. `nil`: it touches several, and is executed alone by ``apply(_:to:replies:)``.
     ///
+    /// It places the queries of reads too: `nil` sends one to ``answer(queries:from:replies:)``.
+    ///
     /// Called often, by several threads, and for malformed commands too: it looks at nothing but the command, and always gives the same
     /// answer.
     static func partition(of command: borrowing RawSpan) -> Int?
@@ -31,6 +33,14 @@ public protocol PartitionedStateMachine: StateMachine, ~Copyable {
     /// - Parameter partitions: all of them, to be read and changed.
     static func apply(
         _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter)
+
+    /// Answers reads that look at several partitions, with one reply for each query. All partitions wait at one place in the order meanwhile.
+    ///
+    /// Without this method, the replica refuses such reads.
+    ///
+    /// - Parameter partitions: all of them. Do not change them: only this replica would.
+    static func answer(
+        queries: borrowing CommandBatch, from partitions: borrowing Partitions<Self>, replies: inout ReplyWriter)
 
     /// Finds the partitions of a batch's commands. Leave it to the default, which is compiled into your service with your ``partition(of:)``,
     /// so that a command costs no call.
@@ -62,6 +72,9 @@ extension PartitionedStateMachine where Self: ~Copyable {
     public static func apply(
         _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
     ) {}
+    public static func answer(
+        queries: borrowing CommandBatch, from partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
+    ) { replies.refuseReads() }
 }
 
 /// All partitions of a state, while they stand still for a command that touches several.

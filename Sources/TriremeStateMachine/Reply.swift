@@ -48,6 +48,8 @@ extension CommandBatch {
         public mutating func append(_ text: StaticString) { writer.pointee.append(text) }
         @inlinable @inline(__always)
         public mutating func append<T: FixedWidthInteger & BitwiseCopyable>(_ value: T) { writer.pointee.append(value) }
+        /// Of an answer to a read: see ``ReplyWriter/expires(at:)``.
+        @inlinable public mutating func expires(at timestamp: UInt64) { writer.pointee.expires(at: timestamp) }
         /// Adds an integer in decimal digits.
         @inlinable public mutating func append(decimal value: Int64) { writer.pointee.append(decimal: value) }
     }

@@ -8,6 +8,8 @@ public enum ReplyFault: UInt32, Sendable {
     /// The state machine wrote more or fewer replies than the batch has commands.
     case miscounted = 0xFFFF_FFF9
     case tooLarge = 0xFFFF_FFF8
+    /// It was a read, and the state machine answers none.
+    case unreadable = 0xFFFF_FFFA
 }
 
 /// What was wrong with the replies to one batch.

@@ -43,6 +43,8 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
 
     /// Whether anybody waits for the replies of this batch. Differs between replicas: the state must not depend on it.
     public internal(set) var isWanted = false
+    /// The earliest time that was given to ``expires(at:)``; `UInt64.max` for none.
+    @usableFromInline package var expiresAt = UInt64.max
     /// Bytes of the reply that is not finished yet.
     package var openBytes: Int { end - start - 4 }
 
@@ -83,6 +85,16 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
         hasTooLarge = true
         finish(as: .tooLarge)
     }
+    /// Says that an answer to a read changes at this agreed time without any command, as when a lease runs out.
+    ///
+    /// If that time has come, the replica has a slot decided, and asks again with that slot's time. Replies to commands ignore it.
+    ///
+    /// - Parameter timestamp: microseconds since 1970, later than the queries' ``CommandBatch/timestamp``.
+    @inlinable public mutating func expires(at timestamp: UInt64) { expiresAt = min(expiresAt, timestamp) }
+
+    /// The state machine answers no reads.
+    mutating func refuseReads() { while isWanted, left > 0 { finish(as: .unreadable) } }
+
     /// Stores a fault in place of the open reply.
     @usableFromInline
     mutating func finish(as fault: ReplyFault) {
@@ -292,6 +304,7 @@ extension ReplyWriter {
     /// - Parameter freesLarge: gives a large buffer back at once, for a writer that is one of hundreds.
     package mutating func removeAll(freesLarge: Bool = false) {
         peakBytes = max(peakBytes, start)
+        expiresAt = .max
         start = 0
         end = 4
         if freesLarge, capacity > Self.largeBytes { resize(to: leastCapacity) }

@@ -36,6 +36,21 @@ public protocol StateMachine: ~Copyable {
     ///     (``ReplyWriter/isWanted``); the state must not depend on that.
     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter)
 
+    /// Answers reads from the state as it is, with one reply for each query. Only the replica that was asked calls this, between two batches,
+    /// and nothing is logged.
+    ///
+    /// ```swift
+    /// func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+    ///     queries.forEach(replies: &replies) { _, reply in reply.append(total) }
+    /// }
+    /// ```
+    ///
+    /// The queries' ``CommandBatch/timestamp`` is the time of the last decision, which is old in an idle cluster. If an answer depends on it,
+    /// say until when it holds: ``ReplyWriter/expires(at:)``. A query may be answered more than once, and only the last answer counts.
+    ///
+    /// Without this method, the replica refuses reads.
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter)
+
     /// Writes the whole state at once. Called between batches; execution stands still meanwhile, and the bytes are kept in memory
     /// until they are written. A state that is too large for that is written in pieces: ``beginSnapshot(to:)``.
     ///
@@ -115,6 +130,7 @@ public enum SnapshotProgress: Sendable {
 }
 
 extension StateMachine where Self: ~Copyable {
+    public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) { replies.refuseReads() }
     public var newestVersion: Int { 1 }
     public mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try snapshot(to: &writer)

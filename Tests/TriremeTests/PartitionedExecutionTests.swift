@@ -57,7 +57,9 @@ import TriremeRuntime
         var batches: [[UInt8]] = []
         var skippedBatches = 0
         var wantsReplies: Bool { true }
-        func executed(count: Int, replies: UnsafeRawBufferPointer) { batches.append(Array(replies)) }
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
+            batches.append(Array(replies))
+        }
         func skipped(batches: Int) { skippedBatches += batches }
     }
     /// A host with so many threads, and the payloads that it may still read.

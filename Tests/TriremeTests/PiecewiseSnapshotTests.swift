@@ -8,7 +8,7 @@ import TriremeRuntime
     private final class Sink: ReplySink {
         var wantsReplies: Bool { false }
         var skippedBatches = 0
-        func executed(count: Int, replies: UnsafeRawBufferPointer) {}
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {}
         func skipped(batches: Int) { skippedBatches += batches }
     }
     private struct Bytes: StateMachine {

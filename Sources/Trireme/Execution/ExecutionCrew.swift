@@ -8,7 +8,7 @@ import TriremeRuntime
 ///
 /// No lock and no allocation for a batch: jobs lie in a ring, and each word that threads share has one writer or is counted down.
 final class ExecutionCrew: @unchecked Sendable {
-    /// Jobs under way: the batches that a replica hands over at most, and what belongs to a snapshot.
+    /// Jobs under way: the batches that a replica hands over at most, reads, and what belongs to a snapshot.
     static let places = 16
     /// A batch has no more commands: each takes a byte or more.
     static let commandsMaximum = Limits.batchBytesMaximum
@@ -91,7 +91,7 @@ final class ExecutionCrew: @unchecked Sendable {
     // MARK: The reactor's side
 
     var hasRoom: Bool { given - taken < UInt64(Self.places) }
-    /// Batches that may be handed over and not executed. The rest of the places is for a snapshot's steps.
+    /// Batches that may be handed over and not executed. The rest of the places is for reads and for a snapshot's steps.
     var batchesAhead: Int {
         get { Int(trm_load_relaxed_u64(ahead)) }
         set { trm_store_relaxed_u64(ahead, UInt64(newValue)) }
@@ -114,12 +114,14 @@ final class ExecutionCrew: @unchecked Sendable {
         }
     }
 
-    /// Takes the oldest job back, which is finished, and shows it with its replies: as `ReplySink/executed(count:replies:)` wants them.
-    func take(_ body: (ExecutionJob, UnsafeRawBufferPointer) -> Void) {
+    /// Takes the oldest job back, which is finished, and shows it with its replies: as `ReplySink/executed(count:replies:at:)` wants them, and
+    /// with the time at which the first of them expires.
+    func take(_ body: (ExecutionJob, UnsafeRawBufferPointer, _ expiresAt: UInt64) -> Void) {
         precondition(hasFinished, "a job is taken back while it is in flight")
         let place = Int(taken % UInt64(Self.places))
         let answer = replies + place * repliesPerJob + (state.router == nil ? 0 : merged)
-        answer.pointee.withBytes { body(jobs[place], $0) }
+        let expiresAt = answer.pointee.expiresAt
+        answer.pointee.withBytes { body(jobs[place], $0, expiresAt) }
         answer.pointee.removeAll(freesLarge: true)
         taken += 1
     }
@@ -190,7 +192,10 @@ final class ExecutionCrew: @unchecked Sendable {
             offsets[writer] += (first + writer).pointee.copyReply(at: offsets[writer], to: &all.pointee)
         }
         _ = all.pointee.endBatch()
-        for writer in 0...several { (first + writer).pointee.removeAll(freesLarge: true) }
+        for writer in 0...several {
+            all.pointee.expires(at: (first + writer).pointee.expiresAt)
+            (first + writer).pointee.removeAll(freesLarge: true)
+        }
     }
 
     /// A worker stands before a command that touches several partitions: the first one executes it, and waits for the others.

@@ -5,6 +5,8 @@ import TriremeRuntime
 struct ExecutionJob {
     enum Work {
         case batch
+        /// Laid out and routed as a batch is.
+        case reads
         /// Of the state after the batches before it.
         case beginSnapshot
         case continueSnapshot(partition: Int, budgetBytes: Int)
@@ -19,12 +21,15 @@ struct ExecutionJob {
     /// What the state machine is asked, for the report of a crash or a stall.
     var call: MachineCall
     var timestamp: UInt64 = 0
+    /// How many commands of its slot come before it.
+    var index: UInt32 = 0
     var version = 1
     var isOwn = false
     /// Somebody waits for its replies.
     var isWanted = false
 
     var slot: UInt64 { call.slot }
+    var isReads: Bool { if case .reads = work { true } else { false } }
     var isDigest: Bool { if case .digest = work { true } else { false } }
 
     /// Some of its commands, which lie at `bytes`.

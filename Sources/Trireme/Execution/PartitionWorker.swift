@@ -95,7 +95,7 @@ final class PartitionWorker {
 
     private func execute(_ job: UnsafePointer<ExecutionJob>) -> Bool {
         switch job.pointee.work {
-        case .batch:
+        case .batch, .reads:
             if crew.state.router == nil {
                 apply(job, job.pointee.payload, count: job.pointee.count, to: 0)
             } else if !executeShares(job) {
@@ -117,7 +117,12 @@ final class PartitionWorker {
     ) {
         let replies = crew.replies(of: next, partition: partition)
         replies.pointee.beginBatch(count: count, isWanted: job.pointee.isWanted)
-        crew.state.machines[partition].apply(job.pointee.commands(bytes, count: count), replies: &replies.pointee)
+        let batch = job.pointee.commands(bytes, count: count)
+        if job.pointee.isReads {
+            crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
+        } else {
+            crew.state.machines[partition].apply(batch, replies: &replies.pointee)
+        }
         replies.pointee.check(rules, slot: job.pointee.slot)
         // To be put in order with those of other partitions, each command needs one.
         if crew.state.router != nil { replies.pointee.finishAll() }
@@ -210,7 +215,11 @@ final class PartitionWorker {
         let replies = crew.replies(of: next, partition: crew.state.count)
         replies.pointee.beginBatch(count: run.count, isWanted: job.pointee.isWanted)
         let batch = job.pointee.commands(run.bytes, count: run.count)
-        crew.state.router!.apply(batch, to: crew.state.machines, replies: &replies.pointee)
+        if job.pointee.isReads {
+            crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)
+        } else {
+            crew.state.router!.apply(batch, to: crew.state.machines, replies: &replies.pointee)
+        }
         replies.pointee.check(rules, slot: job.pointee.slot)
         replies.pointee.finishAll()
         _ = replies.pointee.endBatch()

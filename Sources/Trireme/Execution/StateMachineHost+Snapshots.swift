@@ -17,7 +17,7 @@ extension StateMachineHost {
         record.enter(MachineCall(.snapshot))
         defer { record.leave() }
         switch work {
-        case .batch, .digest: preconditionFailure("that is not a step of a snapshot")
+        case .batch, .reads, .digest: preconditionFailure("that is not a step of a snapshot")
         case .beginSnapshot: for snapshot in snapshots { snapshot.begin(version: version) }
         case .continueSnapshot(let partition, let budget): snapshots[partition].fill(budgetBytes: budget)
         case .endSnapshot: for snapshot in snapshots { snapshot.end() }
@@ -65,6 +65,7 @@ extension StateMachineHost {
     package func beginRestore() throws {
         drain()
         sorter = SnapshotSorter()
+        nextPlace = .none
         try record.during(.restore) { for snapshot in snapshots { try snapshot.beginRestore() } }
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {

@@ -39,7 +39,12 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) var version = 1
     /// Batches that the crew is done with and the engine does not know of yet.
     @exclusivity(unchecked) private var executed = 0
-    /// The same of digests, oldest first; and what the last one took.
+    /// The place of the next command, if that is in the same slot as the last.
+    @exclusivity(unchecked) var nextPlace = OrderPlace.none
+    /// Read batches that the crew has, and who waits for their answers.
+    @exclusivity(unchecked) private var readJobs = 0
+    @exclusivity(unchecked) private var answers: (any AnswerSink)?
+    /// Digests that the crew is done with, oldest first; and what the last one took.
     @exclusivity(unchecked) private var digests: [TimedDigest] = []
     @exclusivity(unchecked) private var digestNanoseconds: UInt64 = 0
     /// Waking a thread takes longer than such a digest.
@@ -96,11 +101,13 @@ package final class StateMachineHost: Application {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
         let isWanted = isOwn && sink.wantsReplies
         let call = MachineCall(applying: batch, slot: slot)
+        let place = OrderPlace(slot: slot, index: slot == nextPlace.slot ? nextPlace.index : 0)
+        nextPlace = OrderPlace(slot: slot, index: place.index &+ batch.count)
         if let crew {
             crew.give(
                 ExecutionJob(
                     payload: bytes, count: Int(batch.count), stride: Int(batch.stride), call: call,
-                    timestamp: timestamp, version: version, isOwn: isOwn, isWanted: isWanted))
+                    timestamp: timestamp, index: place.index, version: version, isOwn: isOwn, isWanted: isWanted))
             guard crew.threads == 0 else { return false }
             collect()
             executed = 0
@@ -116,22 +123,52 @@ package final class StateMachineHost: Application {
         record.leave()
         replies.check(rules, slot: slot)
         let range = replies.endBatch()
-        if since > 0 {
-            timed.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since
-            timed.commands &+= UInt64(batch.count)
-            timed.batches &+= 1
-        }
+        if since > 0 { account(commands: Int(batch.count), since: since) }
         guard isOwn else { return true }
         replies.withBytes {
-            sink.executed(count: Int(batch.count), replies: UnsafeRawBufferPointer(rebasing: $0[range]))
+            sink.executed(count: Int(batch.count), replies: UnsafeRawBufferPointer(rebasing: $0[range]), at: place)
         }
         replies.removeAll()
         return true
     }
+    private func account(commands: Int, since: UInt64) {
+        timed.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since
+        timed.commands &+= UInt64(commands)
+        timed.batches &+= 1
+    }
+
+    package func answer(_ reads: ReadBatch, to answers: any AnswerSink) {
+        var call = MachineCall(.answer)
+        call.slot = reads.slot
+        let job = ExecutionJob(
+            work: .reads, payload: reads.payload, count: reads.count, call: call, timestamp: reads.timestamp,
+            version: version, isOwn: true, isWanted: true)
+        if let crew {
+            self.answers = answers
+            readJobs += 1
+            crew.give(job)
+            if crew.threads == 0 { collect() }
+            return
+        }
+        let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
+        // What an `apply` has said of expiry does not count.
+        replies.removeAll()
+        replies.beginBatch(count: reads.count, isWanted: true)
+        record.enter(call)
+        state.machines[0].answer(queries: job.commands(reads.payload, count: reads.count), replies: &replies)
+        record.leave()
+        replies.check(rules, slot: reads.slot)
+        _ = replies.endBatch()
+        if since > 0 { account(commands: reads.count, since: since) }
+        let expiresAt = replies.expiresAt
+        replies.withBytes { answers.answered(replies: $0, expiresAt: expiresAt) }
+        replies.removeAll()
+    }
+    package var hasRoomForReads: Bool { crew?.hasRoom ?? true }
 
     package var hasRoom: Bool {
         guard let crew, crew.threads > 0 else { return true }
-        return crew.given - crew.taken < UInt64(crew.batchesAhead)
+        return crew.hasRoom && Int(crew.given - crew.taken) - readJobs < crew.batchesAhead
     }
     package var hasExecuted: Bool { executed > 0 || crew?.hasFinished ?? false }
     package func takeExecuted() -> Int {
@@ -143,7 +180,12 @@ package final class StateMachineHost: Application {
     func collect() {
         guard let crew else { return }
         while crew.hasFinished {
-            crew.take { job, replies in
+            crew.take { job, replies, expiresAt in
+                if job.isReads {
+                    readJobs -= 1
+                    answers?.answered(replies: replies, expiresAt: expiresAt)
+                    return
+                }
                 guard case .batch = job.work else {
                     if job.isDigest { digests.append(crew.digest) } else { snapshotSteps -= 1 }
                     return
@@ -151,7 +193,9 @@ package final class StateMachineHost: Application {
                 executed += 1
                 shared.count()
                 state.afterBatch?()
-                if job.isOwn { sink.executed(count: job.count, replies: replies) }
+                if job.isOwn {
+                    sink.executed(count: job.count, replies: replies, at: OrderPlace(slot: job.slot, index: job.index))
+                }
             }
         }
     }

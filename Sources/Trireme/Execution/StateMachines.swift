@@ -44,6 +44,9 @@ class PartitionRouter {
     func apply(_ batch: borrowing CommandBatch, to machines: [AnyStateMachine], replies: inout ReplyWriter) {
         fatalError("abstract")
     }
+    func answer(_ queries: borrowing CommandBatch, from machines: [AnyStateMachine], replies: inout ReplyWriter) {
+        fatalError("abstract")
+    }
 }
 
 private final class TypedRouter<Machine: PartitionedStateMachine & ~Copyable>: PartitionRouter {
@@ -54,5 +57,10 @@ private final class TypedRouter<Machine: PartitionedStateMachine & ~Copyable>: P
     }
     override func apply(_ batch: borrowing CommandBatch, to machines: [AnyStateMachine], replies: inout ReplyWriter) {
         Machine.apply(batch, to: Partitions(machines), replies: &replies)
+    }
+    override func answer(
+        _ queries: borrowing CommandBatch, from machines: [AnyStateMachine], replies: inout ReplyWriter
+    ) {
+        Machine.answer(queries: queries, from: Partitions(machines), replies: &replies)
     }
 }

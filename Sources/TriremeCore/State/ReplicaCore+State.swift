@@ -163,6 +163,7 @@ extension StatusReports {
         w.visit(&sentSequence)
         w.visit(&usesRing)
         w.leaveOut(&isLast, as: false)
+        w.leaveOut(&wantsEchoes, as: false)
     }
 }
 

@@ -9,7 +9,9 @@ public struct OwnLane {
 
     private let settings: EngineSettings
     private var laggards: Laggards
-    private var sealed: UInt64 = 0
+    private(set) var sealed: UInt64 = 0
+    /// The last batch without commands.
+    private var empty: UInt64 = 0
     private var digest: UInt64 = 0
     private var sealedAt: UInt64 = 0
     private(set) var executed: UInt64 = 0
@@ -22,11 +24,15 @@ public struct OwnLane {
     /// Batches that are sealed and not executed here.
     public var inFlight: UInt64 { sealed - executed }
 
+    /// One empty batch is in flight at most: reads that come meanwhile share the next.
+    var maySealEmpty: Bool { empty <= executed }
+
     /// Names the next batch.
     public mutating func seal(_ submission: Submission, payload: UnsafeRawPointer, now: UInt64) -> BatchDescriptor {
         let checksum = trm_crc32c(0, payload, submission.payloadBytes)
         let bytes = UInt32(submission.payloadBytes)
         sealed += 1
+        if submission.count == 0 { empty = sealed }
         sealedAt = now
         laggards.noteSealed(payloadBytes: submission.payloadBytes)
         digest = BatchDescriptor.chain(digest, checksum: checksum, payloadBytes: bytes)
@@ -36,11 +42,11 @@ public struct OwnLane {
             digest: digest)
     }
     public mutating func noteExecuted(_ sequence: UInt64) { executed = sequence }
-    /// Another member's snapshot reaches so far in this lane. Returns how many own batches it has executed in this replica's place.
+    /// Another member's snapshot reaches so far in this lane. Returns how many own batches with commands it has executed in this replica's place.
     public mutating func skip(to position: Position) -> Int {
         guard position.generation == settings.generation, position.sequence > executed else { return 0 }
         defer { executed = position.sequence }
-        return Int(position.sequence - executed)
+        return Int(position.sequence - executed) - (executed < empty && empty <= position.sequence ? 1 : 0)
     }
 
     // MARK: Partial batches

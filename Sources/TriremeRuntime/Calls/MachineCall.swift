@@ -4,7 +4,7 @@ import TriremeCore
 public struct MachineCall: Sendable, Hashable {
     public enum Kind: UInt64, Sendable {
         case apply = 1
-        case snapshot, restore, digest
+        case snapshot, restore, digest, answer
     }
     public var kind: Kind
     /// The batch of an `apply`.
@@ -30,6 +30,7 @@ public struct MachineCall: Sendable, Hashable {
         case .snapshot: "snapshot"
         case .restore: "restore"
         case .digest: "digest"
+        case .answer: "answer(queries:replies:)"
         }
     }
 }

@@ -4,14 +4,22 @@ import TriremeCore
 extension ClientGateway {
     public var wantsReplies: Bool { true }
 
-    public func executed(count: Int, replies: UnsafeRawBufferPointer) {
+    public func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
         guard let (port, commands) = takeOldest() else { return }
         precondition(count == commands.count, "a batch came back with another number of commands")
         guard port.copies == 0 else {
             batchesAwaitingCopies += 1
-            return port.held.add(executedSequence, commands, replies: replies)
+            return port.held.add(executedSequence, commands, replies: replies, at: place)
         }
-        answer(port, commands, replies: replies)
+        answer(port, commands, replies: replies, at: place)
+    }
+
+    public func takesAnswers(_ queue: ReadQueue) -> Bool { ports[queue.place]?.overflow.isEmpty ?? false }
+    public func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {
+        if let port = ports[queue.place] { answer(port, numbers, replies: replies, at: .end(of: slot)) }
+    }
+    public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
+        if let port = ports[queue.place] { fail(port, numbers, .refused(refusal)) }
     }
 
     public func skipped(batches: Int) {
@@ -31,15 +39,17 @@ extension ClientGateway {
         for port in ports {
             guard let port, port.held.count > 0 else { continue }
             batchesAwaitingCopies -= port.held.release(upTo: reach.reached(by: port.copies)) {
-                answer(port, $0, replies: $1)
+                answer(port, $0, replies: $1, at: $2)
             }
         }
     }
 
     /// Gives a client the replies to these commands, whether or not earlier ones have theirs; nil: their outcome stays unknown.
-    package func answer(_ port: ClientPort, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer?) {
+    package func answer(
+        _ port: ClientPort, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer?, at place: OrderPlace = .none
+    ) {
         guard let replies else { return fail(port, commands, .unknown(.unresolved)) }
-        beginOutcomes(port, commands)
+        beginOutcomes(port, commands, at: place)
         // They lie as the ring has them, so most go there in one piece.
         let isCopied = port.overflow.isEmpty && port.replies.push(all: replies)
         var (offset, stored) = (0, 0)
@@ -60,18 +70,15 @@ extension ClientGateway {
 
     /// Tells a client why these commands have no reply.
     func fail(_ port: ClientPort, _ commands: Range<UInt64>, _ outcome: CommandOutcome) {
-        beginOutcomes(port, commands)
+        beginOutcomes(port, commands, at: .none)
         ReplyRing.withFailure(outcome, count: commands.count) { deliver($0, footprint: $1, to: port) }
     }
 
     /// The entries that are delivered next answer these commands.
-    private func beginOutcomes(_ port: ClientPort, _ commands: Range<UInt64>) {
+    private func beginOutcomes(_ port: ClientPort, _ commands: Range<UInt64>, at place: OrderPlace) {
         port.news.insert(.outcome)
         flushOverflow(port)
-        if commands.lowerBound != port.nextAnswered {
-            ReplyRing.withJump(to: commands.lowerBound) { deliver($0, footprint: $1, to: port) }
-        }
-        port.nextAnswered = commands.upperBound
+        ReplyRing.withJump(to: commands.lowerBound, at: place) { deliver($0, footprint: $1, to: port) }
     }
 
     private func deliver(_ entry: UnsafeRawPointer, footprint: Int, to port: ClientPort) {

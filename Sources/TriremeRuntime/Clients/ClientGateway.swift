@@ -20,9 +20,18 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// A place stays its client's until nothing of it is left to be done.
     @exclusivity(unchecked) private(set) var ports: [ClientPort?] = []
     @exclusivity(unchecked) private var turn = 0
-    /// Port and command numbers of every own batch that is not executed yet, in order; since when it has waited; and whether its client has an
-    /// outcome already.
-    @exclusivity(unchecked) private var order: [(port: Int, commands: Range<UInt64>, since: UInt64, isAnswered: Bool)]
+    /// An own batch that is not executed yet.
+    private struct Sealed {
+        var port = 0
+        var commands: Range<UInt64> = 0..<0
+        /// Its place in the own lane.
+        var sequence: UInt64 = 0
+        var since: UInt64 = 0
+        /// Its client has an outcome already.
+        var isAnswered = false
+    }
+    @exclusivity(unchecked) private var order: [Sealed]
+    @exclusivity(unchecked) private var sealedSequence: UInt64 = 0
     @exclusivity(unchecked) private var orderHead = 0
     @exclusivity(unchecked) private var orderCount = 0
     /// Whose partial batch has waited longest, and since when.
@@ -36,6 +45,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public var isFedByThreads: Bool { true }
     /// How long commands took, from when this replica saw them until they were executed.
     public let answerTimes = TimeBuckets()
+    public let reads = ReadQueues()
+    public var readQueues: ReadQueues? { reads }
 
     /// - Parameters:
     ///   - windowBatches: own batches under way at most.
@@ -48,7 +59,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         self.pool = pool
         self.wake = wake
         spare = windowBatches
-        order = Array(repeating: (0, 0..<0, 0, false), count: windowBatches * 2 + 8)
+        order = Array(repeating: Sealed(), count: windowBatches * 2 + 8)
         let ring = MemoryLayout<trm_mpsc>.stride
         storage = .allocate(
             byteCount: ring + trm_mpsc_storage_bytes(8, UInt64(Self.ports)), alignment: 128)
@@ -80,7 +91,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             return nil
         }
         let port = ClientPort(
-            pool: pool, capacity: capacity, copies: copies, replyBytes: replyBytes, wake: wake,
+            pool: pool, capacity: capacity, copies: copies, replyBytes: replyBytes,
+            reads: ReadQueue(windowBatches: spare), wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)
@@ -101,6 +113,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
                 .takeRetainedValue()
             port.place = ports.firstIndex { $0 == nil } ?? ports.count
             if port.place < ports.count { ports[port.place] = port } else { ports.append(port) }
+            port.reads.place = port.place
+            reads.add(port.reads)
             hasSome = true
         }
         return hasSome
@@ -129,6 +143,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         batchesAwaitingCopies -= port.held.count
         port.held.removeAll()
         port.overflow = ByteQueue()
+        if !port.reads.isClosed { reads.remove(port.reads) }
         if port.reclaim() {
             ports[port.place] = nil
             _ = trm_fetch_add_u64(clients, .max)
@@ -163,11 +178,23 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             return nil
         }
         let commands = port.number(submission)
-        order[(orderHead + orderCount) % order.count] = (index, commands, port.pendingSince ?? now, false)
+        sealedSequence += 1
+        order[(orderHead + orderCount) % order.count] = Sealed(
+            port: index, commands: commands, sequence: sealedSequence, since: port.pendingSince ?? now)
         port.pendingSince = nil
         port.underWay += 1
         orderCount += 1
         return submission
+    }
+
+    public func sealedEmptyBatch() { sealedSequence += 1 }
+
+    public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 {
+        for i in 0..<orderCount {
+            let sealed = order[(orderHead + i) % order.count]
+            if sealed.port == queue.place, sealed.sequence > sequence { return sealed.commands.lowerBound }
+        }
+        return ports[queue.place]?.taken ?? .max
     }
 
     private func findPending() {
@@ -196,7 +223,9 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     public var hasWaitingClients: Bool {
         for i in 0..<orderCount where !order[(orderHead + i) % order.count].isAnswered { return true }
-        for port in ports { if let port, !port.hasLeft, !port.overflow.isEmpty { return true } }
+        for port in ports {
+            if let port, !port.hasLeft, !port.overflow.isEmpty || port.reads.hasUnanswered { return true }
+        }
         return pending != nil || hasWork || batchesAwaitingCopies > 0
     }
     public var hasRepliesToMove: Bool {
@@ -282,14 +311,14 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// gone.
     func takeOldest() -> (port: ClientPort, commands: Range<UInt64>)? {
         precondition(orderCount > 0, "an own batch was executed that was never sealed")
-        let (index, commands, since, isAnswered) = order[orderHead]
+        let sealed = order[orderHead]
         let now = clock()
-        answerTimes.count(nanoseconds: now - min(now, since), times: commands.upperBound - commands.lowerBound)
+        answerTimes.count(nanoseconds: now - min(now, sealed.since), times: UInt64(sealed.commands.count))
         orderHead = (orderHead + 1) % order.count
         orderCount -= 1
-        executedSequence += 1
-        guard let port = ports[index] else { preconditionFailure("a port went before its batches") }
+        executedSequence = sealed.sequence
+        guard let port = ports[sealed.port] else { preconditionFailure("a port went before its batches") }
         port.underWay -= 1
-        return port.hasLeft || isAnswered ? nil : (port, commands)
+        return port.hasLeft || sealed.isAnswered ? nil : (port, sealed.commands)
     }
 }

@@ -20,6 +20,7 @@ public final class ClientPort: @unchecked Sendable {
     let full: UnsafeMutablePointer<trm_spsc>
     private let storage: UnsafeMutableRawPointer
     let replies: ReplyRing
+    let reads: ReadQueue
     /// Not 0 while commands are refused: see ``RefusalBit``.
     let refusing: UnsafeMutablePointer<UInt64>
     /// Set when the client is gone: its buffers come back.
@@ -53,9 +54,7 @@ public final class ClientPort: @unchecked Sendable {
     /// Its batches that are sealed and not executed.
     @exclusivity(unchecked) var underWay = 0
     /// Commands that were taken from it: the number of the next one.
-    @exclusivity(unchecked) private var taken: UInt64 = 0
-    /// The command that the next entry of ``replies`` answers, unless that names another.
-    @exclusivity(unchecked) var nextAnswered: UInt64 = 0
+    @exclusivity(unchecked) private(set) var taken: UInt64 = 0
     /// Members that hold a batch before its replies are given; 0: a quorum's decision is enough.
     let copies: Int
     /// Replies that wait for so many.
@@ -66,12 +65,14 @@ public final class ClientPort: @unchecked Sendable {
     let subscribed: News
 
     init(
-        pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, wake: @escaping @Sendable () -> Void,
+        pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, reads: ReadQueue,
+        wake: @escaping @Sendable () -> Void,
         subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
         self.pool = pool
         self.capacity = capacity
         self.copies = copies
+        self.reads = reads
         self.wake = wake
         self.subscribed = subscribed
         self.onReplies = onReplies

@@ -22,6 +22,14 @@ public enum CommandOutcome {
         case damaged
         /// Nothing is decided. The reason is `nil` once the stall is over.
         case stalled(Standstill?)
+        /// A read has waited in vain, or would.
+        case unread(Standstill)
+        /// A read names a position that the order has not reached.
+        case unknownPosition
+        /// A read needs the present time, and the cluster version has no empty batches.
+        case clusterVersion
+        /// The state machine answers no reads.
+        case unreadable
     }
 
     /// Why a command that may have been executed has no reply.

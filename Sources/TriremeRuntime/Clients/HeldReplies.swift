@@ -9,6 +9,7 @@ struct HeldReplies {
         /// Its place in the own lane; 0: nothing has to be waited for but those before it.
         var sequence: UInt64
         var commands: Range<UInt64>
+        var place: OrderPlace
         var bytes: Int
         var isUnknown: Bool
     }
@@ -17,25 +18,30 @@ struct HeldReplies {
 
     var count: Int { batches.count }
 
-    mutating func add(_ sequence: UInt64, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer) {
-        batches.append(Batch(sequence: sequence, commands: commands, bytes: replies.count, isUnknown: false))
+    mutating func add(
+        _ sequence: UInt64, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPlace
+    ) {
+        batches.append(
+            Batch(sequence: sequence, commands: commands, place: place, bytes: replies.count, isUnknown: false))
         bytes.append(replies)
     }
     /// A batch whose replies nobody here has: its client hears so after those before it.
     mutating func addUnknown(_ commands: Range<UInt64>) {
-        batches.append(Batch(sequence: 0, commands: commands, bytes: 0, isUnknown: true))
+        batches.append(Batch(sequence: 0, commands: commands, place: .none, bytes: 0, isUnknown: true))
     }
 
     /// Hands out the batches up to a sequence of the own lane: their commands' numbers, and their replies, nil for an unknown outcome.
     /// - Returns: how many batches there were.
-    mutating func release(upTo sequence: UInt64, _ body: (Range<UInt64>, UnsafeRawBufferPointer?) -> Void) -> Int {
+    mutating func release(upTo sequence: UInt64, _ body: (Range<UInt64>, UnsafeRawBufferPointer?, OrderPlace) -> Void)
+        -> Int
+    {
         var released = 0
         var offset = 0
         bytes.withBytes { held in
             while released < batches.count, batches[released].sequence <= sequence {
                 let batch = batches[released]
                 let replies = UnsafeRawBufferPointer(rebasing: held[offset..<offset + batch.bytes])
-                body(batch.commands, batch.isUnknown ? nil : replies)
+                body(batch.commands, batch.isUnknown ? nil : replies, batch.place)
                 offset += batch.bytes
                 released += 1
             }

@@ -1,4 +1,4 @@
-// The client's end of a port: commands go in with a tag, and each tag comes back once with its outcome. The library's `Client` and the
+// The client's end of a port: commands and reads go in with a tag, and each tag comes back once with its outcome. The library's `Client` and the
 // RESP front end are both built on it. The client's thread.
 
 /// The only user of its port. It allocates nothing and takes no lock after it is made.
@@ -7,23 +7,29 @@
 public struct PortClient {
     public let port: ClientPort
     @usableFromInline var tags: TagTable
+    @usableFromInline var readTags: TagTable
+    private var reads: ReadRing.Writer
     /// A tag was given up. A reactor that was left behind may still answer it, so the ring is read no more.
     @usableFromInline var hasGivenUp = false
 
-    /// - Parameter capacity: commands that may be outstanding at a time.
+    /// - Parameter capacity: commands and reads that may be outstanding at a time.
     public init(port: ClientPort, capacity: Int) {
         self.port = port
         tags = TagTable(capacity: capacity)
+        readTags = TagTable(capacity: capacity, firstNumber: ReplyRing.firstReadNumber)
+        reads = ReadRing.Writer(port.reads.ring)
     }
     /// What was submitted is carried out all the same; nobody gets its outcomes.
     public func leave() {
         port.leave()
         tags.deallocate()
+        readTags.deallocate()
     }
 
-    /// Commands that were submitted and whose outcomes were not taken yet.
-    @inlinable public var outstanding: Int { tags.count }
-    @inlinable public var isFull: Bool { tags.count == tags.capacity }
+    /// Commands and reads that were submitted and whose outcomes were not taken yet.
+    @inlinable public var outstanding: Int { tags.count &+ readTags.count }
+    @inlinable public var isFull: Bool { outstanding == tags.capacity }
+    public var hasOutstandingCommands: Bool { tags.count > 0 }
 
     /// Copies a command that fits into a batch. Returns why it was not taken; else its tag comes back with its outcome.
     public mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
@@ -39,7 +45,7 @@ public struct PortClient {
         _ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
         if let refusal = port.refusal { return (0, refusal) }
-        let wanted = min(commands.count / length, tags.capacity - tags.count)
+        let wanted = min(commands.count / length, tags.capacity - outstanding)
         var taken = 0
         while taken < wanted {
             let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
@@ -51,33 +57,70 @@ public struct PortClient {
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
     }
 
-    /// Takes the outcomes that have arrived, and returns how many. `body` must not use this client.
+    /// Copies a read that is no larger than a command. Returns why it was not taken; else its tag comes back with its outcome.
+    ///
+    /// A replica that refuses commands may still answer reads, so the reactor decides about each.
+    public mutating func read(
+        _ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64
+    ) -> CommandOutcome.Refusal? {
+        if port.refusal == .ended { return .ended }
+        var mode = mode
+        // Reads that need not wait share one mode, and so one call of the state machine.
+        if mode.slot < port.replies.shownSlot { mode.slot = 0 }
+        guard !isFull, let maySleep = reads.append(query, mode: mode, commands: tags.nextNumber) else {
+            return .overloaded
+        }
+        readTags.append(tag, count: 1)
+        if maySleep { port.wake() }
+        return nil
+    }
+
+    /// Takes the outcomes that have arrived, and returns how many. `body` must not use this client. Only an executed one has a place.
     @inlinable @inline(__always)
-    public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome) -> Void) -> Int {
-        var reader = port.read(limit: hasGivenUp ? 0 : min(limit, tags.count))
+    public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome, OrderPlace) -> Void) -> Int {
+        var reader = port.read(limit: hasGivenUp ? 0 : min(limit, outstanding))
         while let run = reader.next() {
-            // Two loops, so that the one for replies is compiled without the other cases.
-            if case .executed(let reply) = run.outcome {
-                tags.remove(from: run.first, count: run.count) { body($0, .executed(reply)) }
+            // Apart, so that the loop for replies to commands is compiled without the other cases.
+            if run.first >= ReplyRing.firstReadNumber {
+                let (outcome, place) = (run.outcome, reader.place(of: run.first))
+                readTags.remove(from: run.first, count: run.count) { body($0, outcome, place) }
+            } else if case .executed(let reply) = run.outcome {
+                var number = run.first
+                tags.remove(from: run.first, count: run.count) {
+                    body($0, .executed(reply), reader.place(of: number))
+                    number &+= 1
+                }
             } else {
                 let outcome = current(run.outcome)
-                tags.remove(from: run.first, count: run.count) { body($0, outcome) }
+                tags.remove(from: run.first, count: run.count) { body($0, outcome, OrderPlace(slot: 0, index: 0)) }
             }
         }
         return port.finish(&reader)
     }
+    @inlinable @inline(__always)
+    public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome) -> Void) -> Int {
+        poll(limit: limit) { tag, outcome, _ in body(tag, outcome) }
+    }
 
-    /// As ``poll(limit:_:)``, but once the replica has ended, all that is outstanding has an unknown outcome.
+    /// As `poll`, but once the replica has ended, outstanding commands have an unknown outcome, and outstanding reads are refused.
     @discardableResult @inlinable @inline(__always)
-    public mutating func collect(limit: Int = .max, _ body: (UInt64, CommandOutcome) -> Void) -> Int {
+    public mutating func collect(limit: Int = .max, _ body: (UInt64, CommandOutcome, OrderPlace) -> Void) -> Int {
         // Asked first, since the last replies come before the end.
         let hasEnded = port.isClosed
-        let wanted = max(0, min(limit, tags.count))
+        let wanted = max(0, min(limit, outstanding))
         let count = poll(limit: wanted, body)
         guard hasEnded else { return count }
         if count < wanted { hasGivenUp = true }
-        for _ in count..<wanted { body(tags.removeFirst(), .unknown(.ended)) }
+        for _ in count..<wanted {
+            let isRead = readTags.count > 0
+            let tag = isRead ? readTags.removeFirst() : tags.removeFirst()
+            body(tag, isRead ? .refused(.ended) : .unknown(.ended), OrderPlace(slot: 0, index: 0))
+        }
         return wanted
+    }
+    @discardableResult @inlinable @inline(__always)
+    public mutating func collect(limit: Int = .max, _ body: (UInt64, CommandOutcome) -> Void) -> Int {
+        collect(limit: limit) { tag, outcome, _ in body(tag, outcome) }
     }
 
     /// A stall's reason is worded in the present tense, so it is the one of this moment.

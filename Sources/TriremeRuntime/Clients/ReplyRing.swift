@@ -8,21 +8,22 @@ import TriremeStateMachine
 /// Of a reply that takes more than half of the ring only the address lies in it, since there may never be so much room in one
 /// piece. So a reply may have any length.
 ///
-/// A port's commands are numbered from 0 in the order of submission. An entry answers the command after the one that was answered
-/// last, unless a `jump` before it names another. So outcomes may come in any order, and those in order pay nothing for that.
-struct ReplyRing {
+/// A port's commands are numbered from 0 in the order of submission, and its reads from ``firstReadNumber``. An entry answers the one after
+/// the one that was answered last, unless a `jump` before it names another. So outcomes may come in any order.
+@usableFromInline struct ReplyRing {
+    @inlinable static var firstReadNumber: UInt64 { 1 << 63 }
     // These stand instead of a length, as do the values of `ReplyFault`, which are just above `empty` and stand alone.
     /// So many empty replies in a row: their number follows.
     static let empty: UInt32 = .max - 8
     /// The reply's address and footprint follow.
     fileprivate static let large: UInt32 = .max - 3
-    /// The number of the command that the next entry answers follows.
+    /// The number and the ``OrderPlace`` of the command that the next entry answers follow.
     fileprivate static let jump: UInt32 = .max - 2
     /// So many commands in a row have no reply: their count and their ``CommandOutcome`` follow.
     fileprivate static let failed: UInt32 = .max - 1
     fileprivate static let wrap: UInt32 = .max
     fileprivate static let largeFootprint = 20
-    fileprivate static let jumpFootprint = 12
+    fileprivate static let jumpFootprint = 24
     fileprivate static var failedFootprint: Int { 8 + MemoryLayout<CommandOutcome>.stride }
 
     static func footprint(_ length: UInt32) -> Int {
@@ -31,10 +32,9 @@ struct ReplyRing {
     }
 
     /// Lends the entry that says which command is answered next.
-    static func withJump(to number: UInt64, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void) {
-        withUnsafeBytes(of: (jump, UInt32(truncatingIfNeeded: number), UInt32(number >> 32))) {
-            body($0.baseAddress!, jumpFootprint)
-        }
+    static func withJump(to number: UInt64, at place: OrderPlace, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void)
+    {
+        withUnsafeBytes(of: (jump, place.index, number, place.slot)) { body($0.baseAddress!, jumpFootprint) }
     }
     /// Lends the entry for commands without a reply. The ring never leaves the process, so the outcome is stored as it is.
     static func withFailure(_ outcome: CommandOutcome, count: Int, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void)
@@ -46,8 +46,8 @@ struct ReplyRing {
         }
     }
 
-    /// Words that the two sides write, 128 bytes apart: tail and bytes of large replies (producer); head, bytes of large replies
-    /// that are read, and the number of the command that the entry at the head answers (consumer).
+    /// Words that the two sides write, 128 bytes apart: tail, bytes of large replies, and the end of what is written (producer); head, bytes
+    /// of large replies that are read, and the number and place of the command that the entry at the head answers (consumer).
     private let words: UnsafeMutablePointer<UInt64>
     fileprivate let base: UnsafeMutableRawPointer
     fileprivate let capacity: UInt64
@@ -70,14 +70,19 @@ struct ReplyRing {
     }
     private var tail: UnsafeMutablePointer<UInt64> { words }
     private var largeBytes: UnsafeMutablePointer<UInt64> { words + 1 }
+    private var written: UnsafeMutablePointer<UInt64> { words + 2 }
     fileprivate var head: UnsafeMutablePointer<UInt64> { words + 16 }
     fileprivate var largeBytesRead: UnsafeMutablePointer<UInt64> { words + 17 }
     fileprivate var headNumber: UnsafeMutablePointer<UInt64> { words + 18 }
+    fileprivate var headSlot: UnsafeMutablePointer<UInt64> { words + 19 }
+    fileprivate var headIndexOffset: UnsafeMutablePointer<UInt64> { words + 20 }
+    /// Consumer: a slot that this replica has begun to execute, as the last outcome has shown.
+    var shownSlot: UInt64 { headSlot.pointee }
 
     /// Producer: copies one entry in. False when it does not fit now.
     func push(_ entry: UnsafeRawPointer, footprint: Int) -> Bool {
         guard UInt64(footprint) <= capacity / 2 else { return pushLarge(entry, footprint: footprint) }
-        var position = tail.pointee
+        var position = written.pointee
         let used = position - trm_load_acquire_u64(head)
         let offset = position & (capacity - 1)
         let toEnd = capacity - offset
@@ -88,7 +93,9 @@ struct ReplyRing {
             position += toEnd
         }
         (base + Int(position & (capacity - 1))).copyMemory(from: entry, byteCount: footprint)
-        trm_store_release_u64(tail, position + UInt64(footprint))
+        written.pointee = position + UInt64(footprint)
+        // A jump is published with the entry after it, so a ring that is not empty always has an outcome.
+        if entry.loadUnaligned(as: UInt32.self) != Self.jump { trm_store_release_u64(tail, written.pointee) }
         return true
     }
 
@@ -137,6 +144,9 @@ public struct ReplyReader {
     fileprivate let end: UInt64
     /// The command that the next entry answers.
     fileprivate var number: UInt64
+    /// Its slot, and what a number lacks to be an index in that.
+    @usableFromInline var slot: UInt64
+    @usableFromInline var indexOffset: UInt64
     /// Outcomes that it may still hand out.
     fileprivate var left: Int
     fileprivate var count = 0
@@ -148,7 +158,14 @@ public struct ReplyReader {
         self.position = position
         self.end = end
         number = ring.headNumber.pointee
+        slot = ring.headSlot.pointee
+        indexOffset = ring.headIndexOffset.pointee
         left = limit
+    }
+
+    /// The place of a command of the last run, if that was executed.
+    @inlinable public func place(of number: UInt64) -> OrderPlace {
+        OrderPlace(slot: slot, index: UInt32(clamping: number &+ indexOffset))
     }
 
     /// A reply's memory is valid until the next call.
@@ -197,13 +214,15 @@ public struct ReplyReader {
             let outcome = entry.loadUnaligned(fromByteOffset: 8, as: CommandOutcome.self)
             return takeRun(entry, footprint: ReplyRing.failedFootprint, outcome)
         case ReplyRing.jump:
-            number = entry.loadUnaligned(fromByteOffset: 4, as: UInt64.self)
+            number = entry.loadUnaligned(fromByteOffset: 8, as: UInt64.self)
+            slot = entry.loadUnaligned(fromByteOffset: 16, as: UInt64.self)
+            indexOffset = UInt64(entry.load(fromByteOffset: 4, as: UInt32.self)) &- number
             position += UInt64(ReplyRing.jumpFootprint)
             return next()
         default:
             guard let fault = ReplyFault(rawValue: mark) else { preconditionFailure("an entry of no known kind") }
             position += 4
-            return take(.unknown(.faulty(fault)))
+            return take(fault == .unreadable ? .refused(.unreadable) : .unknown(.faulty(fault)))
         }
     }
 
@@ -226,6 +245,8 @@ public struct ReplyReader {
     mutating func finish() -> Int {
         releaseLarge()
         ring.headNumber.pointee = number
+        ring.headSlot.pointee = slot
+        ring.headIndexOffset.pointee = indexOffset
         trm_store_release_u64(ring.head, position)
         return count
     }

@@ -14,12 +14,13 @@
     @usableFromInline var front = 0
     private var back = 0
     @usableFromInline var count = 0
-    private var nextNumber: UInt64 = 0
+    private(set) var nextNumber: UInt64
 
-    init(capacity: Int) {
+    /// A run is written before it is read, so a table that is never used touches no page.
+    init(capacity: Int, firstNumber: UInt64 = 0) {
         self.capacity = capacity
+        nextNumber = firstNumber
         runs = .allocate(capacity: capacity)
-        runs.initialize(repeating: (0, 0, 0), count: capacity)
     }
     /// Its owner calls this: Swift 6.3 cannot compile a `deinit` in a type that inlinable code changes.
     func deallocate() { runs.deallocate() }

@@ -9,9 +9,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private var sealsPerTurn: Int { turnState.isFedByThreads ? ClientPort.buffers : 4 }
 
     var maySealPartial: Bool { own.maySealPartial(core: core) && !snapshots.pace.isPacking(now: now) }
-    /// Whether this replica's clients wait for nothing but a decision, and no slow disk delays it.
+    /// Whether this replica's clients wait for nothing but echoes, or for a decision that no slow disk delays.
     public var expectsDecisionSoon: Bool {
-        own.inFlight <= OwnLane.fewBatches && !own.isDecided(core: core)
+        if reads.expectsEchoes { return true }
+        return own.inFlight <= OwnLane.fewBatches && !own.isDecided(core: core)
             && reporting.disks[settings.core.me.index].nanoseconds(now: now) < Self.quickDiskNanoseconds
     }
     /// Polling for slower writes cost a quarter more processor time, and left the latency as it was.
@@ -36,11 +37,20 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let mustSeal = maySealPartial || waited
             guard let submission = gateway.poll(now: now, mustSeal: mustSeal, pool: pool) else {
                 turnState.sealIsBlocked = waited
+                if wantsEmptyBatch { sealEmptyBatch() }
                 return
             }
             seal(submission)
         }
         turnState.hasMoreToSeal = maySeal
+    }
+
+    var wantsEmptyBatch: Bool { reads.wantsBatch && own.maySealEmpty }
+    private mutating func sealEmptyBatch() {
+        guard let buffer = pool.take(.own) else { return }
+        pool.hold(buffer, .filling)
+        gateway.sealedEmptyBatch()
+        seal(Submission(buffer: buffer, payloadBytes: 0, count: 0, stride: 0))
     }
 
     func sealDueAt(pendingSince since: UInt64) -> UInt64 {
@@ -73,6 +83,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private mutating func seal(_ submission: Submission) {
+        reads.admit(sealed: own.sealed, now: now)
+        reads.noteSealed(isEmpty: submission.count == 0)
         let batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)
         core.note(.sent(sequence: batch.sequence))
         tally.counters.ownBatches += 1

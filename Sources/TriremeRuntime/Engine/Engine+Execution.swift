@@ -83,6 +83,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         execution.followed = versions
         application.use(version: versions.machine)
+        reads.noteLevel(versions.level)
         return true
     }
 
@@ -119,10 +120,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         letLeave(before: cell.pointee.batch.count)
         guard batches.isStillWhole(cell.pointee.batch, in: buffer, tally: &tally) else { return false }
         let isOwn = execution.cursor.lane == settings.core.me && execution.cursor.generation == settings.generation
-        let isDone = application.execute(
-            cell.pointee.batch, payload: pool.payload(buffer), slot: execution.cursor.slot,
-            timestamp: execution.cursor.timestamp,
-            isOwn: isOwn)
+        if isOwn, reads.isActive, !serveReads(before: execution.cursor.next) { return false }
+        // An empty batch only has a slot decided.
+        let isDone =
+            cell.pointee.batch.count == 0
+            || application.execute(
+                cell.pointee.batch, payload: pool.payload(buffer), slot: execution.cursor.slot,
+                timestamp: execution.cursor.timestamp,
+                isOwn: isOwn)
         if isDone {
             tally.counters.executedBatches += 1
             tally.counters.executedCommands += UInt64(cell.pointee.batch.count)
@@ -138,6 +143,30 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             cell, buffer, slot: execution.cursor.slot, isDurable: log.device.isDurable, core: &core, network: &network)
         execution.cursor.next += 1
         return true
+    }
+
+    /// Has the reads run whose time has come. Returns whether the own batch that execution has reached, if any, may follow them now.
+    @discardableResult
+    mutating func serveReads(before batch: UInt64? = nil) -> Bool {
+        guard failure == nil else { return false }
+        let refusal: CommandOutcome.Refusal? =
+            states.isRefusing
+            ? .unread(.diverged)
+            : loss.isStopped
+                ? .damaged : progress.diskIsFull ? .unread(.diskFull) : progress.standstill.map { .unread($0) }
+        let surroundings = Reads.Surroundings(
+            slot: max(core.executor.slot, execution.cursor.slot),
+            timestamp: max(core.executor.cut.timestamp, execution.cursor.timestamp),
+            isStateWhole: !transfer.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected,
+            sealed: own.sealed, executed: own.executed, refusal: refusal, hearsQuorum: hearsQuorum)
+        let wasStalled = reads.isStalled
+        let mayFollow = reads.serve(surroundings, before: batch, core: core, application: application) {
+            standstillReason
+        }
+        if reads.isStalled != wasStalled {
+            note(wasStalled ? "reads are served again" : "linearizable reads are refused: \(standstillReason.sentence)")
+        }
+        return mayFollow
     }
 
     /// Sends first what has waited in this turn, unless the commands are few or quick.

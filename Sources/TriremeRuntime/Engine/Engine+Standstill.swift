@@ -85,7 +85,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             "; a quorum's disks take \(core.timeouts.disk / 1_000_000) ms for a write: check them, or raise refuseAfterMilliseconds"
     }
 
-    private var standstillReason: Standstill {
+    var standstillReason: Standstill {
         if snapshots.isDiskFull { return .diskFull }
         if !hearsQuorum { return .noQuorum }
         if core.isStranded { return .catchingUp }

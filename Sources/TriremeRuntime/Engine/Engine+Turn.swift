@@ -59,10 +59,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         rounds.begin(now: now)
         if rounds.isNow { beginRound() }
         considerPace()
+        reads.admit(sealed: own.sealed, now: now)
         let couldSeal = maySealPartial
         sealAndOrder()
         // This replica's own vote has decided its last batch. The next one leaves in the same datagram as that vote.
         if !couldSeal, maySealPartial, gateway.pendingSince != nil { sealAndOrder() }
+        if reads.isActive, reads.ask(core: core) { core.note(.wantsEchoes) }
         sendStatus()
         stages.end(.order, work: 0)
         turnState.quickNanosecondsLeft = Self.quickNanoseconds
@@ -74,6 +76,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         stages.end(.order, work: 0)
         beginWrites()
         finishWhatIsDone()
+        if reads.isActive { serveReads() }
         timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
         gateway.turnEnded()
@@ -178,7 +181,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         {
             return now
         }
-        var due = min(core.nextDue, gateway.nextDue(now: now), rounds.turnDueAt)
+        if wantsEmptyBatch, maySeal, pool.freeCount(.own) > 0 { return now }
+        var due = min(core.nextDue, gateway.nextDue(now: now), rounds.turnDueAt, reads.dueAt)
         if let since = gateway.pendingSince, maySeal, !turnState.sealIsBlocked {
             due = min(due, sealDueAt(pendingSince: since))
         }

@@ -21,6 +21,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var rounds = Rounds()
     var outbox: Outbox
     var execution = Execution()
+    let reads: Reads
     var progress = ClientProgress()
     var reporting = Reporting()
 
@@ -90,6 +91,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         self.gateway = gateway
         turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
         outbox = Outbox()
+        reads = Reads(gateway, refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
         damage = DamageRepair(settings, lost: recovered.damage)
         batches = BatchCache(settings, store: recovered.store, pool: pool)
         retention = recovered.retention
@@ -114,6 +116,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     }
 
     public var counters: EngineCounters { tally.counters }
+    public var readCounters: ReadCounters { reads.counters }
+    /// Whether a client has submitted a read that no turn has seen.
+    public var hasNewReads: Bool { reads.hasArrivals }
     /// Set once; a failed engine does nothing any more.
     public internal(set) var failure: EngineFailure? {
         get { tally.failure }

@@ -68,7 +68,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     /// Whether another thread has left work. With a closed window commands wait for a completion, not for the CPU.
     var hasWork: Bool {
         (neighbours.gateway.hasWork && engine.maySeal) || neighbours.gateway.hasRepliesToMove
-            || neighbours.application.hasExecuted
+            || neighbours.application.hasExecuted || engine.hasNewReads
     }
     /// Whether clients' threads are likely to submit more in a moment.
     var mayGetMore: Bool { engine.turnState.isFedByThreads && engine.ownInFlight > 0 }

@@ -52,7 +52,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             execution.generations[lane] = max(execution.generations[lane], cut[lane].generation)
             repair.restart(ReplicaID(lane))
         }
+        let executed = own.executed
         let skipped = own.skip(to: cut[settings.core.me.index])
+        if own.executed > executed { reads.noteSkipped(through: own.executed) }
         if skipped > 0 { application.skipOwn(batches: skipped) }
     }
 }

@@ -95,6 +95,18 @@ struct KeyValueDeadlines: ~Copyable {
         self[place] = entry
     }
 
+    /// The earliest deadline that has not passed; the highest number without any. Where many have passed, it gives up and answers `now`.
+    func first(notBefore now: UInt64) -> UInt64 {
+        var looks = 256
+        func first(from place: Int) -> UInt64 {
+            guard place < count else { return .max }
+            guard self[place].deadline < now else { return self[place].deadline }
+            looks -= 1
+            return looks < 0 ? now : (1...4).reduce(.max) { min($0, first(from: place * 4 + $1)) }
+        }
+        return first(from: 0)
+    }
+
     /// How many records have expired. Looks at no others, but for a few.
     func count(before now: UInt64, from place: Int = 0) -> Int {
         guard place < count, self[place].deadline < now else { return 0 }

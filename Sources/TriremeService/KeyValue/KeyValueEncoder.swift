@@ -22,6 +22,7 @@ package struct KeyValueEncoder: ~Copyable {
     /// Starts a command of `count` arguments, which must fit.
     @inline(__always)
     package mutating func begin(_ operation: KeyValueOperation, _ flags: KeyValueFlags = [], count: Int) {
+        self.operation = operation
         base.storeBytes(of: operation.rawValue, as: UInt8.self)
         base.storeBytes(of: flags.rawValue, toByteOffset: 1, as: UInt8.self)
         base.storeBytes(of: UInt16(count).littleEndian, toByteOffset: 2, as: UInt16.self)
@@ -49,6 +50,9 @@ package struct KeyValueEncoder: ~Copyable {
     package mutating func add(numbers first: Int64, _ second: Int64) {
         withUnsafeBytes(of: (first.littleEndian, second.littleEndian)) { add($0) }
     }
+
+    /// What the command does that was begun last.
+    private(set) var operation = KeyValueOperation.get
 
     /// The command, complete when as many arguments were added as were announced.
     @inline(__always)

@@ -87,6 +87,9 @@ extension KeyValueStore {
         guard let record = find(command.first, hash)?.record else { return replies.append(integer: -2) }
         guard record.form.contains(.expires) else { return replies.append(integer: -1) }
         let time = record.deadline &- (command.flags.contains(.absolute) ? 0 : now)
+        if !command.flags.contains(.absolute) {
+            moment.holds(through: command.flags.contains(.short) ? now &+ (time &+ 500) % 1_000 : now)
+        }
         replies.append(integer: Int64(clamping: command.flags.contains(.short) ? (time &+ 500) / 1_000 : time))
     }
 

@@ -63,6 +63,26 @@ extension KeyValueStore: PartitionedStateMachine {
         }
         for place in 0..<partitions.count { partitions[place].tellFigures() }
     }
+    package static func answer(
+        queries: borrowing CommandBatch, from partitions: borrowing Partitions<KeyValueStore>,
+        replies: inout ReplyWriter
+    ) {
+        for place in 0..<partitions.count { partitions[place].begin(queries) }
+        var stores: [UnsafeMutablePointer<KeyValueStore>] = []
+        borrow(partitions, &stores) { stores in
+            var commands = queries.commands
+            while let bytes = commands.next() {
+                bytes.withUnsafeBytes { bytes in
+                    guard let query = KeyValueCommand(bytes), query.operation.isRead else {
+                        return replies.write(KeyValueError.malformed)
+                    }
+                    stores.run(query, &replies)
+                    replies.finish()
+                }
+            }
+        }
+        for place in 0..<partitions.count { replies.expires(at: partitions[place].moment.expiresAt) }
+    }
     /// All partitions at once, each lent within the one before it.
     private static func borrow(
         _ partitions: borrowing Partitions<KeyValueStore>, _ stores: inout [UnsafeMutablePointer<KeyValueStore>],

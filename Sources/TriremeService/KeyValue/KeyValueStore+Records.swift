@@ -5,7 +5,10 @@ extension KeyValueStore {
     /// The record of a key, for a command that changes nothing.
     @inline(__always)
     func find(_ key: UnsafeRawBufferPointer, _ hash: UInt64) -> KeyValueTable.Place? {
-        guard let place = table.find(key, hash), !place.record.isExpired(now) else { return nil }
+        guard let place = table.find(key, hash) else { return nil }
+        guard place.record.form.contains(.expires) else { return place }
+        guard place.record.deadline >= now else { return nil }
+        moment.holds(through: place.record.deadline)
         return place
     }
     /// The same for one that may change it: what has expired goes first.

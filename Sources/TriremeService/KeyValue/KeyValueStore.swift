@@ -26,10 +26,10 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var restoring = KeyValueRestore()
     private let figures: KeyValueFigures?
 
-    /// Of the batch that is being executed: the agreed time in milliseconds, the version in force, and the longest value that it allows.
-    private(set) var now: UInt64 = 0
-    private(set) var version = 1
-    private(set) var valueBytesMaximum = 0
+    let moment = KeyValueMoment()
+    var now: UInt64 { moment.now }
+    var version: Int { moment.version }
+    var valueBytesMaximum: Int { moment.valueBytesMaximum }
 
     /// An empty store. `limits` and `seed` must be the same at all replicas.
     ///
@@ -50,41 +50,22 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
     package var newestVersion: Int { KeyValueLimits.newestVersion }
 
-    /// Commands that are decoded before the first of them is executed, so that their cache misses overlap.
-    private static let group = 16
-
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         if !waste.isEmpty { waste.release() }
         begin(batch)
         var commands = batch.commands
-        var bytes = InlineArray<16, UnsafeRawBufferPointer>(repeating: UnsafeRawBufferPointer(start: nil, count: 0))
-        var hashes = InlineArray<16, UInt64>(repeating: 0)
-        var count = Self.group
-        while count == Self.group {
-            count = 0
-            while count < Self.group, let command = commands.next() {
-                // The batch outlives this call, and the pointers do not.
-                bytes[count] = command.withUnsafeBytes { $0 }
-                if let command = KeyValueCommand(bytes[count]), command.count > 0 {
-                    hashes[count] = hash(command.first)
-                    table.prefetchSlot(hashes[count])
-                } else {
-                    hashes[count] = 0
-                }
-                count &+= 1
-            }
-            for index in 0..<count { table.prefetchRecord(hashes[index]) }
-            for index in 0..<count { execute(bytes[index], hashes[index], &replies) }
-        }
+        var group = KeyValueGroup()
+        repeat {
+            group.fill(from: &commands, self)
+            for index in 0..<group.count { execute(group.bytes[index], group.hashes[index], &replies) }
+        } while group.isFull
         tellFigures()
     }
     func tellFigures() { figures?.set(keys: table.count, expiring: deadlines.count, usedBytes: usedBytes) }
 
     /// What the commands of this batch see.
-    mutating func begin(_ batch: borrowing CommandBatch) {
-        now = batch.timestamp / 1_000
-        version = batch.version
-        valueBytesMaximum = limits.valueBytes(version: version)
+    func begin(_ batch: borrowing CommandBatch) {
+        moment.begin(timestamp: batch.timestamp, version: batch.version, limits: limits)
     }
 
     @inline(__always)
@@ -114,7 +95,6 @@ package struct KeyValueStore: StateMachine, ~Copyable {
         case .set: set(command, hash, &replies)
         case .add: add(command, hash, &replies)
         case .append: append(command, hash, &replies)
-        case .valueLength: valueLength(command, hash, &replies)
         default: runRare(command, hash, &replies)
         }
     }
@@ -126,25 +106,18 @@ package struct KeyValueStore: StateMachine, ~Copyable {
         case .setUntil: setUntil(command, hash, &replies)
         case .setIfEqual: setIfEqual(command, hash, &replies)
         case .expire: expire(command, hash, &replies)
-        case .expiry: expiry(command, hash, &replies)
         case .persist: persist(command, hash, &replies)
         case .getUntil: getUntil(command, hash, &replies)
         case .take: take(command, hash, &replies)
         case .release: release(command, hash, &replies)
         case .extend: extend(command, hash, &replies)
         case .addDecimal: addDecimal(command, hash, &replies)
-        case .range: range(command, hash, &replies)
         case .overwrite: overwrite(command, hash, &replies)
-        case .type: type(command, hash, &replies)
         case .setFields: setFields(command, hash, &replies)
-        case .getFields: getFields(command, hash, &replies)
-        case .allFields: allFields(command, hash, &replies)
         case .removeFields: removeFields(command, hash, &replies)
-        case .countFields: countFields(command, hash, &replies)
         case .addToField: addToField(command, hash, &replies)
         case .addDecimalToField: addDecimalToField(command, hash, &replies)
-        case .fieldLength: fieldLength(command, hash, &replies)
-        default: replies.append(KeyValueError.malformed)
+        default: read(command, hash, &replies)
         }
     }
 }

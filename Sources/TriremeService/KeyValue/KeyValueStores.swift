@@ -28,6 +28,10 @@ struct KeyValueStores {
             return replies.append(KeyValueError.tooNew)
         }
         switch command.operation {
+        case .count, .scan, .keys, .anyKey: for place in 0..<count { self[place].pointee.noteNextExpiry() }
+        default: break
+        }
+        switch command.operation {
         case .delete: replies.append(integer: countKeys(command) { $0.pointee.remove($1) })
         case .exists: replies.append(integer: countKeys(command) { $0.pointee.value(of: $1) != nil })
         case .getMany: getMany(command, &replies)

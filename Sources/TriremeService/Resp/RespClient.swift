@@ -7,6 +7,7 @@ import TriremeRuntime
 /// What the front end uses of a ``PortClient``. A protocol, so that tests can decide what becomes of each command.
 package protocol RespClient: AnyObject {
     func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal?
+    func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal?
     /// `body` must not submit.
     func collect(_ body: (UInt64, CommandOutcome) -> Void)
 }
@@ -17,6 +18,9 @@ package protocol RespClientProvider: Sendable {
     var commandBytesMaximum: Int { get }
     /// How many members hold a command that is answered: at least, as any decision implies, and at most, if that is waited for.
     var copies: ClosedRange<Int> { get }
+
+    /// Whether the cluster version lets a read fall back on the log. Until it does, linearizable reads are sent as commands.
+    var readsMayUseLog: Bool { get }
 
     /// A client for the calling thread.
     ///
@@ -39,6 +43,8 @@ package struct ReplicaClients: RespClientProvider {
         self.copies = copies
     }
 
+    package var readsMayUseLog: Bool { gateway.reads.mayUseLog }
+
     package func makeClient(copies: Int, onOutcomes: @escaping @Sendable () -> Void) -> any RespClient {
         // More commands than some dozen connections with long pipelines have in flight; a few where copies are waited for.
         let (capacity, replyBytes) = copies == 0 ? (65_536, 4 << 20) : (64, 64 << 10)
@@ -57,11 +63,15 @@ package struct ReplicaClients: RespClientProvider {
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
             client.submit(command, tag: tag)
         }
+        func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
+            client.read(query, mode: mode, tag: tag)
+        }
         func collect(_ body: (UInt64, CommandOutcome) -> Void) { client.collect(body) }
     }
     /// The replica had no port left.
     private final class Portless: RespClient {
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
+        func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
         func collect(_ body: (UInt64, CommandOutcome) -> Void) {}
     }
 }

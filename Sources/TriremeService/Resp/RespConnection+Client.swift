@@ -27,8 +27,9 @@ extension RespConnection {
     var line: String {
         let now = loop.eventLoop.now
         func seconds(_ since: NIODeadline) -> Int64 { (now - since).nanoseconds / 1_000_000_000 }
+        let flags = (isInTransaction ? "x" : "") + (route.isLocal ? "r" : "")
         return "id=\(id) addr=\(address) laddr=\(localAddress) fd=-1 name=\(String(decoding: name, as: UTF8.self))"
-            + " age=\(seconds(began)) idle=\(seconds(lastRead)) flags=\(isInTransaction ? "x" : "N") db=0 sub=0 psub=0 ssub=0"
+            + " age=\(seconds(began)) idle=\(seconds(lastRead)) flags=\(flags.isEmpty ? "N" : flags) db=0 sub=0 psub=0 ssub=0"
             + " multi=\(isInTransaction ? transaction.queued : -1) qbuf=\(inputBytes) obl=\(output.readableBytes)"
             + " omem=\(unread.counted) user=default resp=\(isResp3 ? 3 : 2) lib-name=\(library.name)"
             + " lib-ver=\(library.version) outstanding=\(outstanding)"

@@ -23,6 +23,9 @@ extension RespConnection {
         case .hello: hello()
         case .auth: authenticate()
         case .reset: reset()
+        case .readOnly, .readWrite:
+            route.isLocal = verb == .readOnly
+            reply("+OK\r\n" as StaticString)
         case .time: time()
         case .role:
             reply {
@@ -142,6 +145,7 @@ extension RespConnection {
     private func reset() {
         forgetTransaction()
         isResp3 = false
+        route.isLocal = false
         name = []
         reply("+RESET\r\n" as StaticString)
     }

@@ -50,7 +50,7 @@ extension RespConnection {
     func beginTransaction() {
         guard !isInTransaction else { return reply(RespError.nestedTransaction) }
         isInTransaction = true
-        transaction.before = (name, library, isResp3)
+        transaction.before = (name, library, isResp3, route.isLocal)
         reply("+OK\r\n" as StaticString)
     }
     func discardTransaction() {
@@ -59,7 +59,7 @@ extension RespConnection {
         reply("+OK\r\n" as StaticString)
     }
     func forgetTransaction() {
-        if let before = transaction.before { (name, library, isResp3) = before }
+        if let before = transaction.before { (name, library, isResp3, route.isLocal) = before }
         isInTransaction = false
         transaction.forget()
     }

@@ -5,7 +5,7 @@ import TriremeRuntime
 
 /// Reads commands from a socket, hands them to the replica, and writes the replies in the order of the commands.
 ///
-/// Commands of one client are completed in the order of their submission, so the replies of the log need no queue: each is
+/// Commands and reads of one client are nearly always completed in the order of their submission, so their replies need no queue: each is
 /// appended to the output as it comes. What the front end answers itself waits in ``held`` until the commands before it have
 /// their replies.
 ///
@@ -60,6 +60,9 @@ package final class RespConnection: ChannelInboundHandler {
     @exclusivity(unchecked) private(set) var submitted: UInt32 = 0
     @exclusivity(unchecked) private var completed: UInt32 = 0
     @exclusivity(unchecked) private var held = RespHeldReplies()
+
+    @exclusivity(unchecked) private var early = RespEarlyOutcomes()
+    @exclusivity(unchecked) var route = RespRoute()
 
     @exclusivity(unchecked) var waiting = RespWaiting()
 
@@ -274,23 +277,41 @@ package final class RespConnection: ChannelInboundHandler {
             gather(loop.encoder.command)
             return true
         }
-        switch loop.submit(tag: UInt64(index) << 32 | UInt64(submitted)) {
+        let (tag, isRead) = (UInt64(index) << 32 | UInt64(submitted), loop.encoder.operation.isRead)
+        let way = route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
+        waiting.hasCommandsBefore = way == .later
+        let refusal: CommandOutcome.Refusal? =
+            switch way {
+            case .log: loop.submit(tag: tag)
+            case .read(let mode): loop.read(mode, tag: tag)
+            case .later: .overloaded
+            }
+        switch refusal {
         case nil:
+            if way == .log { route.noteLogged(submitted, isRead: isRead) }
             submitted &+= 1
             return true
         case .overloaded: return false
         case .diskFull: reply(RespError.diskFull)
         case .damaged: reply(RespError.damaged)
         case .stalled(let reason): reply(RespError.standstill(reason ?? .undecided))
-        case .ended: reply(RespError.refused)
+        default: reply(RespError.refused)
         }
         noteRefusal()
         return true
     }
 
-    /// The next command's outcome.
+    /// A command's outcome.
     func complete(_ number: UInt32, _ outcome: CommandOutcome) {
-        precondition(number == completed, "completions of one connection arrived out of order")
+        guard number == completed else { return early.keep(outcome, of: number) }
+        completeNext(outcome)
+        while !early.isEmpty, let (outcome, reply) = early.take(completed) {
+            if let reply { reply.withUnsafeBytes { completeNext(.executed($0)) } } else { completeNext(outcome) }
+        }
+    }
+    private func completeNext(_ outcome: CommandOutcome) {
+        let number = completed
+        route.noteCompleted(number)
         completed &+= 1
         guard !isClosed else { return }
         if isWatching, endWatch(number, outcome.reply) {
@@ -299,10 +320,11 @@ package final class RespConnection: ChannelInboundHandler {
         if outcome.reply == nil, transaction.isWatched { noteRefusal() }
         switch outcome {
         case .executed(let bytes): output.writeBytes(bytes)
-        case .refused(.ended), .refused(.overloaded): output.writeStaticString(RespError.refused)
         case .refused(.diskFull): output.writeStaticString(RespError.diskFull)
         case .refused(.damaged): output.writeStaticString(RespError.damaged)
         case .refused(.stalled): output.writeStaticString(RespError.undecided)
+        case .refused(.unread(let reason)): output.writeString(RespError.unread(reason))
+        case .refused: output.writeStaticString(RespError.refused)
         case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(RespError.unresolved)
         case .unknown(.ended):
             output.writeStaticString(RespError.unknown)

@@ -51,7 +51,7 @@ final class RespCopies: @unchecked Sendable {
         switch refusal {
         // WAIT has a time of its own.
         case .overloaded, .diskFull, .stalled: eventLoop.scheduleTask(in: .milliseconds(1)) { self.submit() }
-        case .ended, .damaged: eventLoop.execute { self.end(.refused(refusal)) }
+        default: eventLoop.execute { self.end(.refused(refusal)) }
         }
     }
     private func drain() {

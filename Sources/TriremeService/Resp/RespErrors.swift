@@ -57,6 +57,9 @@ enum RespError {
     static func standstill(_ reason: Standstill) -> String {
         "-TRYAGAIN the command was not executed: \(reason.sentence); try again, or ask another replica\r\n"
     }
+    static func unread(_ reason: Standstill) -> String {
+        "-TRYAGAIN the read was refused: \(reason.sentence); try again, or ask another replica\r\n"
+    }
     static let unknown: StaticString =
         "-UNKNOWN the replica stopped before it learned whether the command was executed\r\n"
     static let unresolved: StaticString =

@@ -24,6 +24,8 @@ package final class RespLoop: @unchecked Sendable {
     private let wakeUp = RespWakeUp()
     @exclusivity(unchecked) private var client: (any RespClient)!
     @exclusivity(unchecked) private var isCountPlanned = false
+    @exclusivity(unchecked) private var hasEmptyBatches = false
+    @exclusivity(unchecked) private var hasWaitingReads = false
     let provider: any RespClientProvider
     private(set) var isClosed = false
     /// By how many copies are waited for.
@@ -89,16 +91,32 @@ package final class RespLoop: @unchecked Sendable {
 
     /// Submits the command in the encoder. Returns why it was not taken.
     func submit(tag: UInt64) -> CommandOutcome.Refusal? {
-        // The shared counter is written once, after everything that can be read now has been.
-        if !isCountPlanned {
-            isCountPlanned = true
-            eventLoop.execute {
-                self.isCountPlanned = false
-                self.countCommands()
-            }
-        }
+        planCount()
         // Those who wait for room came before.
         return waiting.mustWait ? .overloaded : client.submit(encoder.command, tag: tag)
+    }
+    /// The same as a read. It passes connections that wait with commands, but not those that wait with reads.
+    func read(_ mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
+        planCount()
+        if waiting.isEmpty { hasWaitingReads = false }
+        let refusal =
+            hasWaitingReads && waiting.mustWait ? .overloaded : client.read(encoder.command, mode: mode, tag: tag)
+        if case .overloaded = refusal { hasWaitingReads = true }
+        return refusal
+    }
+    /// The cluster version only rises.
+    var readsMayUseLog: Bool {
+        if !hasEmptyBatches { hasEmptyBatches = provider.readsMayUseLog }
+        return hasEmptyBatches
+    }
+    /// The shared counter is written once, after everything that can be read now has been.
+    private func planCount() {
+        guard !isCountPlanned else { return }
+        isCountPlanned = true
+        eventLoop.execute {
+            self.isCountPlanned = false
+            self.countCommands()
+        }
     }
 
     /// Where those wait who want so many copies.

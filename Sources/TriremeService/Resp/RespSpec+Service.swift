@@ -32,6 +32,12 @@ extension RespSpec {
         RespSpec(
             "hello", .special(.hello), -1, "fast no_auth", .none, since: "6.0.0",
             "[protover] [AUTH username password] [SETNAME name]", "Chooses RESP2 or RESP3"),
+        RespSpec(
+            "readonly", .special(.readOnly), 1, "fast", .none, since: "3.0.0", "",
+            "Makes this connection's reads local: they may be stale"),
+        RespSpec(
+            "readwrite", .special(.readWrite), 1, "fast", .none, since: "3.0.0", "",
+            "Makes this connection's reads linearizable again"),
         RespSpec("quit", .special(.quit), -1, "fast no_auth", .none, since: "1.0.0", "", "Ends the connection"),
         RespSpec(
             "reset", .special(.reset), 1, "fast no_auth", .none, since: "6.2.0", "",

@@ -1,6 +1,6 @@
 // One command as clients see it: how it is called, and what it does here.
 
-/// What a command does. Those up to `eval` go through the log; the rest is answered by the front end.
+/// What a command does. The state machine executes those up to `eval`; the rest is answered by the front end.
 enum RespVerb: UInt8 {
     /// Its arguments go into the log as they stand.
     case forward
@@ -8,6 +8,7 @@ enum RespVerb: UInt8 {
     case expire, scan, scanFields, flush, deleteIf, eval
     case multi, exec, discard, watch, unwatch
     case ping, echo, select, command, config, info, client, hello, quit, reset, auth, script, time, role
+    case readOnly, readWrite
     case wait
 }
 

@@ -21,7 +21,7 @@ struct RespTransaction {
     /// A WATCH holds, or is on its way.
     var isWatched: Bool { watched > 0 || pending.contains { !$0.keys.isEmpty } }
     /// What the connection was like at MULTI. Commands that change it count only if EXEC follows.
-    var before: (name: [UInt8], library: (name: String, version: String), isResp3: Bool)?
+    var before: (name: [UInt8], library: (name: String, version: String), isResp3: Bool, isLocal: Bool)?
     /// EXEC has to wait for fingerprints.
     var isWaiting: Bool { !pending.isEmpty }
 

@@ -178,7 +178,7 @@ package final class LoadGateway: Gateway, ReplySink {
     /// Nobody here saw when they were executed: they are not measured.
     package func skipped(batches: Int) { executedBatches &+= batches }
 
-    package func executed(count: Int, replies: UnsafeRawBufferPointer) {
+    package func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
         precondition(executedBatches != sealedBatches, "an own batch was executed that was never sealed")
         let batch = sent[executedBatches & (Self.ring - 1)]
         precondition(batch.count == count, "a batch came back with another number of commands")

@@ -79,7 +79,9 @@ package final class PartitionedExecution: Application {
         var batches: [[UInt8]] = []
         var skippedBatches = 0
         var wantsReplies: Bool { true }
-        func executed(count: Int, replies: UnsafeRawBufferPointer) { batches.append(Array(replies)) }
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
+            batches.append(Array(replies))
+        }
         func skipped(batches: Int) { skippedBatches += batches }
     }
     private let recording: RecordingApplication

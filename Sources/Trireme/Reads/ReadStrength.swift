@@ -1,0 +1,36 @@
+// How fresh the state has to be that a read sees.
+import TriremeRuntime
+
+/// What a read is guaranteed to see. No strength ever shows a command that is not decided.
+public struct ReadStrength: Hashable, Sendable {
+    enum Kind: Hashable, Sendable {
+        case linearizable, atLeast, local
+    }
+    let kind: Kind
+    private var position: CommandPosition?
+
+    /// Every command that was answered, and everything that a read has shown, at any replica before this read began.
+    ///
+    /// It costs one round trip to a quorum, which all waiting reads share. A replica that hears no quorum refuses it.
+    public static var linearizable: ReadStrength { ReadStrength(kind: .linearizable) }
+
+    /// The command at this position and all before it. It costs nothing once the replica has executed that far.
+    public static func atLeast(_ position: CommandPosition) -> ReadStrength {
+        ReadStrength(kind: .atLeast, position: position)
+    }
+
+    /// Whatever this replica has executed. That may be arbitrarily old if the replica is cut off, or has just started.
+    public static var local: ReadStrength { ReadStrength(kind: .local) }
+
+    /// A cluster that was founded from a backup numbers its slots again, so another cluster's position means nothing here ◆.
+    func mode(in cluster: ClusterID) throws(TriremeError) -> ReadMode {
+        guard let position else { return kind == .local ? .local : .linearizable }
+        guard position.cluster == cluster else {
+            throw TriremeError(
+                .wrongCluster,
+                "the read's position belongs to cluster \(position.cluster), and this is cluster \(cluster): drop the position, and read "
+                    + "with .linearizable")
+        }
+        return ReadMode(atLeast: position.slot)
+    }
+}

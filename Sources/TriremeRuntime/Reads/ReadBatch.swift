@@ -1,0 +1,32 @@
+// What the engine hands to the state machine to be read, and how the answers come back.
+
+/// Reads of one client, laid out as commands with headers are. The memory stays as it is until the answers have come back.
+public struct ReadBatch {
+    public var payload: UnsafeRawBufferPointer
+    public var count: Int
+    /// The last slot that execution has begun, and its time. A read never sees a clock (PROTOCOL §15 ◆).
+    public var slot: UInt64
+    public var timestamp: UInt64
+}
+
+/// Takes the answers to read batches, in the order in which these were handed over. Called on the reactor's thread.
+public protocol AnswerSink: AnyObject {
+    /// - Parameters:
+    ///   - replies: as for ``ReplySink/executed(count:replies:at:)``.
+    ///   - expiresAt: the earliest agreed time at which one of the answers changes without a command; `UInt64.max` for never.
+    func answered(replies: UnsafeRawBufferPointer, expiresAt: UInt64)
+}
+
+/// A command's place in the order: its slot, and how many commands of that slot were executed before it.
+public struct OrderPlace: Equatable, Sendable {
+    public var slot: UInt64
+    public var index: UInt32
+
+    @inlinable public init(slot: UInt64, index: UInt32) {
+        self.slot = slot
+        self.index = index
+    }
+    /// The place of a read: after all commands of a slot.
+    public static func end(of slot: UInt64) -> OrderPlace { OrderPlace(slot: slot, index: .max) }
+    public static var none: OrderPlace { OrderPlace(slot: 0, index: 0) }
+}

@@ -1,0 +1,49 @@
+// Whether a connection's read goes past the log, and how its outcomes are put back in order. Owned by its event loop's thread.
+import TriremeRuntime
+
+/// A read that follows an unanswered command of its connection is sent as a command, so it sees that command and waits for nothing (PROTOCOL §15 ◆).
+struct RespRoute {
+    enum Way: Equatable {
+        case log
+        case read(ReadMode)
+        /// Once the commands before it have their replies.
+        case later
+    }
+    /// After so many reads in a row, a pipeline that never runs empty is emptied once. Otherwise one write would keep it on the log for ever.
+    private static var loggedReadsMaximum: Int { 1_024 }
+
+    /// READONLY has come.
+    var isLocal = false
+    /// The number of the last command that went to the log, while it has no outcome.
+    private var lastLogged: UInt32?
+    private var loggedReads = 0
+
+    /// - Parameter mayUseLog: whether the replica can answer a read that needs the present time.
+    @inline(__always)
+    func way(isRead: Bool, mayUseLog: Bool) -> Way {
+        guard isRead else { return .log }
+        guard lastLogged == nil else { return loggedReads < Self.loggedReadsMaximum || !mayUseLog ? .log : .later }
+        return isLocal ? .read(.local) : mayUseLog ? .read(.linearizable) : .log
+    }
+    @inline(__always)
+    mutating func noteLogged(_ number: UInt32, isRead: Bool) {
+        lastLogged = number
+        loggedReads = isRead ? loggedReads &+ 1 : 0
+    }
+    @inline(__always)
+    mutating func noteCompleted(_ number: UInt32) { if lastLogged == number { lastLogged = nil } }
+}
+
+/// Outcomes that came before their turn. That is rare: a command may be refused while a read before it still waits.
+struct RespEarlyOutcomes {
+    private var outcomes: [UInt32: (outcome: CommandOutcome, reply: [UInt8]?)] = [:]
+    var isEmpty: Bool { outcomes.isEmpty }
+
+    mutating func keep(_ outcome: CommandOutcome, of number: UInt32) {
+        outcomes[number] = (outcome, outcome.reply.map(Array.init))
+    }
+    /// Removes an outcome. Where it has a reply, only the copy is valid.
+    mutating func take(_ number: UInt32) -> (outcome: CommandOutcome, reply: [UInt8]?)? {
+        outcomes.removeValue(forKey: number)
+    }
+}
