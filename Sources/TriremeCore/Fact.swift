@@ -13,7 +13,7 @@ public enum Fact {
     case limitsRelease(Bool)
     /// One lane's limit.
     case releaseLimit(lane: Int, Position)
-    /// The next status leaves at once, and asks the others to echo it (PROTOCOL §15).
+    /// The next status leaves at once, and asks the others to echo it (PROTOCOL §11).
     case wantsEchoes
     /// How long a member's disk takes.
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)

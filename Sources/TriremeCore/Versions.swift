@@ -21,7 +21,7 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let digestLevel: UInt8 = 7
     /// From this level on members tell their host names and admin addresses (PROTOCOL §10, addresses).
     public static let introductionLevel: UInt8 = 7
-    /// From this level on a batch may have no commands, and no state machine sees such a batch (PROTOCOL §15).
+    /// From this level on a batch may have no commands, and no state machine sees such a batch (PROTOCOL §11).
     public static let emptyBatchLevel: UInt8 = 8
     /// A status has three bits for the level that its sender knows.
     public static let levelMaximum: UInt8 = 8

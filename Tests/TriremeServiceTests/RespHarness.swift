@@ -15,7 +15,8 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     /// The agreed time in milliseconds, and the version of the state machine in force.
     var time: UInt64 = 1_000_000
     var version = 3
-    private(set) var pending: [(tag: UInt64, bytes: [UInt8])] = []
+    private(set) var pending: [(tag: UInt64, bytes: [UInt8], mode: ReadMode?)] = []
+    var readsMayUseLog = true
     private var store: KeyValueStore
     private var finished: [(tag: UInt64, reply: [UInt8], failure: CommandOutcome?)] = []
     private var onOutcomes: () -> Void = {}
@@ -44,7 +45,13 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
         if isStopped { return .ended }
         if diskIsFull { return .diskFull }
         guard pending.count < room else { return .overloaded }
-        pending.append((tag, Array(command)))
+        pending.append((tag, Array(command), nil))
+        return nil
+    }
+    func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
+        if isStopped { return .ended }
+        guard pending.count < room else { return .overloaded }
+        pending.append((tag, Array(query), mode))
         return nil
     }
 
@@ -59,11 +66,21 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     @discardableResult func execute(_ most: Int = .max) -> Int {
         let taken = Array(pending.prefix(most))
         pending.removeFirst(taken.count)
-        for (reply, command) in zip(store.runBytes(taken.map(\.bytes), at: time, version: version), taken) {
+        for command in taken {
+            let reply =
+                command.mode == nil
+                ? store.runBytes([command.bytes], at: time, version: version)[0]
+                : store.read(command.bytes, at: time, version: version).reply
             finished.append((command.tag, reply, nil))
         }
         if !finished.isEmpty { onOutcomes() }
         return taken.count
+    }
+
+    /// Ends the newest one otherwise, before those that were submitted earlier.
+    func failLast(_ outcome: CommandOutcome) {
+        finished.append((pending.removeLast().tag, [], outcome))
+        onOutcomes()
     }
 
     /// Ends what is pending otherwise.

@@ -56,6 +56,14 @@ extension KeyValueStore {
         }
     }
 
+    /// Answers a read. Returns its reply, and the first millisecond in which that may be another one.
+    func read(_ query: [UInt8], at time: UInt64, version: Int = 3) -> (reply: [UInt8], expiresAt: UInt64?) {
+        let queries = CommandBatch([query], timestamp: time * 1_000, version: version)
+        var replies = ReplyWriter(for: queries)
+        answer(queries: queries, replies: &replies)
+        return (replies.all[0], replies.expiresAt == .max ? nil : replies.expiresAt / 1_000)
+    }
+
     mutating func run(_ command: [UInt8], at time: UInt64 = 0, version: Int = 1) -> String {
         run([command], at: time, version: version)[0]
     }

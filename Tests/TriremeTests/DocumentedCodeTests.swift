@@ -15,9 +15,10 @@ import Testing
         try text(page).components(separatedBy: "```swift\n").dropFirst().map { $0.components(separatedBy: "```")[0] }
     }
 
-    @Test(arguments: ["README.md", "docs/EMBEDDING.md"])
+    @Test(arguments: ["README.md", "docs/EMBEDDING.md", "docs/READS.md"])
     func everyBlockIsCompiled(page: String) throws {
-        let source = try Self.text("Tests/TriremeTests/EmbeddingExamples.swift").components(separatedBy: "\n")
+        let file = page == "docs/READS.md" ? "ReadingExamples" : "EmbeddingExamples"
+        let source = try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
         let compiled = [4, 8].map { indentation in
             source.map {
                 $0.hasPrefix(String(repeating: " ", count: indentation)) ? String($0.dropFirst(indentation)) : $0

@@ -1,4 +1,4 @@
-// Finds out when this replica has executed everything that was acknowledged anywhere before a moment (PROTOCOL §15).
+// Finds out when this replica has executed everything that was acknowledged anywhere before a moment (PROTOCOL §11).
 // Reads and backups wait for it.
 
 /// Every acknowledged slot has the votes of a quorum, and a `Q1` meets that. So it is enough to execute up to the highest slot that the members of

@@ -1,4 +1,4 @@
-// The rounds of echoes that make reads linearizable (PROTOCOL §15). Pure: the engine runs it, and so does the explorer.
+// The rounds of echoes that make reads linearizable (PROTOCOL §11). Pure: the engine runs it, and so does the explorer.
 
 /// Numbers the rounds, and knows which have passed. A read takes ``next`` when it arrives, and may run once ``passed`` reaches that ◆.
 ///

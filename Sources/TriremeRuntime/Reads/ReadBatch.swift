@@ -4,7 +4,7 @@
 public struct ReadBatch {
     public var payload: UnsafeRawBufferPointer
     public var count: Int
-    /// The last slot that execution has begun, and its time. A read never sees a clock (PROTOCOL §15 ◆).
+    /// The last slot that execution has begun, and its time. A read never sees a clock (PROTOCOL §11 ◆).
     public var slot: UInt64
     public var timestamp: UInt64
 }

@@ -1,4 +1,4 @@
-// When a read may run, and when it is refused (PROTOCOL §15). Pure.
+// When a read may run, and when it is refused (PROTOCOL §11). Pure.
 
 /// What decides about the waiting reads at one moment.
 package struct ReadRules {

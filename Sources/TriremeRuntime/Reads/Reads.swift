@@ -1,4 +1,4 @@
-// Serves this replica's reads: it has rounds made, hands reads to the state machine, and falls back on the log (PROTOCOL §15).
+// Serves this replica's reads: it has rounds made, hands reads to the state machine, and falls back on the log (PROTOCOL §11).
 // The reactor's thread.
 import TriremeCore
 

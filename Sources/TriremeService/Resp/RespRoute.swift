@@ -1,7 +1,7 @@
 // Whether a connection's read goes past the log, and how its outcomes are put back in order. Owned by its event loop's thread.
 import TriremeRuntime
 
-/// A read that follows an unanswered command of its connection is sent as a command, so it sees that command and waits for nothing (PROTOCOL §15 ◆).
+/// A read that follows an unanswered command of its connection is sent as a command, so it sees that command and waits for nothing (PROTOCOL §11 ◆).
 struct RespRoute {
     enum Way: Equatable {
         case log
