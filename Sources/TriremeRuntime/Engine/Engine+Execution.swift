@@ -4,7 +4,7 @@ import TriremeStorage
 import TriremeTransport
 
 /// The batches being executed.
-struct ExecutionCursor {
+package struct ExecutionCursor {
     var lane = ReplicaID(0)
     var generation = Generation.zero
     var next: UInt64 = 1
@@ -15,6 +15,9 @@ struct ExecutionCursor {
     var isActive = false
     /// The batch that execution was last found to wait for.
     var lacking: UInt64 = 0
+
+    /// Between two steps.
+    package static var idle: ExecutionCursor { ExecutionCursor() }
 
     /// Whether a batch is among the next few to be executed.
     func awaits(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) -> Bool {

@@ -1,10 +1,11 @@
 // What the engine and its parts have to tell: counts, sentences for the log, and the failure that ends them.
 
-struct Tally {
-    var counters = EngineCounters()
-    var notices = Notices()
-    var failure: EngineFailure?
+package struct Tally {
+    package var counters = EngineCounters()
+    package var notices = Notices()
+    package var failure: EngineFailure?
 
+    package init() {}
     mutating func note(_ sentence: String) { notices.add(sentence) }
 }
 
