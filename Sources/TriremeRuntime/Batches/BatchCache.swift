@@ -13,8 +13,8 @@ enum Admission: Equatable {
     case refused
 }
 
-struct BatchCache: ~Copyable {
-    let store: BatchStore
+package struct BatchCache: ~Copyable {
+    package let store: BatchStore
     let early: EarlyBatches
     /// Batches that came early found no room when their turn came.
     var earlyWaits = false
@@ -26,7 +26,7 @@ struct BatchCache: ~Copyable {
     private(set) var waiting = InlineArray<16, Int>(repeating: 0)
     private var retained: Retained
 
-    init(_ settings: EngineSettings, store: consuming BatchStore, pool: BufferPool) {
+    package init(_ settings: EngineSettings, store: consuming BatchStore, pool: BufferPool) {
         self.store = store
         self.pool = pool
         early = EarlyBatches(members: settings.core.members)

@@ -26,7 +26,7 @@ private struct BatchAsk {
     }
 }
 
-struct BatchRepair {
+package struct BatchRepair {
     /// Batches asked for at a time, and given for one request.
     private static var batchesPerRequest: UInt64 { 32 }
     /// Generations of a lane that are asked about at a time.
@@ -40,7 +40,7 @@ struct BatchRepair {
     private var asks = InlineArray<16, BatchAsk>(repeating: BatchAsk())
     private var share: LinkShare
 
-    init(_ settings: EngineSettings) {
+    package init(_ settings: EngineSettings) {
         (me, generation) = (settings.core.me, settings.generation)
         retryNanoseconds = settings.core.timing.retryNanoseconds
         share = LinkShare(settings, burstBytes: Self.batchesPerRequest * UInt64(settings.batchBytes))
@@ -48,7 +48,7 @@ struct BatchRepair {
 
     // MARK: Asking
 
-    func dueAt(width: Int) -> UInt64 { (0..<width).reduce(.max) { min($0, asks[$1].dueAt ?? .max) } }
+    package func dueAt(width: Int) -> UInt64 { (0..<width).reduce(.max) { min($0, asks[$1].dueAt ?? .max) } }
     /// What a lane lacks is asked for again after the first, short wait.
     mutating func restart(_ lane: ReplicaID) { asks[lane.index].stop() }
     /// The rest of an answer may be on its way, so the clock starts again. Only the oldest gap counts: what the owner sends in a later generation is no answer, and would put off the next question.
@@ -56,7 +56,7 @@ struct BatchRepair {
         if asks[batch.lane.index].dueAt != nil, batch.generation == oldestGap(batch.lane, core) { restart(batch.lane) }
     }
 
-    mutating func askForMissing<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+    package mutating func askForMissing<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         now: UInt64, cursor: ExecutionCursor, ring: borrowing Ring, batches: borrowing BatchCache,
         log: borrowing Log<Device>,
         core: inout ReplicaCore, network: inout Wire, tally: inout Tally
@@ -219,7 +219,7 @@ struct BatchRepair {
 
     /// Somebody lacks batches: those still in memory go at once, others are read back first. What goes beyond this replica's share of the
     /// link is not sent: whoever lacks it asks again, and another member.
-    mutating func serve<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+    package mutating func serve<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         _ request: BatchRequest, to member: ReplicaID, now: UInt64, batches: inout BatchCache, log: inout Log<Device>,
         network: inout Wire, tally: inout Tally
     ) {

@@ -13,11 +13,21 @@ public struct StoredBatch {
     public var isDamaged = false
     /// When an own batch was sealed, in nanoseconds.
     public var sealedAt: UInt64
+
+    package init(
+        batch: BatchDescriptor, offset: UInt64, buffer: UInt32? = nil, isDamaged: Bool = false, sealedAt: UInt64
+    ) {
+        self.batch = batch
+        self.offset = offset
+        self.buffer = buffer
+        self.isDamaged = isDamaged
+        self.sealedAt = sealedAt
+    }
 }
 
 /// Per lane and generation a ring of the latest batches. Older ones may still lie in the log, but nobody can name
 /// their place: the engine takes a snapshot before it needs them.
-struct BatchStore: ~Copyable {
+package struct BatchStore: ~Copyable {
     private struct Track {
         var generation = Generation.zero
         var cells: UnsafeMutablePointer<StoredBatch>?
@@ -42,7 +52,7 @@ struct BatchStore: ~Copyable {
 
     /// - Parameter capacity: batches remembered per lane and generation, a power of two. A generation takes its ring when its
     ///   first batch comes, which is when a member has started: never on the hot path.
-    init(laneCapacity: Int, capacity: Int) {
+    package init(laneCapacity: Int, capacity: Int) {
         precondition(capacity.nonzeroBitCount == 1)
         self.capacity = UInt64(capacity)
         self.laneCapacity = laneCapacity
@@ -92,7 +102,7 @@ struct BatchStore: ~Copyable {
     }
 
     /// - Parameter lanes: knows what the durable snapshot covers.
-    func insert(_ stored: StoredBatch, lanes: borrowing Lanes) {
+    package func insert(_ stored: StoredBatch, lanes: borrowing Lanes) {
         let batch = stored.batch
         noteSize(batch)
         let track = find(batch.lane, batch.generation) ?? open(batch.lane, batch.generation, lanes)
@@ -158,7 +168,9 @@ struct BatchStore: ~Copyable {
     }
 
     /// The batch, if its place is known.
-    func cell(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) -> UnsafeMutablePointer<StoredBatch>? {
+    package func cell(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) -> UnsafeMutablePointer<
+        StoredBatch
+    >? {
         guard let track = find(lane, generation), sequence >= track.pointee.first, sequence <= track.pointee.last else {
             return nil
         }

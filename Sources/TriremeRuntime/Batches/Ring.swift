@@ -2,7 +2,7 @@
 import TriremeCore
 import TriremeTransport
 
-struct Ring {
+package struct Ring {
     /// How long a lane may stall, beside the time round the ring, before its next batch is asked for although other lanes' batches come: on a
     /// full link its turn may be that late. Whoever asks for what is only late makes the link fuller.
     private static var timeoutNanoseconds: UInt64 { 100_000_000 }
@@ -24,7 +24,7 @@ struct Ring {
     /// When the last batch came, of whichever lane.
     private var arrivedAt: UInt64 = 0
 
-    init(_ settings: EngineSettings) {
+    package init(_ settings: EngineSettings) {
         (me, way) = (settings.core.me, settings.way)
         heartbeatNanoseconds = settings.core.timing.heartbeatNanoseconds
         silenceNanoseconds = settings.core.timing.suspicionNanoseconds / 2

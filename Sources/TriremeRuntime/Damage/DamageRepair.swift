@@ -3,7 +3,7 @@ import TriremeCore
 import TriremeStorage
 import TriremeTransport
 
-struct DamageRepair {
+package struct DamageRepair {
     /// Asks without an answer after which an operator is told.
     private static var attemptsUntilNotice: UInt32 { 24 }
     static var adviceAlone: String {
@@ -13,7 +13,7 @@ struct DamageRepair {
 
     private let settings: EngineSettings
     private var lost: LostBatches
-    private(set) var dueAt: UInt64 = 0
+    package private(set) var dueAt: UInt64 = 0
     private var attempts: UInt32 = 0
     /// The snapshot that the lost batches were last held against.
     private var snapshotSlot: UInt64 = 0
@@ -21,16 +21,16 @@ struct DamageRepair {
     private(set) var wantsSnapshot = false
 
     /// - Parameter lost: what the start has found.
-    init(_ settings: EngineSettings, lost: LostBatches) {
+    package init(_ settings: EngineSettings, lost: LostBatches) {
         self.settings = settings
         self.lost = lost
     }
 
     /// Batches that are lost and not yet durable again.
-    var count: Int { lost.count }
+    package var count: Int { lost.count }
     var hasWork: Bool { lost.count > 0 || !lost.isTold }
     /// All members that are heard were asked often enough.
-    var isHopeless: Bool { attempts >= Self.attemptsUntilNotice }
+    package var isHopeless: Bool { attempts >= Self.attemptsUntilNotice }
     func hasLost(after cut: Cut) -> Bool { lost.contains { $0.position > cut[$0.lane.index] } }
 
     /// What follows for whoever operates a replica that has lost batches. One alone waits for ever, and answers nobody.
@@ -55,7 +55,7 @@ struct DamageRepair {
     }
 
     /// A batch's record at a stream offset was read again, and is not what was written.
-    mutating func found(
+    package mutating func found(
         _ batch: BatchDescriptor, at offset: UInt64, store: borrowing BatchStore, core: inout ReplicaCore,
         tally: inout Tally
     ) {
@@ -86,10 +86,10 @@ struct DamageRepair {
     // MARK: Repairing
 
     /// Whether a batch of this name is lost, and no copy is on its way to the disk.
-    func awaits(_ batch: BatchDescriptor) -> Bool { lost.lost(batch) != nil }
+    package func awaits(_ batch: BatchDescriptor) -> Bool { lost.lost(batch) != nil }
 
     /// Appends an awaited batch again, if it is the same by its checksum and the log has room. Returns whether the log holds its buffer.
-    mutating func append<Device: StorageDevice & ~Copyable>(
+    package mutating func append<Device: StorageDevice & ~Copyable>(
         _ batch: BatchDescriptor, buffer: UInt32, pool: BufferPool, now: UInt64, core: inout ReplicaCore,
         log: inout Log<Device>,
         tally: inout Tally
@@ -109,7 +109,7 @@ struct DamageRepair {
     }
 
     /// Forgets what is durable again or covered by a snapshot.
-    mutating func review(store: borrowing BatchStore, core: inout ReplicaCore, tally: inout Tally) {
+    package mutating func review(store: borrowing BatchStore, core: inout ReplicaCore, tally: inout Tally) {
         if lost.copiesInFlight > 0 {
             for repaired in lost.takeDurable(core.durable) {
                 tally.counters.mendedBatches += 1
@@ -130,7 +130,7 @@ struct DamageRepair {
     }
 
     /// Asks the others for the rest, when that is due.
-    mutating func ask<Wire: Network & ~Copyable>(
+    package mutating func ask<Wire: Network & ~Copyable>(
         now: UInt64, repair: borrowing BatchRepair, cursor: ExecutionCursor, ring: borrowing Ring,
         core: inout ReplicaCore,
         network: inout Wire, tally: inout Tally

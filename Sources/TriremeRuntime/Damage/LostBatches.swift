@@ -2,7 +2,7 @@
 // the others (PROTOCOL §9, ARCHITECTURE, storage rule 6). Empty on a good disk; it allocates only when damage is found.
 import TriremeCore
 
-struct LostBatches {
+package struct LostBatches {
     struct Track: Hashable {
         var lane: ReplicaID
         var generation: Generation
@@ -19,6 +19,8 @@ struct LostBatches {
     private(set) var copiesInFlight = 0
     /// The core was told of what it then was.
     var isTold = true
+
+    package init() {}
 
     private static func track(_ batch: BatchDescriptor) -> Track {
         Track(lane: batch.lane, generation: batch.generation)

@@ -3,7 +3,7 @@ import TriremeCore
 import TriremeStorage
 import TriremeTransport
 
-struct StateWatch {
+package struct StateWatch {
     private enum Purpose { case checkpoint, extra, snapshot }
 
     private let application: any Application
@@ -21,7 +21,7 @@ struct StateWatch {
     private var ofSnapshot: UInt64?
 
     /// - Parameter divergedSlot: as the superblock has it.
-    init(_ application: any Application, settings: EngineSettings, members: MemberSet, divergedSlot: UInt64) {
+    package init(_ application: any Application, settings: EngineSettings, members: MemberSet, divergedSlot: UInt64) {
         self.application = application
         self.settings = settings
         notedSlot = divergedSlot

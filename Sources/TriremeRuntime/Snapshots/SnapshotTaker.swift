@@ -3,7 +3,7 @@ import TriremeCore
 import TriremeStorage
 import TriremeTransport
 
-struct SnapshotTaker {
+package struct SnapshotTaker {
     /// How soon a full disk is tried again. That waits for an operator, and for no member or write.
     static let retryNanoseconds: UInt64 = 1_000_000_000
     /// What execution may have set aside before the snapshot pauses no more, and before execution waits for it.
@@ -16,7 +16,7 @@ struct SnapshotTaker {
 
     // Why one is wanted.
     /// Execution stops at the end of the slot for it.
-    private(set) var isWanted = false
+    package private(set) var isWanted = false
     /// Another replica, or a backup, needs it. Without a disk none is written for any other reason.
     private var isForOthers = false
     /// The disk has lost something of the one that the superblock names.
@@ -27,9 +27,9 @@ struct SnapshotTaker {
     private var asked: (slot: UInt64, request: UInt64) = (0, 0)
 
     // The one that is being written.
-    private(set) var inFlight: (slot: UInt64, cut: Cut)?
+    package private(set) var inFlight: (slot: UInt64, cut: Cut)?
     /// The state machine has more of it to give.
-    private(set) var isTaking = false
+    package private(set) var isTaking = false
     private var schedule = SnapshotSchedule()
     /// When the next block may be filled, so that the log's writes have the disk.
     private var resumeAt: UInt64 = 0
@@ -43,7 +43,7 @@ struct SnapshotTaker {
     /// Bytes for which the disk had no room, and when to look again.
     private var refused: (bytes: UInt64, until: UInt64)?
     /// From a refusal until a snapshot is durable.
-    private(set) var isDiskFull = false
+    package private(set) var isDiskFull = false
     private(set) var failures = SnapshotFailures()
 
     // In memory.
@@ -52,7 +52,7 @@ struct SnapshotTaker {
     /// What was written of a failed one takes memory.
     private var hasAbandonedBlocks = false
 
-    init(_ settings: EngineSettings, application: any Application) {
+    package init(_ settings: EngineSettings, application: any Application) {
         self.settings = settings
         self.application = application
         pace = LogPace(settings)
@@ -61,7 +61,7 @@ struct SnapshotTaker {
     // MARK: Requests
 
     /// A snapshot of the state after this slot is wanted, as for a backup. Requests come one after the other, so that none waits for later ones.
-    mutating func ask(request: UInt64, slot: UInt64, core: borrowing ReplicaCore) {
+    package mutating func ask(request: UInt64, slot: UInt64, core: borrowing ReplicaCore) {
         failures.note(request: request)
         if request != asked.request, !isAskedFor(core) { asked = (slot, request) }
     }
@@ -70,7 +70,7 @@ struct SnapshotTaker {
     mutating func keepInMemory(now: UInt64) { keptUntil = now + Self.retryNanoseconds }
     mutating func wantForDamage() { isWantedByDamage = true }
     /// Returns whether that is news. A new one takes its place as soon as there can be one, also of the same slot.
-    mutating func noteDamaged() -> Bool { !exchange(&isDamaged, with: true) }
+    package mutating func noteDamaged() -> Bool { !exchange(&isDamaged, with: true) }
     /// Whether a snapshot is coming that leaves less of a damaged segment to carry forward.
     func precedesCarrying(_ core: borrowing ReplicaCore) -> Bool {
         inFlight != nil || isWantedByDamage && core.snapshot.slot != core.executor.slot
@@ -85,17 +85,23 @@ struct SnapshotTaker {
     // MARK: When
 
     /// What the engine's other parts say about the next snapshot.
-    struct Demand {
+    package struct Demand {
         /// Soon nothing could be appended any more.
         var logRunsShort: Bool
         /// An executed batch is lost from the log.
         var coversDamage: Bool
         /// Somebody fetches the former snapshot, whose place the next one takes.
         var isServingFormer: Bool
+
+        package init(logRunsShort: Bool, coversDamage: Bool, isServingFormer: Bool) {
+            self.logRunsShort = logRunsShort
+            self.coversDamage = coversDamage
+            self.isServingFormer = isServingFormer
+        }
     }
 
     /// The log has grown enough or runs short, or an index would forget what is still needed.
-    func isDue<Device: StorageDevice & ~Copyable>(
+    package func isDue<Device: StorageDevice & ~Copyable>(
         _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
     ) -> Bool {
         if demand.logRunsShort || demand.coversDamage || isDamaged || isWantedByDamage { return true }
@@ -114,7 +120,7 @@ struct SnapshotTaker {
     /// Decides whether one is wanted. Execution waits for that one, so there must be something new to take, or something to replace.
     ///
     /// - Returns: false where there is neither.
-    mutating func review<Device: StorageDevice & ~Copyable>(
+    package mutating func review<Device: StorageDevice & ~Copyable>(
         _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
     ) -> Bool {
         guard core.executor.slot > core.snapshot.slot || isDamaged else { return false }
@@ -123,7 +129,7 @@ struct SnapshotTaker {
     }
 
     /// Whether the one that is wanted can be written. If not, execution goes on, and the log keeps what it has.
-    mutating func isPossible<Device: StorageDevice & ~Copyable>(
+    package mutating func isPossible<Device: StorageDevice & ~Copyable>(
         now: UInt64, log: borrowing Log<Device>, tally: inout Tally
     ) -> Bool {
         if !failures.mayTry(now: now), log.device.isDurable || isForOthers {
@@ -148,7 +154,7 @@ struct SnapshotTaker {
         return false
     }
     /// The disk has no room for so many bytes, of an own snapshot or of a fetched one. The operator is told once.
-    mutating func refuse(_ bytes: UInt64, _ refusal: StorageError, now: UInt64, tally: inout Tally) {
+    package mutating func refuse(_ bytes: UInt64, _ refusal: StorageError, now: UInt64, tally: inout Tally) {
         refused = (bytes, now + Self.retryNanoseconds)
         if !isDiskFull { tally.note(refusal.message) }
         isDiskFull = true
@@ -159,7 +165,7 @@ struct SnapshotTaker {
     /// Execution is between two slots.
     ///
     /// - Returns: false where nothing has to be written: nothing survives this process anyhow, and its state is the snapshot.
-    mutating func begin<Device: StorageDevice & ~Copyable>(
+    package mutating func begin<Device: StorageDevice & ~Copyable>(
         now: UInt64, store: borrowing BatchStore, states: inout StateWatch, core: inout ReplicaCore,
         log: inout Log<Device>,
         tally: inout Tally
@@ -213,7 +219,7 @@ struct SnapshotTaker {
     }
 
     /// Takes as much as the schedule has for this turn, where a block is free and the disk has had its pause.
-    mutating func write<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+    package mutating func write<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         now: UInt64, store: borrowing BatchStore, states: inout StateWatch, core: inout ReplicaCore,
         log: inout Log<Device>,
         network: inout Wire, stages: inout StageMeter, tally: inout Tally
@@ -268,7 +274,7 @@ struct SnapshotTaker {
     // MARK: Ends
 
     /// The superblock names a snapshot of this slot. Returns its cut where it is the one in flight.
-    mutating func becameDurable(slot: UInt64) -> Cut? {
+    package mutating func becameDurable(slot: UInt64) -> Cut? {
         isDiskFull = false
         guard let (taken, cut) = inFlight, taken == slot else { return nil }
         inFlight = nil

@@ -1,0 +1,101 @@
+// Taking snapshots by itself (PROTOCOL §8): when one is due, how it is written, and what follows a failure.
+import Testing
+import TriremeCore
+import TriremeRuntime
+import TriremeStorage
+
+@Suite struct SnapshotTakerTests {
+    private final class Throwing: Nothing {
+        struct Broken: Error {}
+        var ends = 0
+        override func continueSnapshot(
+            into memory: UnsafeMutableRawBufferPointer
+        ) throws -> (bytes: Int, isFinished: Bool) { throw Broken() }
+        override func endSnapshot() { ends += 1 }
+    }
+
+    /// A replica that has executed nothing since its snapshot of slot 5.
+    private final class Bench {
+        let s: Surroundings
+        var taker: SnapshotTaker
+        private var states: StateWatch
+        private var stages = StageMeter()
+
+        init(_ application: any Application = Nothing()) throws {
+            s = try Surroundings(covered: 2)
+            taker = SnapshotTaker(s.settings, application: application)
+            states = StateWatch(application, settings: s.settings, members: .first(3), divergedSlot: 0)
+        }
+        func isDue(logRunsShort: Bool = false, isServing: Bool = false) -> Bool {
+            taker.isDue(
+                SnapshotTaker.Demand(logRunsShort: logRunsShort, coversDamage: false, isServingFormer: isServing),
+                core: s.core, store: s.batches.store, log: s.log)
+        }
+        /// Begins a snapshot if one is wanted and possible, and returns whether it did.
+        func begin() -> Bool {
+            let demand = SnapshotTaker.Demand(logRunsShort: false, coversDamage: false, isServingFormer: false)
+            _ = taker.review(demand, core: s.core, store: s.batches.store, log: s.log)
+            return taker.isWanted && taker.isPossible(now: s.now, log: s.log, tally: &s.tally)
+                && taker.begin(
+                    now: s.now, store: s.batches.store, states: &states, core: &s.core, log: &s.log, tally: &s.tally)
+        }
+        func write() {
+            taker.write(
+                now: s.now, store: s.batches.store, states: &states, core: &s.core, log: &s.log, network: &s.network,
+                stages: &stages, tally: &s.tally)
+        }
+        /// Returns how many turns of a millisecond it took until the snapshot was durable.
+        func finish() -> Int? {
+            (1...5_000).first { _ in
+                s.now += 1_000_000
+                if taker.isTaking { write() }
+                return s.completeWrites().flatMap { taker.becameDurable(slot: $0) } != nil
+            }
+        }
+    }
+
+    @Test func aRequestWaitsForAFetchUnlessTheLogRunsShort() throws {
+        let bench = try Bench()
+        bench.taker.ask(request: 1, slot: 5, core: bench.s.core)
+        #expect(!bench.isDue())
+        bench.taker.ask(request: 2, slot: 6, core: bench.s.core)
+        #expect(bench.isDue() && !bench.isDue(isServing: true) && bench.isDue(logRunsShort: true, isServing: true))
+    }
+
+    @Test func aDamagedSnapshotIsWrittenAgainInPieces() throws {
+        let bench = try Bench(Sevens(3_000_000))
+        #expect(!bench.begin())
+        _ = bench.taker.noteDamaged()
+        #expect(bench.begin() && bench.taker.inFlight?.slot == 5)
+        bench.write()
+        #expect(bench.taker.isTaking)
+        #expect(bench.finish() != nil)
+        let length = bench.s.log.snapshotDescription?.lengthBytes
+        #expect(length == 3_000_000 && bench.taker.inFlight == nil && !bench.begin())
+    }
+
+    @Test func aSnapshotThatThrowsIsGivenUpAndTriedAgainAfterASecond() throws {
+        let application = Throwing()
+        let bench = try Bench(application)
+        _ = bench.taker.noteDamaged()
+        #expect(bench.begin())
+        bench.write()
+        #expect(bench.taker.inFlight == nil && application.ends == 1 && bench.s.takeNotices().count == 1)
+        bench.s.completeWrites()
+        bench.s.now += 999_999_999
+        #expect(!bench.begin())
+        bench.s.now += 1
+        #expect(bench.begin())
+    }
+
+    @Test func aDiskCountsAsFullUntilASnapshotIsDurable() throws {
+        let bench = try Bench()
+        let s = bench.s
+        _ = bench.taker.noteDamaged()
+        for _ in 0..<2 { bench.taker.refuse(4_096, StorageError(.full, "no room"), now: s.now, tally: &s.tally) }
+        #expect(s.takeNotices() == ["no room"] && !bench.begin())
+        s.now += 1_000_000_000
+        #expect(bench.begin() && bench.taker.isDiskFull)
+        #expect(bench.finish() != nil && !bench.taker.isDiskFull)
+    }
+}
