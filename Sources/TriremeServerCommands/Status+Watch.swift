@@ -8,7 +8,7 @@ extension Status {
     func showForEver() throws {
         // In a file or a pipe one picture follows the other.
         let isTerminal = isatty(STDOUT_FILENO) == 1
-        var earlier: [String: UInt64] = [:]
+        var earlier: [String: (executed: UInt64, reads: UInt64)] = [:]
         while true {
             var lines: [String]
             do {
@@ -16,11 +16,15 @@ extension Status {
                 lines = Self.reportLines(pages) + Self.warnings(pages)
                 if pages.isEmpty { lines = ["no replica has run here yet"] }
                 for page in pages {
-                    let executed = page["executedCommands"]
-                    if let before = earlier[page.subject], before <= executed, page.reader.isLive {
-                        lines.append("\(page.subject) executes \(Format.grouped(executed - before)) commands/s")
+                    let (executed, reads) = (page["executedCommands"], page["readsAnswered"])
+                    if let before = earlier[page.subject], before.executed <= executed, before.reads <= reads,
+                        page.reader.isLive
+                    {
+                        lines.append(
+                            "\(page.subject) executes \(Format.grouped(executed - before.executed)) commands/s "
+                                + "and answers \(Format.grouped(reads - before.reads)) reads/s")
                     }
-                    earlier[page.subject] = executed
+                    earlier[page.subject] = (executed, reads)
                 }
             } catch let error as CountersPageError {
                 lines = [error.description]

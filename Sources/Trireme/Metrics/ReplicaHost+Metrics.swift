@@ -5,6 +5,8 @@ import TriremeRuntime
 extension ReplicaHost {
     /// Commands of this replica's own clients; nothing where the load does not come through client ports.
     package var answerTimes: TimeBuckets.Counts { clients?.answerTimes.counts ?? TimeBuckets.Counts() }
+    /// The same for their reads, refused ones included.
+    package var readTimes: TimeBuckets.Counts { clients?.readQueues?.times.counts ?? TimeBuckets.Counts() }
     package var diskTimes: TimeBuckets.Counts { board.diskTimes.counts }
 
     /// Reads the replica's counters page; where that could not be made, the histograms are all there is.
@@ -15,6 +17,9 @@ extension ReplicaHost {
                 "trireme_command_seconds",
                 "From when the replica saw a command of its own clients until it was executed, by batches.", answerTimes
             ),
+            .histogram(
+                "trireme_read_seconds",
+                "From when the replica saw a read of its own clients until it was answered or refused.", readTimes),
             .histogram(
                 "trireme_disk_write_seconds", "How long the disk took for what the log gave it, one write at a time.",
                 diskTimes),

@@ -36,7 +36,7 @@ public struct CounterRow: Sendable {
     public static let all: [CounterRow] =
         ordering + clients + damage + snapshots + turns + repair + log + process + network + system + fastRounds
         + refusals
-        + stages + strangers + paths + execution
+        + stages + strangers + paths + execution + reads
 
     private static let kinds = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0.kind) })
     /// Of any counter on the page. What a report has is of its moment.
@@ -72,6 +72,18 @@ public struct CounterRow: Sendable {
             $0.execution.busyNanoseconds
         },
         CounterRow("timedCommands", "Commands whose execution was timed.") { $0.execution.timedCommands },
+    ]
+    private static let reads: [CounterRow] = [
+        CounterRow("readsAnswered", "Reads of this replica's own clients that were answered.") { $0.reads.answered },
+        CounterRow("readsRefused", "Reads of this replica's own clients that were refused.") { $0.reads.refused },
+        CounterRow(
+            "readRounds",
+            "Rounds of echoes that this replica began for linearizable reads; waiting reads share a round."
+        ) { $0.reads.rounds },
+        CounterRow(
+            "emptyBatches",
+            "Batches without commands that this replica sealed, so that reads could fall back on the log."
+        ) { $0.reads.emptyBatches },
     ]
     private static let clients: [CounterRow] = [
         CounterRow("ownCommands", "Commands of this replica's own clients.") { $0.engine.ownCommands },

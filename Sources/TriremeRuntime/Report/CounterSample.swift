@@ -11,6 +11,7 @@ public struct CounterSample {
     public var log: LogWriteCounters
     public var stages = StageCounters()
     public var fast = FastCounts()
+    public var reads = ReadCounters()
 
     // The core.
     public var commitIndex: UInt64 = 0
@@ -57,6 +58,7 @@ public struct CounterSample {
         log = engine.log.writeCounters
         stages = engine.stages.counters
         fast = engine.core.fast.counts
+        reads = engine.readCounters
         commitIndex = engine.core.learner.commitIndex
         executedSlot = engine.executedSlot
         isSequencer = engine.core.election.role == .sequencer

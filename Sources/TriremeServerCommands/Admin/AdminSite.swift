@@ -98,7 +98,7 @@ final class AdminSite: Sendable {
         let sample = LiveSample(
             nanoseconds: trm_monotonic_nanoseconds(),
             counters: Dictionary(page.entries.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first }),
-            answers: host.answerTimes, disk: host.diskTimes)
+            answers: host.answerTimes, reads: host.readTimes, disk: host.diskTimes)
         state.withLock { state in
             state.samples.append(sample)
             if state.samples.count > Self.samplesKept { state.samples.removeFirst() }
@@ -122,6 +122,8 @@ final class AdminSite: Sendable {
             .init(name: "executedCommandsPerSecond", value: Self.rounded(live.executedPerSecond)),
             .init(name: "ownCommandsPerSecond", value: Self.rounded(live.ownPerSecond)),
             .init(name: "answerMicroseconds", value: Self.percentiles(live.answers)),
+            .init(name: "readsPerSecond", value: Self.rounded(live.readsPerSecond)),
+            .init(name: "readMicroseconds", value: Self.percentiles(live.reads)),
             .init(name: "diskMicroseconds", value: Self.percentiles(live.disk)),
             .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),
             .init(name: "binds", value: .string(live.binds(report))),

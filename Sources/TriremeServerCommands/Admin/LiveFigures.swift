@@ -7,6 +7,7 @@ struct LiveSample: Sendable {
     var nanoseconds: UInt64
     var counters: [String: UInt64]
     var answers = TimeBuckets.Counts()
+    var reads = TimeBuckets.Counts()
     var disk = TimeBuckets.Counts()
 
     subscript(name: String) -> UInt64 { counters[name] ?? 0 }
@@ -16,6 +17,8 @@ package struct LiveFigures: Sendable {
     package var executedPerSecond = 0.0
     package var ownPerSecond = 0.0
     package var answers = TimeBuckets.Counts()
+    package var readsPerSecond = 0.0
+    package var reads = TimeBuckets.Counts()
     package var disk = TimeBuckets.Counts()
     /// Processors that the process kept busy.
     package var processors = 0.0
@@ -40,6 +43,8 @@ package struct LiveFigures: Sendable {
         executedPerSecond = counted("executedCommands") / seconds
         ownPerSecond = counted("ownCommands") / seconds
         answers = now.answers - earlier.answers
+        readsPerSecond = counted("readsAnswered") / seconds
+        reads = now.reads - earlier.reads
         disk = now.disk - earlier.disk
         processors = counted("cpuNanoseconds") / seconds / 1e9
         waitingForLog = counted("logQueueSum") / max(1, counted("turns"))
@@ -61,7 +66,7 @@ package struct LiveFigures: Sendable {
 
     /// The same of a replica that serves.
     package var binds: String {
-        guard executedPerSecond >= 1 else { return "Nothing is asked of it." }
+        guard executedPerSecond + readsPerSecond >= 1 else { return "Nothing is asked of it." }
         if waitingForLog >= Self.manyRecords {
             return "The disk is the bottleneck: \(Format.significant(waitingForLog)) batches wait for the log."
         }

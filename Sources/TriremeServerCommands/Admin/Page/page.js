@@ -52,6 +52,10 @@ function figures(status) {
   add("of its own clients/s", whole(status.ownCommandsPerSecond));
   add("latency p50", duration(status.answerMicroseconds.p50));
   add("latency p99", duration(status.answerMicroseconds.p99));
+  // A replica of an older release reports no reads.
+  add("reads/s", whole(status.readsPerSecond ?? 0));
+  add("read p50", duration(status.readMicroseconds?.p50));
+  add("read p99", duration(status.readMicroseconds?.p99));
   add("last slot decided", whole(status.commitIndex));
   add("last slot executed", whole(status.executedSlot));
   add("its lane: batches in flight", whole(status.ownBatchesInFlight));
