@@ -10,7 +10,8 @@ bench() {
         || die "bench $*: exit code $?"
     grep -q '"agreement": true' "$WORK/result.json" || die "bench $*: no agreement"
     grep -q '"schema": "trireme-bench/1"' "$WORK/result.json" || die "bench $*: not the contract's report"
-    grep -q '"commandsPerSecond": 0.0' "$WORK/result.json" && [ "$name" != "one lane" ] && die "bench $*: nothing was executed"
+    grep -q '"commandsPerSecond": 0.0' "$WORK/result.json" && [ "$name" != "one lane" ] && [ "$name" != "only reads" ] \
+        && die "bench $*: nothing was executed"
     say "$name: $(grep -m 1 'MB/s' "$WORK/bench.log")"
 }
 
@@ -29,6 +30,15 @@ bench "one lane" --lanes one --durability memory
 bench "key-value" --service kv
 bench "clients in threads" --clients threads --durability memory
 bench "clients in threads, open loop" --clients threads --service kv --rate 5000
+reads() {
+    bench "$@"
+    grep -Eq '"readsPerSecond": [1-9]' "$WORK/result.json" || die "bench $*: no read was answered"
+    grep -q '"refused": 0' "$WORK/result.json" || die "bench $*: reads were refused"
+}
+reads "only reads" --service kv --reads 100 --durability memory
+reads "reads and commands, open loop" --reads 50 --rate 20000 --durability memory
+reads "reads in threads" --reads 90 --clients threads --durability memory
+bench "reads through the log" --service kv --reads 100 --logged-reads --durability memory
 bench "sequencer killed" --seconds 2 --kill sequencer@1
 
 # Figures of the contract that are measured, not made up: nothing is lost on loopback, and the kernel is entered.

@@ -30,7 +30,7 @@ private final class Rig {
     func poll(mustSeal: Bool) -> Submission? { gateway.poll(now: clock.now, mustSeal: mustSeal, pool: pool) }
     func execute(_ submission: Submission) {
         _ = pool.drop(submission.buffer, .filling)
-        gateway.executed(count: submission.count, replies: UnsafeRawBufferPointer(start: nil, count: 0))
+        gateway.executed(count: submission.count, replies: UnsafeRawBufferPointer(start: nil, count: 0), at: .none)
     }
 }
 

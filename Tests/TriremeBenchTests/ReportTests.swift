@@ -178,6 +178,8 @@ import TriremeTerminal
         #expect(refusal { $0.commandBytes = 61_440 }.contains("61308"))
         #expect(refusal { $0.commandsPerSecond = 0 }.contains("--rate"))
         #expect(refusal { $0.fault = try? BenchFault(.kill, "sequencer@11") }.contains("earlier"))
+        #expect(refusal { $0.readPercent = 101 }.contains("--reads is 101"))
+        #expect(refusal { $0.readPath = .log }.contains("--reads 100"))
         #expect(refusal { $0.seconds = 0 }.contains("--seconds"))
         #expect(
             refusal {

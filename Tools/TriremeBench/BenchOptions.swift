@@ -17,7 +17,10 @@ package struct BenchOptions: Sendable {
     /// How much that is; `nil`: found out before the run.
     package var labour: Labour?
     package var clients = BenchClients.inprocess
-    /// Commands a second of the whole cluster; `nil`: as many as possible.
+    /// The share of operations that are reads.
+    package var readPercent = 0
+    package var readPath = BenchReadPath.rounds
+    /// Operations a second of the whole cluster; `nil`: as many as possible.
     package var commandsPerSecond: Double?
     /// Only replica 0 has clients.
     package var oneLane = false
@@ -87,6 +90,7 @@ package struct BenchOptions: Sendable {
         guard commandMicroseconds == 0 || service.name == BenchService.counter.name else {
             throw CLIError("--command-cost is of the counter service: leave it out, or --service \(service.name)")
         }
+        try validateReads()
         try fault?.validate(self)
         if sweep {
             guard commandsPerSecond == nil else {
@@ -99,6 +103,25 @@ package struct BenchOptions: Sendable {
         }
     }
 
+    /// The share of operations that are sent as reads, and not as commands.
+    var unloggedPercent: Int { readPath == .rounds ? readPercent : 0 }
+
+    private func validateReads() throws(CLIError) {
+        guard (0...100).contains(readPercent) else {
+            throw CLIError("--reads is \(readPercent); it must be a whole number from 0 to 100")
+        }
+        guard readPath == .rounds || readPercent == 100 else {
+            throw CLIError("--logged-reads sends nothing but reads: add --reads 100")
+        }
+        guard !sweep || unloggedPercent == 0 else {
+            throw CLIError("--sweep shows commands only: leave it out, or --reads")
+        }
+        for (option, isGiven) in [("--limits", limits), ("--report", reportPath != nil), ("--hgrm", hgrmPath != nil)]
+        where isGiven && unloggedPercent == 100 {
+            throw CLIError("\(option) shows commands, and --reads 100 sends none: leave one of them out")
+        }
+    }
+
     package var json: JSON {
         .members([
             "replicas": .integer(replicas), "durability": .string(durability.rawValue),
@@ -108,6 +131,7 @@ package struct BenchOptions: Sendable {
             "service": .string(service), "partitions": .integer(partitions), "execution": .string(execution.rawValue),
             "commandMicroseconds": .number(commandMicroseconds), "clients": .string(clients.rawValue),
             "rate": commandsPerSecond.map(JSON.number) ?? "max", "lanes": .string(oneLane ? "one" : "all"),
+            "readPercent": .integer(readPercent), "readPath": .string(readPath.rawValue),
             "quorums": quorums?.json ?? .null,
             "seconds": .number(seconds), "warmupSeconds": .number(warmUpSeconds), "interface": .string(interface),
             "logMebibytes": .integer(

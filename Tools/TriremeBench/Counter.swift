@@ -47,6 +47,21 @@ package struct Counter: PartitionedStateMachine, ~Copyable {
         hash = running
     }
 
+    /// A query is laid out as a command. Its answer is the sum of its key, in 8 bytes.
+    package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        var commands = queries.commands
+        var later = queries.commands
+        for _ in 0..<Self.ahead {
+            guard let query = later.next() else { break }
+            if query.byteCount >= CounterCommand.bytesMinimum { prefetch(query, at: 0) }
+        }
+        while let query = commands.next() {
+            if let query = later.next(), query.byteCount >= CounterCommand.bytesMinimum { prefetch(query, at: 0) }
+            replies.append(query.byteCount >= CounterCommand.bytesMinimum ? table.sum(of: Self.key(query, at: 0)) : 0)
+            replies.finish()
+        }
+    }
+
     /// As ``apply(_:replies:)``, while a snapshot is being written.
     private mutating func applyPreserving(_ batch: borrowing CommandBatch) {
         let stride = batch.stride

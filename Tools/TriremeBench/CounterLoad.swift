@@ -67,12 +67,12 @@ package struct CounterLoad: ~Copyable {
 
     /// One of 2^19 keys, spread over all 64 bits and never 0.
     @inline(__always)
-    private static func key(_ random: UInt64) -> UInt64 {
+    static func key(_ random: UInt64) -> UInt64 {
         (random & (keys - 1)) &* 0x9E37_79B9_7F4A_7C15 | 1
     }
 
     @inline(__always)
-    private static func next(_ value: UInt64) -> UInt64 {
+    static func next(_ value: UInt64) -> UInt64 {
         var x = value
         x ^= x << 13
         x ^= x >> 7

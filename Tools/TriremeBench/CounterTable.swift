@@ -63,6 +63,21 @@ package struct CounterTable: ~Copyable {
         }
     }
 
+    /// The key's value; 0 for a key that the table does not have.
+    @inline(__always)
+    package func sum(of key: UInt64) -> UInt64 {
+        var bucket = Self.bucket(key)
+        while true {
+            let line = words + bucket &* 8
+            let found =
+                (line[0] == key ? 1 : 0) | (line[2] == key ? 2 : 0) | (line[4] == key ? 4 : 0)
+                | (line[6] == key ? 8 : 0)
+            if found != 0 { return line[found.trailingZeroBitCount &* 2 &+ 1] }
+            if line[6] == 0 { return 0 }
+            bucket = (bucket &+ 1) & (Self.buckets &- 1)
+        }
+    }
+
     /// Entries of a bucket fill in order, so the last is empty when any is.
     @inline(never)
     private mutating func insert(_ key: UInt64, in line: UnsafeMutablePointer<UInt64>) -> UnsafeMutablePointer<UInt64>?

@@ -56,7 +56,8 @@ extension HotPath {
                         hash = mix(hash, UInt64(batch.payloadBytes) &+ UInt64(batch.count))
                         hash = mix(hash, pool.payload(batch.buffer).load(fromByteOffset: 4, as: UInt64.self))
                         // Executed, so that the gateway forgets it, and empty again.
-                        gateway.executed(count: batch.count, replies: UnsafeRawBufferPointer(start: nil, count: 0))
+                        gateway.executed(
+                            count: batch.count, replies: UnsafeRawBufferPointer(start: nil, count: 0), at: .none)
                         _ = port.drain(limit: batch.count) { _ in }
                         _ = pool.drop(batch.buffer, .filling)
                     }

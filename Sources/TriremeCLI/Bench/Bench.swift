@@ -18,6 +18,7 @@ struct Bench: ParsableCommand {
               trireme bench
               trireme bench --durability memory --replicas 5
               trireme bench --rate 1000 --seconds 30 --json result.json
+              trireme bench --service kv --reads 90
               trireme bench --limits
               trireme bench --sweep --seconds 5 --report curve.html
               trireme bench --cluster cluster.json
@@ -67,8 +68,16 @@ struct Bench: ParsableCommand {
             valueName: "where"))
     var clients: BenchClients = .inprocess
     @Option(
+        parsing: .unconditional,
         help: ArgumentHelp(
-            "max, or commands a second of the whole cluster at even intended times (open loop).", valueName: "max|N"))
+            "Share of the operations that are linearizable reads, 0 to 100. For kv a read is a GET of a key that exists.",
+            valueName: "percent"))
+    var reads = "0"
+    @Flag(help: "With --reads 100: send the same reads through the log, as commands, to compare their cost.")
+    var loggedReads = false
+    @Option(
+        help: ArgumentHelp(
+            "max, or operations a second of the whole cluster at even intended times (open loop).", valueName: "max|N"))
     var rate = "max"
     @Option(help: ArgumentHelp("Which replicas have clients: all, or one.", valueName: "which"))
     var lanes: Lanes = .all
@@ -237,6 +246,11 @@ struct Bench: ParsableCommand {
         options.execution = execution ?? file?.execution ?? options.execution
         options.commandMicroseconds = commandCost
         options.clients = clients
+        guard let readPercent = Int(reads) else {
+            throw ValidationError("--reads is \"\(reads)\"; it must be a whole number from 0 to 100")
+        }
+        options.readPercent = readPercent
+        options.readPath = loggedReads ? .log : .rounds
         options.oneLane = lanes == .one
         options.seconds = seconds
         options.warmUpSeconds = warmup
@@ -281,3 +295,4 @@ struct Bench: ParsableCommand {
 }
 
 extension BenchClients: ExpressibleByArgument {}
+extension BenchReadPath: ExpressibleByArgument {}

@@ -18,6 +18,8 @@ struct BenchReplicaCommand: ParsableCommand {
     @Option var parent: Int32
     @Option var offset = 0.0
     @Option var clients: BenchClients = .inprocess
+    @Option var readPath: BenchReadPath?
+    @Option var lanes = 1
     @Option var labour = 0
     @Flag var idle = false
     @Flag var quiet = false
@@ -35,6 +37,8 @@ struct BenchReplicaCommand: ParsableCommand {
                 service: service, parent: parent, allocations: { trm_allocations() })
             replica.networkNamespace = networkNamespace
             replica.clients = clients
+            replica.readPath = readPath
+            replica.lanes = lanes
             replica.isQuiet = quiet
             replica.replicasHere = replicasHere
             throw ExitCode(replica.run())

@@ -91,6 +91,23 @@ public struct ReadMode: Equatable, Sendable {
             trm_fence()
             return trm_load_relaxed_u64(ring.seen) == before
         }
+
+        /// Has linearizable reads written in place, unless the ring is full. Only the consumer's thread may call it, since it wakes nobody.
+        ///
+        /// - Parameter fill: writes at least one read, and returns the bytes that it wrote.
+        mutating func append(bytesMaximum: Int, _ fill: (UnsafeMutableRawPointer) -> Int) -> Bool {
+            precondition(mode == .linearizable, "reads that are written in place have no marker")
+            let skipped = bytesMaximum > ReadRing.bytesToEnd(tail) ? ReadRing.bytesToEnd(tail) : 0
+            let start = tail + skipped
+            guard start + UInt64(bytesMaximum) - trm_load_acquire_u64(ring.head) <= ReadRing.capacity else {
+                return false
+            }
+            if skipped > 0 { ring.address(tail).storeBytes(of: ReadRing.wrap, as: UInt32.self) }
+            tail = start + UInt64(fill(ring.address(start)))
+            trm_store_relaxed_u64(ring.linearizableTail, tail)
+            trm_store_release_u64(ring.tail, tail)
+            return true
+        }
     }
 
     /// The consumer's place: the next read, its number and its mode.

@@ -63,6 +63,10 @@ package struct ReplicaOrder: Codable, Sendable {
     package var clients = BenchClients.inprocess
     package var commandMicroseconds = 0.0
     package var isQuiet = false
+    /// `nil`: the run has no reads.
+    package var readPath: BenchReadPath?
+    /// Replicas with clients.
+    package var lanes = 1
 
     func arguments(
         clusterFile: String, data: String, page: String, counters: String, labour: Labour, namespace: String? = nil,
@@ -75,6 +79,7 @@ package struct ReplicaOrder: Codable, Sendable {
         ]
         if clients != .inprocess { arguments += ["--clients", clients.rawValue] }
         if labour.steps > 0 { arguments += ["--labour", "\(labour.steps)"] }
+        if let readPath { arguments += ["--read-path", readPath.rawValue, "--lanes", "\(lanes)"] }
         if isQuiet { arguments.append("--quiet") }
         if !isActive { arguments.append("--idle") }
         if let namespace { arguments += ["--network-namespace", namespace] }

@@ -18,7 +18,8 @@ package enum BenchPhase: UInt64, Sendable {
 package final class BenchPage: @unchecked Sendable {
     private let words: UnsafeMutablePointer<UInt64>
     private static let histogramWord = 64
-    static let wordCount = histogramWord + LatencyBuckets.count
+    private static let readHistogramWord = histogramWord + LatencyBuckets.count
+    static let wordCount = readHistogramWord + LatencyBuckets.count
     private static let bytes = wordCount * 8
 
     // What a copy on another machine needs to know: who writes which words, and which are moments of the monotonic clock.
@@ -68,9 +69,10 @@ package final class BenchPage: @unchecked Sendable {
         set { self[word: 2] = newValue.bitPattern }
     }
     /// Number of the load that runs; a new one begins with the phase ``BenchPhase/warmUp`` after it has changed.
+    /// Its word comes after those that describe the load, because a remote host applies changes in the order of the words.
     package var load: UInt64 {
-        get { self[word: 3] }
-        set { self[word: 3] = newValue }
+        get { self[word: 7] }
+        set { self[word: 7] = newValue }
     }
 
     /// This replica alone is to end, as after SIGTERM.
@@ -82,6 +84,17 @@ package final class BenchPage: @unchecked Sendable {
     var diskSlowdown: UInt64 {
         get { self[word: 5] }
         set { self[word: 5] = newValue }
+    }
+
+    /// The share of the load's operations that are reads. Read when ``load`` changes.
+    package var readPercent: UInt64 {
+        get { self[word: 6] }
+        set { self[word: 6] = newValue }
+    }
+    /// As ``commandsPerSecond``, for reads.
+    package var readsPerSecond: Double {
+        get { Double(bitPattern: self[word: 3]) }
+        set { self[word: 3] = newValue.bitPattern }
     }
 
     /// When command number `number` of a lane is meant to be sent in an open loop.
@@ -108,6 +121,18 @@ package final class BenchPage: @unchecked Sendable {
     }
     /// Nothing of its own is under way any more.
     package var isDrained: Bool { drained == load &+ 1 }
+    /// Own reads that were answered, since the start.
+    package var readsAnswered: UInt64 {
+        get { self[word: 19] }
+        set { self[word: 19] = newValue }
+    }
+    /// Commands and reads together.
+    var operationsAnswered: UInt64 { answered &+ readsAnswered }
+    /// A read got an answer that its service does not give for a key that exists.
+    package var hasWrongAnswer: Bool {
+        get { self[word: 20] != 0 }
+        set { self[word: 20] = newValue ? 1 : 0 }
+    }
     /// When a batch, of whatever lane, was last executed here.
     package var progressNanoseconds: UInt64 {
         get { self[word: Self.progressWord] }
@@ -127,4 +152,6 @@ package final class BenchPage: @unchecked Sendable {
 
     package var latencies: LatencyRecorder { LatencyRecorder(words + Self.histogramWord) }
     package var latencyCounts: LatencyCounts { LatencyCounts(reading: words + Self.histogramWord) }
+    package var readLatencies: LatencyRecorder { LatencyRecorder(words + Self.readHistogramWord) }
+    package var readLatencyCounts: LatencyCounts { LatencyCounts(reading: words + Self.readHistogramWord) }
 }

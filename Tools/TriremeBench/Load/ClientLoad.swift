@@ -17,6 +17,7 @@ final class ClientLoad: @unchecked Sendable {
     private let source: any LoadSource
     private let plan: LoadPlan
     private let latencies: LatencyRecorder
+    private let reads: ReadLoad?
 
     // Commands that are written and not submitted yet.
     private let memory = UnsafeMutableRawPointer.allocate(byteCount: 65_536, alignment: 64)
@@ -25,13 +26,15 @@ final class ClientLoad: @unchecked Sendable {
 
     /// Commands that are written, submitted and measured together.
     private static let together = 256
+    private static let gatherNanoseconds: UInt64 = 50_000
 
     private var load: UInt64 = 0
     private var interval = 0.0
     private var issued: UInt64 = 0
     private var answered: UInt64 = 0
 
-    init(page: BenchPage, source: any LoadSource, plan: LoadPlan) {
+    init(page: BenchPage, source: any LoadSource, plan: LoadPlan, reads: ReadLoad?) {
+        self.reads = reads
         self.page = page
         self.source = source
         self.plan = plan
@@ -44,6 +47,7 @@ final class ClientLoad: @unchecked Sendable {
         // A timer that fires late would count as latency.
         _ = trm_set_timer_slack(1)
         var client = try host.client()
+        if let reads { return try run(&client, reads, reading: host.client()) }
         while page.phase != .stop, !client.isStopped {
             follow(client.outstanding)
             let now = trm_monotonic_nanoseconds()
@@ -60,12 +64,40 @@ final class ClientLoad: @unchecked Sendable {
         }
     }
 
+    /// The same loop for a load with reads.
+    private func run(_ client: inout Client, _ reads: ReadLoad, reading: consuming Client) throws(TriremeError) {
+        var reader = ClientReads(reads, client: reading)
+        while page.phase != .stop, !client.isStopped {
+            follow(client.outstanding + reads.outstanding)
+            let now = trm_monotonic_nanoseconds()
+            let isSending =
+                (page.phase == .warmUp || page.phase == .measure) && plan.isActive && now >= page.startNanoseconds
+            var isBusy = false
+            if isSending, reads.allowsCommands(after: issued) { isBusy = try submit(to: &client, now) }
+            if isSending, try reader.submit(now: now, commands: issued) { isBusy = true }
+            if reader.collect() { isBusy = true }
+            guard takeReplies(of: &client) == 0, !isBusy else { continue }
+            let toNextRead = max(reads.nextIntended - min(reads.nextIntended, now), Self.gatherNanoseconds)
+            let pause = isSending ? min(nanosecondsToNext(), toNextRead) : 1_000_000
+            if reads.outstanding > 0 {
+                // The thread sleeps on one client only, so it has to look at the other one soon.
+                try reader.wait(nanoseconds: client.outstanding > 0 ? Self.gatherNanoseconds : pause)
+            } else if client.outstanding > 0 {
+                try client.wait(atMost: .nanoseconds(pause))
+            } else {
+                if page.phase == .drain { page.drained = load &+ 1 }
+                usleep(isSending && (interval > 0 || reads.nextIntended != .max) ? UInt32(pause / 1_000) + 1 : 200)
+            }
+        }
+    }
+
     /// A new load begins when everything of the one before has been answered.
     private func follow(_ outstanding: Int) {
         guard page.load != load, outstanding == 0 else { return }
         load = page.load
         interval = page.commandsPerSecond > 0 ? 1e9 / page.commandsPerSecond : 0
         issued = 0
+        reads?.begin()
     }
     /// When command number `number` is meant to be sent.
     private func intended(_ number: UInt64) -> UInt64 {
@@ -77,7 +109,7 @@ final class ClientLoad: @unchecked Sendable {
         let longest: UInt64 = 50_000_000
         guard interval > 0 else { return longest }
         let (next, now) = (intended(issued), trm_monotonic_nanoseconds())
-        return min(max(next - min(next, now), 50_000), longest)
+        return min(max(next - min(next, now), Self.gatherNanoseconds), longest)
     }
 
     /// Whatever is due, as many commands as are written together. Returns whether the replica takes more at once.

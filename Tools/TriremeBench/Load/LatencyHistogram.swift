@@ -130,6 +130,13 @@ package struct LatencyPercentiles: Sendable {
         ])
     }
 
+    /// The usual ones, for the final table.
+    var line: String {
+        let p = { (fraction: Double) in Format.duration(microseconds: microseconds(at: fraction)) }
+        return "p50 \(p(0.5))  p90 \(p(0.9))  p99 \(p(0.99))  p99.9 \(p(0.999))  max "
+            + Format.duration(microseconds: maximumMicroseconds)
+    }
+
     /// The percentile distribution as HdrHistogram's tools print and plot it (`.hgrm`); values are microseconds.
     package var hgrm: String {
         var text = ""

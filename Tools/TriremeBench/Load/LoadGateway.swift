@@ -44,6 +44,7 @@ package final class LoadGateway: Gateway, ReplySink {
     private let recorder: (() -> LatencyRecorder)?
     private let source: any LoadSource
     private let plan: LoadPlan
+    private let reads: ReactorReads?
     private let clock: () -> UInt64
     private let payloadBytes: Int
     /// Nanoseconds between two intended times; 0 in a closed loop.
@@ -56,12 +57,14 @@ package final class LoadGateway: Gateway, ReplySink {
     @exclusivity(unchecked) private var answered: UInt64 = 0
     @exclusivity(unchecked) private var lastPoll: UInt64 = 0
 
+    /// - Parameter reads: `nil` for a lane that sends commands only.
     /// - Parameter recorder: where the latencies of the batch that was just executed go; `nil`: all into the page.
     package init(
-        page: BenchPage, source: any LoadSource, plan: LoadPlan, payloadBytes: Int,
+        page: BenchPage, source: any LoadSource, plan: LoadPlan, payloadBytes: Int, reads: ReadLoad? = nil,
         clock: @escaping () -> UInt64 = trm_monotonic_nanoseconds, recorder: (() -> LatencyRecorder)? = nil
     ) {
         self.recorder = recorder
+        self.reads = reads.map { ReactorReads($0, windowBatches: Self.ring) }
         self.page = page
         self.source = source
         self.plan = plan
@@ -86,11 +89,13 @@ package final class LoadGateway: Gateway, ReplySink {
     /// A new load begins: its commands are numbered from its own start. Everything of the one before has been answered.
     private func follow() {
         let number = page.load
-        guard number != load, sealedBatches == executedBatches else { return }
+        guard number != load, isSettled else { return }
         load = number
         interval = page.commandsPerSecond > 0 ? 1e9 / page.commandsPerSecond : 0
         issued = 0
+        reads?.load.begin()
     }
+    private var isSettled: Bool { sealedBatches == executedBatches && reads?.load.outstanding ?? 0 == 0 }
 
     private var isSending: Bool { isLoaded && plan.isActive }
     private var isOpenLoop: Bool { interval > 0 }
@@ -119,6 +124,7 @@ package final class LoadGateway: Gateway, ReplySink {
             return nil
         }
         guard sealedBatches &- executedBatches < Self.ring else { return nil }
+        if let reads, !reads.load.allowsCommands(after: issued) { return nil }
         let full = source.count(fitting: payloadBytes)
         var count = full
         if isOpenLoop {
@@ -150,9 +156,18 @@ package final class LoadGateway: Gateway, ReplySink {
     package func turnEnded() {
         look()
         if !isLoaded { noteDrained() }
+        // The engine finds these before it sleeps, and takes another turn.
+        if let reads, isSending { reads.submit(now: clock(), commands: issued) }
     }
 
     package func nextDue(now: UInt64) -> UInt64 {
+        guard let reads, isSending else { return nextCommandsDue(now: now) }
+        // Reads that are overdue wait for room, which comes with an answer.
+        let next = reads.load.nextIntended
+        return min(nextCommandsDue(now: now), next > now ? next : .max)
+    }
+
+    private func nextCommandsDue(now: UInt64) -> UInt64 {
         guard isSending else { return page.phase == .stop ? .max : now &+ Self.lookEvery }
         let start = page.startNanoseconds
         guard now >= start else { return start }
@@ -165,10 +180,21 @@ package final class LoadGateway: Gateway, ReplySink {
     }
 
     private func noteDrained() {
-        guard page.phase.rawValue >= BenchPhase.drain.rawValue, sealedBatches == executedBatches,
+        guard page.phase.rawValue >= BenchPhase.drain.rawValue, isSettled,
             page.drained != load &+ 1
         else { return }
         page.drained = load &+ 1
+    }
+
+    // MARK: Reads
+
+    package var readQueues: ReadQueues? { reads?.queues }
+
+    package func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {
+        reads?.noteAnswers(numbers.count, replies: replies, now: clock())
+    }
+    package func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
+        reads?.load.noteOutcomes(numbers.count, areAnswered: false, now: clock())
     }
 
     // MARK: Replies

@@ -43,6 +43,10 @@ struct TimedMachine<Machine: StateMachine & ~Copyable>: StateMachine, ~Copyable 
         watch.note()
     }
 
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        machine.answer(queries: queries, replies: &replies)
+    }
+
     func snapshot(to writer: inout SnapshotWriter) throws { try machine.snapshot(to: &writer) }
     mutating func restore(from reader: inout SnapshotReader) throws { try machine.restore(from: &reader) }
     var digest: UInt64 { machine.digest }
@@ -61,6 +65,34 @@ struct TimedMachine<Machine: StateMachine & ~Copyable>: StateMachine, ~Copyable 
     mutating func endRestore() throws { try machine.endRestore() }
 }
 
+/// How a service is read.
+package struct ReadService: Sendable {
+    /// Keys that are written before the first read.
+    package var keys: UInt64
+    /// A lane's queries, each with a header. They are valid as commands too.
+    package var queries: @Sendable (_ lane: Int) -> any LoadSource
+    /// Commands that write these keys, one each.
+    package var filling: @Sendable (_ keys: Range<UInt64>, _ commandBytes: Int) -> any LoadSource
+    /// The length of every answer.
+    package var answerBytes: @Sendable (_ commandBytes: Int) -> Int
+
+    package init(
+        keys: UInt64, queries: @escaping @Sendable (Int) -> any LoadSource,
+        filling: @escaping @Sendable (Range<UInt64>, Int) -> any LoadSource,
+        answerBytes: @escaping @Sendable (Int) -> Int
+    ) {
+        self.keys = keys
+        self.queries = queries
+        self.filling = filling
+        self.answerBytes = answerBytes
+    }
+
+    /// The keys that one of the lanes with clients writes.
+    func keys(of lane: Int, lanes: Int) -> Range<UInt64> {
+        lane < lanes ? keys * UInt64(lane) / UInt64(lanes)..<keys * UInt64(lane + 1) / UInt64(lanes) : 0..<0
+    }
+}
+
 /// What a load runs against: its state machine, and commands for it.
 package struct BenchService: Sendable {
     package let name: String
@@ -72,12 +104,15 @@ package struct BenchService: Sendable {
     package let stateBytes: Int
     package let machine: @Sendable (BenchPage, _ partitions: Int) -> StateMachines
     package let source: @Sendable (_ lane: Int, _ commandBytes: Int) -> any LoadSource
+    package let reads: ReadService
 
     /// - Parameter machine: makes one in its initial state.
     package init<Machine: PartitionedStateMachine & ~Copyable & SendableMetatype>(
         name: String, wantsReplies: Bool, commandBytesMinimum: Int, stateBytes: Int,
-        machine: @escaping @Sendable () -> Machine, source: @escaping @Sendable (Int, Int) -> any LoadSource
+        machine: @escaping @Sendable () -> Machine, source: @escaping @Sendable (Int, Int) -> any LoadSource,
+        reads: ReadService
     ) {
+        self.reads = reads
         self.name = name
         self.wantsReplies = wantsReplies
         self.commandBytesMinimum = commandBytesMinimum
@@ -100,6 +135,10 @@ package struct BenchService: Sendable {
         BenchService(
             name: "counter", wantsReplies: false, commandBytesMinimum: CounterCommand.bytesMinimum,
             stateBytes: CounterTable.bytes, machine: { Counter(labour) },
-            source: { CounterSource(lane: $0, commandBytes: $1) })
+            source: { CounterSource(lane: $0, commandBytes: $1) },
+            // A key that was never written has the sum 0, so none needs to be written first.
+            reads: ReadService(
+                keys: 0, queries: { CounterQueries(lane: $0) }, filling: { CounterSource(lane: 0, commandBytes: $1) },
+                answerBytes: { _ in 8 }))
     }
 }

@@ -68,6 +68,9 @@ package struct BenchResult: Sendable {
     package var seconds = 0.0
     package var commands: UInt64 = 0
     package var percentiles = LatencyCounts().percentiles
+    /// Reads that were answered without the log.
+    package var reads: UInt64 = 0
+    package var readPercentiles = LatencyCounts().percentiles
     package var series: [BenchSecond] = []
     package var replicas: [Replica] = []
     package var agrees = false
@@ -100,11 +103,11 @@ package struct BenchResult: Sendable {
     /// Of all replicas together; `nil` where they are not counted.
     package var allocationsPerThousandCommands: Double? {
         let counted = replicas.filter { !$0.wasKilled }.map(\.allocations)
-        guard commands > 0, !counted.isEmpty, !counted.contains(nil) else { return nil }
-        return Double(counted.reduce(0) { $0 + ($1 ?? 0) }) * 1_000 / Double(commands)
+        guard operations > 0, !counted.isEmpty, !counted.contains(nil) else { return nil }
+        return Double(counted.reduce(0) { $0 + ($1 ?? 0) }) * 1_000 / Double(operations)
     }
     package var systemCallsPerThousandCommands: Double {
-        commands > 0 ? Double(counters["systemCalls"]) * 1_000 / Double(commands) : 0
+        operations > 0 ? Double(counters["systemCalls"]) * 1_000 / Double(operations) : 0
     }
 
     package var json: JSON { .object(members) }
@@ -130,6 +133,9 @@ package struct BenchResult: Sendable {
                     "longestStandstillMilliseconds": .number(Double(standstill.longestNanoseconds / 1_000) / 1_000),
                     "throttledMilliseconds": .number(Double(standstill.throttledNanoseconds / 1_000) / 1_000),
                 ])))
+        members.append(
+            .init(name: "cpuNanosecondsPerOperation", value: .number(Format.rounded(cpuNanosecondsPerOperation, 2))))
+        if options.unloggedPercent > 0 { members.append(.init(name: "reads", value: readsJSON)) }
         if let network { members.append(.init(name: "network", value: network.json)) }
         members.append(.init(name: "hosts", value: .array(hosts.map(\.json))))
         return members
@@ -199,13 +205,11 @@ package struct BenchResult: Sendable {
                 replica.wasKilled ? "killed" : Format.hex(replica.stateHash),
             ])
         }
-        let p = { (fraction: Double) in Format.duration(microseconds: percentiles.microseconds(at: fraction)) }
         var lines = Format.table(rows)
         lines.append("")
         lines.append(headline)
-        lines.append(
-            "latency p50 \(p(0.5))  p90 \(p(0.9))  p99 \(p(0.99))  p99.9 \(p(0.999))  max "
-                + Format.duration(microseconds: percentiles.maximumMicroseconds))
+        if options.unloggedPercent < 100 { lines.append("latency " + percentiles.line) }
+        lines += readLines
         if let slowReplica {
             lines.append("the latency leaves out the clients of replica \(slowReplica), which was made slow")
         }
@@ -232,7 +236,7 @@ package struct BenchResult: Sendable {
             $0
         }
         return [
-            "for a thousand commands: " + costs.joined(separator: ", ")
+            "for a thousand \(unit): " + costs.joined(separator: ", ")
                 + "; datagrams lost \(Format.grouped(datagramsLost)), "
                 + "repaired \(Format.grouped(counters["repairedBytes"])) bytes; longest gap "
                 + Format.duration(microseconds: longestGapMilliseconds * 1_000),
@@ -250,8 +254,8 @@ package struct BenchResult: Sendable {
     private var behindLines: [String] {
         guard let rate = options.commandsPerSecond, !keepsUp else { return [] }
         return [
-            "BEHIND: \(Format.grouped(commandsBehind)) commands that were due at the end were not answered; the cluster does not "
-                + "keep up with \(Format.grouped(Int(rate))) commands/s"
+            "BEHIND: \(Format.grouped(commandsBehind)) \(unit) that were due at the end were not answered; the cluster does not "
+                + "keep up with \(Format.grouped(Int(rate))) \(unit)/s"
         ]
     }
 

@@ -19,6 +19,10 @@ package struct BenchReplica {
     /// Heap allocations of this process so far; `UInt64.max` where they are not counted.
     package var allocations: @Sendable () -> UInt64
     package var clients = BenchClients.inprocess
+    /// `nil`: the run has no reads.
+    package var readPath: BenchReadPath?
+    /// Replicas with clients. They share the keys that are written before the first read.
+    package var lanes = 1
     /// Its log has warnings alone.
     package var isQuiet = false
     /// Replicas that share this machine; `nil`: all.
@@ -49,7 +53,7 @@ package struct BenchReplica {
         do {
             if let networkNamespace { try NetworkNamespaces.enter(networkNamespace) }
             let page = try BenchPage(path: pagePath)
-            let source = service.source(replica, commandBytes)
+            let (source, reads) = (commands(), reads(page))
             let plan = plan
             var logger = Logger(label: "trireme")
             if isQuiet { logger.logLevel = .warning }
@@ -59,10 +63,11 @@ package struct BenchReplica {
                 load: clients == .threads
                     ? nil
                     : { pool in
-                        LoadGateway(page: page, source: source, plan: plan, payloadBytes: pool.payloadBytes)
+                        LoadGateway(
+                            page: page, source: source, plan: plan, payloadBytes: pool.payloadBytes, reads: reads)
                     }, countersPath: countersPath,
                 replicasHere: replicasHere ?? configuration.members.count, logger: logger)
-            let worker = clients == .threads ? try startClients(of: host, page, source) : nil
+            let worker = clients == .threads ? try startClients(of: host, page, source, reads) : nil
             page.isReady = true
             var diskSlowdown: UInt64 = 0
             while page.phase != .stop {
@@ -87,6 +92,20 @@ package struct BenchReplica {
         }
     }
 
+    /// With reads, the lane's commands begin with those that write its keys.
+    private func commands() -> any LoadSource {
+        let source = readPath == .log ? service.reads.queries(replica) : service.source(replica, commandBytes)
+        let keys = service.reads.keys(of: replica, lanes: lanes)
+        guard readPath != nil, !keys.isEmpty else { return source }
+        return ChainedSource(service.reads.filling(keys, commandBytes), count: keys.count, then: source)
+    }
+    private func reads(_ page: BenchPage) -> ReadLoad? {
+        guard readPath == .rounds else { return nil }
+        return ReadLoad(
+            page: page, queries: service.reads.queries(replica), answerBytes: service.reads.answerBytes(commandBytes),
+            offset: plan.offset)
+    }
+
     /// Ends as `trireme serve` does after SIGTERM.
     private func leave(_ host: ReplicaHost) -> Int32 {
         host.retire()
@@ -95,11 +114,10 @@ package struct BenchReplica {
         return 0
     }
 
-    private func startClients(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource) throws
-        -> Workers
-        .Worker<Void>
+    private func startClients(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource, _ reads: ReadLoad?)
+        throws -> Workers.Worker<Void>
     {
-        let load = ClientLoad(page: page, source: source, plan: plan)
+        let load = ClientLoad(page: page, source: source, plan: plan, reads: reads)
         let worker = Workers.Worker("trireme-client") { [self] in
             do {
                 try load.run(host)

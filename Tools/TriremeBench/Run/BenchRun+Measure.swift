@@ -12,11 +12,20 @@ private struct Sample {
     var answered: [UInt64]
     /// Of each replica's own commands.
     var latencies: [LatencyCounts]
+    var reads: [UInt64]
+    var readLatencies: [LatencyCounts]
 
     init(_ pages: [BenchPage]) {
         answered = pages.map(\.answered)
         latencies = pages.map(\.latencyCounts)
+        reads = pages.map(\.readsAnswered)
+        readLatencies = pages.map(\.readLatencyCounts)
     }
+    func reads(since earlier: Sample) -> UInt64 { zip(reads, earlier.reads).reduce(0) { $0 &+ ($1.0 &- $1.1) } }
+    func readLatencies(since earlier: Sample) -> [LatencyCounts] {
+        zip(readLatencies, earlier.readLatencies).map { $0 - $1 }
+    }
+    func operations(of replica: Int) -> UInt64 { answered[replica] &+ reads[replica] }
     func commands(since earlier: Sample) -> UInt64 {
         zip(answered, earlier.answered).reduce(0) { $0 &+ ($1.0 &- $1.1) }
     }
@@ -54,6 +63,8 @@ extension BenchRun {
         result.commands = last.commands(since: first)
         let latencies = last.latencies(since: first)
         result.percentiles = withoutSlowed(latencies).percentiles
+        result.reads = last.reads(since: first)
+        result.readPercentiles = withoutSlowed(last.readLatencies(since: first)).percentiles
         result.slowReplica = slowed
         result.longestGapMilliseconds = longestGap(end: last.nanoseconds)
         if let commandsPerSecond {
@@ -62,7 +73,7 @@ extension BenchRun {
                 let due =
                     commandsPerSecond / Double(lanes) * Double(sample.nanoseconds - min(sample.nanoseconds, start))
                     / 1e9
-                return max(0, origins.reduce(0) { $0 + due - Double(sample.answered[$1] &- answeredBefore[$1]) })
+                return max(0, origins.reduce(0) { $0 + due - Double(sample.operations(of: $1) &- answeredBefore[$1]) })
             }
             result.commandsBehind = UInt64(backlog(last))
             result.commandsBehindAtFirst = UInt64(backlog(first))
@@ -86,6 +97,9 @@ extension BenchRun {
             result.replicas.append(about)
         }
         try settle(&result)
+        if let replica = pages.firstIndex(where: \.hasWrongAnswer) {
+            throw CLIError("replica \(replica) gave a read a wrong answer, so the figures mean nothing")
+        }
         if let link = options.linkRate, let idle {
             let settled = try datagrams()
             result.network = NetworkFigures(
@@ -121,19 +135,41 @@ extension BenchRun {
         return samples[samples.count / 2]
     }
 
-    /// Lets commands flow, from one moment everywhere, which is returned.
-    private func warmUp(_ commandsPerSecond: Double?) throws -> UInt64 {
+    /// Has every key written that a read may ask for. Each lane's first commands do that.
+    func writeKeys() throws {
+        guard service.reads.keys > 0 else { return }
+        say("writing \(Format.grouped(service.reads.keys)) keys for the reads")
+        _ = beginLoad(perSecond: nil, readPercent: 0)
+        try wait(seconds: 120, for: "the keys to be written") {
+            (0..<self.lanes).allSatisfy {
+                self.pages[$0].answered >= self.service.reads.keys(of: $0, lanes: self.lanes).count
+            }
+        }
+        try drain()
+    }
+
+    /// Lets operations flow, from one moment everywhere, which is returned.
+    private func beginLoad(perSecond: Double?, readPercent: Int) -> UInt64 {
         let start = trm_monotonic_nanoseconds() + 20_000_000
         load += 1
-        answeredBefore = pages.map(\.answered)
+        answeredBefore = pages.map(\.operationsAnswered)
+        let (laneRate, share) = ((perSecond ?? 0) / Double(lanes), Double(readPercent) / 100)
         for page in pages {
-            page.commandsPerSecond = (commandsPerSecond ?? 0) / Double(lanes)
+            page.commandsPerSecond = laneRate * (1 - share)
+            page.readsPerSecond = laneRate * share
+            page.readPercent = UInt64(readPercent)
             page.startNanoseconds = start
             page.load = load
         }
         for page in pages { page.phase = .warmUp }
+        return start
+    }
+
+    /// Begins a load and waits until it is warm. Returns when it began.
+    private func warmUp(_ perSecond: Double?) throws -> UInt64 {
+        let start = beginLoad(perSecond: perSecond, readPercent: options.unloggedPercent)
         try wait(seconds: 30, for: "a sequencer and the first replies") {
-            self.pages.map(\.answered) != self.answeredBefore
+            self.pages.map(\.operationsAnswered) != self.answeredBefore
         }
         try wait(until: start + UInt64(options.warmUpSeconds * 1e9))
         return start
@@ -162,16 +198,24 @@ extension BenchRun {
                 p50Microseconds: percentiles.microseconds(at: 0.5), p99Microseconds: percentiles.microseconds(at: 0.99))
             series.append(point)
             let commits = counters.indices.map { killed.contains($0) ? "-" : "\(counters[$0]["commitIndex"] ?? 0)" }
+            let reads = options.unloggedPercent > 0 ? readFigures(from: previous, to: now) : ""
             say(
                 Format.padded("\(second) s", 5) + Format.padded(Format.grouped(Int(point.commandsPerSecond)), 14)
                     + " commands/s   p50 "
                     + Format.padded(Format.duration(microseconds: point.p50Microseconds), 8) + "   p99 "
-                    + Format.padded(Format.duration(microseconds: point.p99Microseconds), 8) + "   commit "
+                    + Format.padded(Format.duration(microseconds: point.p99Microseconds), 8) + reads + "   commit "
                     + commits.joined(separator: " "))
             previous = now
             second += 1
         }
         return series
+    }
+
+    private func readFigures(from earlier: Sample, to now: Sample) -> String {
+        let rate = Double(now.reads(since: earlier)) / max(now.seconds(since: earlier), 1e-9)
+        let median = withoutSlowed(now.readLatencies(since: earlier)).microseconds(at: 0.5)
+        return Format.padded(Format.grouped(Int(rate)), 14) + " reads/s   p50 "
+            + Format.padded(Format.duration(microseconds: median), 8)
     }
 
     /// The question of a run with a slow replica is what the others' clients see.
@@ -182,19 +226,24 @@ extension BenchRun {
     private var healthy: [Int] { alive.filter { $0 != slowed } }
 
     private func longestGap(end: UInt64) -> Double {
-        let gaps = healthy.map { replica in
+        // Under reads alone, a replica without clients has nothing to do.
+        let gaps = healthy.filter { $0 < lanes || options.unloggedPercent < 100 }.map { replica in
             let last = pages[replica].progressNanoseconds
             return max(pages[replica].longestGapNanoseconds, end > last ? end - last : 0)
         }
         return Double(gaps.max() ?? 0) / 1e6
     }
 
-    /// Stops the load, waits until all have executed everything, and compares.
-    private func settle(_ result: inout BenchResult) throws {
+    private func drain() throws {
         for page in pages { page.phase = .drain }
         try wait(seconds: 60, for: "the replies that were still in flight") {
             self.alive.allSatisfy { self.pages[$0].isDrained }
         }
+    }
+
+    /// Stops the load, waits until all have executed everything, and compares.
+    private func settle(_ result: inout BenchResult) throws {
+        try drain()
         // The counters are published a hundred times a second: agreement must stand for several of those.
         var standing = 0
         var seen: [SettledState] = []

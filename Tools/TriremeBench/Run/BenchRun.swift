@@ -29,7 +29,7 @@ package final class BenchRun {
     private(set) var facts = HostFacts()
     /// Number of the load that runs.
     var load: UInt64 = 0
-    /// Commands that each replica answered before it.
+    /// Commands and reads that each replica answered before it.
     var answeredBefore: [UInt64] = []
     /// What the replicas had counted when nothing was under way.
     var quiet: CountersSum = .init()
@@ -169,6 +169,7 @@ package final class BenchRun {
         for replica in 0..<options.replicas {
             counters.append(try CountersReader(path: workspace.counters(replica)))
         }
+        if options.readPercent > 0 { try writeKeys() }
         quiet = CountersSum(self)
     }
 
@@ -221,7 +222,11 @@ package final class BenchRun {
     private var introduction: String {
         "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
-            + (options.commandsPerSecond.map { "\(Format.grouped(Int($0))) commands/s" } ?? "as many as possible")
+            + (options.readPercent > 0
+                ? "\(options.readPercent) % reads\(options.readPath == .log ? " through the log" : ""), " : "")
+            + (options.commandsPerSecond.map {
+                "\(Format.grouped(Int($0))) \(options.unloggedPercent > 0 ? "operations" : "commands")/s"
+            } ?? "as many as possible")
             + (options.sweep ? ", then parts of it" : "")
     }
 
@@ -229,7 +234,8 @@ package final class BenchRun {
         ReplicaOrder(
             replica: replica, commandBytes: options.commandBytes, service: service.name,
             offset: Double(replica) / Double(lanes), isActive: replica < lanes, clients: options.clients,
-            commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet)
+            commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet,
+            readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes)
     }
     /// Replicas with clients.
     var lanes: Int { options.oneLane ? 1 : options.replicas }
