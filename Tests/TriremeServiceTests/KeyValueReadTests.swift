@@ -27,7 +27,8 @@ import TriremeService
         var changes = 0
         for query in Self.queries {
             var now = start
-            while case (let reply, let expiresAt) = store.read(query, at: now) {
+            while true {
+                let (reply, expiresAt) = store.read(query, at: now)
                 let last = expiresAt.map { $0 - 1 } ?? start + 10_000
                 #expect(last >= now && store.read(query, at: last).reply == reply)
                 guard let expiresAt, last >= now else { break }

@@ -60,7 +60,7 @@ final class LocalReplica: @unchecked Sendable {
             timestamp: UInt64(Date().timeIntervalSince1970 * 1e6), isOwn: true, version: machine.newestVersion)
         machine.apply(batch, replies: &replies)
         _ = replies.endBatch()
-        replies.withBytes { gateway.executed(count: sealed.count, replies: $0) }
+        replies.withBytes { gateway.executed(count: sealed.count, replies: $0, at: .none) }
         _ = pool.drop(sealed.buffer, .filling)
     }
 }

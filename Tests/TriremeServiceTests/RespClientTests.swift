@@ -22,7 +22,7 @@ import TriremeService
         let batch = try #require(gateway.poll(now: 1, mustSeal: true, pool: pool))
         gateway.turnEnded()
         let before = wakeUps.value.load(ordering: .relaxed)
-        gateway.executed(count: batch.count, replies: UnsafeRawBufferPointer(start: nil, count: 0))
+        gateway.executed(count: batch.count, replies: UnsafeRawBufferPointer(start: nil, count: 0), at: .none)
         gateway.turnEnded()
         let after = wakeUps.value.load(ordering: .relaxed)
         var tags: [UInt64] = []

@@ -26,7 +26,7 @@ final class HandReactor {
             replies += withUnsafeBytes(of: UInt32(command.count).littleEndian) { Array($0) } + command
             while replies.count % 4 > 0 { replies.append(0) }
         }
-        replies.withUnsafeBytes { gateway.executed(count: batch.count, replies: $0) }
+        replies.withUnsafeBytes { gateway.executed(count: batch.count, replies: $0, at: .none) }
     }
     func commands(of batch: Submission) -> [[UInt8]] {
         let view = CommandBatch(

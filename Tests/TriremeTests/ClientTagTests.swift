@@ -21,7 +21,8 @@ import TriremeCore
                 submitted += (0..<UInt64(taken)).map { tag &+ $0 }
             }
             while let batch = reactor.take() {
-                reactor.gateway.executed(count: batch.count, replies: UnsafeRawBufferPointer(start: nil, count: 0))
+                reactor.gateway.executed(
+                    count: batch.count, replies: UnsafeRawBufferPointer(start: nil, count: 0), at: .none)
                 reactor.free(batch)
             }
             client.poll(limit: Int(random.below(6))) { tag, _ in answered.append(tag) }

@@ -78,7 +78,7 @@ import TriremeRuntime
         }
         func answer(_ i: Int) {
             [UInt32](repeating: 0, count: batches[i].count).withUnsafeBytes {
-                gateway.executed(count: batches[i].count, replies: $0)
+                gateway.executed(count: batches[i].count, replies: $0, at: .none)
             }
         }
         answer(0)

@@ -132,7 +132,7 @@ import TriremeRuntime
             withUnsafeBytes(of: UInt32(4).littleEndian) { replies.append(contentsOf: $0) }
             withUnsafeBytes(of: value.littleEndian) { replies.append(contentsOf: $0) }
         }
-        replies.withUnsafeBytes { gateway.executed(count: values.count, replies: $0) }
+        replies.withUnsafeBytes { gateway.executed(count: values.count, replies: $0, at: .none) }
     }
     /// What has come, nil for an unknown outcome.
     private func drain(_ port: ClientPort) -> [UInt32?] {

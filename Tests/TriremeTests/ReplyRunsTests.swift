@@ -33,7 +33,7 @@ import TriremeRuntime
                     withUnsafeBytes(of: UInt32(reply.count).littleEndian) { Array($0) } + reply
                         + [UInt8](repeating: 0, count: -reply.count & 3)
                 }
-                bytes.withUnsafeBytes { reactor.gateway.executed(count: batch.count, replies: $0) }
+                bytes.withUnsafeBytes { reactor.gateway.executed(count: batch.count, replies: $0, at: .none) }
                 expected += replies + [[UInt8]](repeating: [], count: batch.count - filled)
                 reactor.free(batch)
             }

@@ -13,7 +13,7 @@ import TriremeRuntime
     }
     private var dueAt: UInt64 { repair.dueAt(width: 3) }
     private func need(through last: UInt64) {
-        s.core.note(.needed(Surroundings.lane, Surroundings.generation, through: last))
+        s.core.note(.executionAwaits(Surroundings.lane, Surroundings.generation, through: last))
     }
     private mutating func ask(at now: UInt64) -> [ClosedRange<UInt64>] {
         s.now = now

@@ -94,7 +94,7 @@ final class Sevens: Nothing {
         var digest: UInt64 = 0
         for _ in 1...k { digest = BatchDescriptor.chain(digest, checksum: 0, payloadBytes: 0) }
         return BatchDescriptor(
-            lane: ReplicaID(lane), generation: generation, sequence: k, payloadBytes: 0, payloadChecksum: 0, count: 0,
+            lane: ReplicaID(lane), generation: generation, sequence: k, payloadBytes: 0, payloadChecksum: 0, count: 1,
             stride: 0, digest: digest)
     }
 

@@ -164,7 +164,7 @@ import TriremeTransport
             guard sealed == 0, let buffer = pool.take(.own) else { return nil }
             sealed = 1
             pool.hold(buffer, .filling)
-            return Submission(buffer: buffer, payloadBytes: 0, count: 0, stride: 0)
+            return Submission(buffer: buffer, payloadBytes: 0, count: 1, stride: 0)
         }
         override func tell(diskIsFull: Bool) { isToldFull = diskIsFull }
     }

@@ -21,7 +21,7 @@ private final class Recorder: Nothing {
         var digest: UInt64 = 0
         for _ in 1...k { digest = BatchDescriptor.chain(digest, checksum: 0, payloadBytes: 0) }
         return BatchDescriptor(
-            lane: ReplicaID(1), generation: generation, sequence: k, payloadBytes: 0, payloadChecksum: 0, count: 0,
+            lane: ReplicaID(1), generation: generation, sequence: k, payloadBytes: 0, payloadChecksum: 0, count: 1,
             stride: 0, digest: digest)
     }
     /// A disk whose log holds the first batches of lane 1.

@@ -19,7 +19,7 @@ import TriremeTransport
             polledAt = now
             guard mustSeal, let buffer = pool.take(.own) else { return nil }
             pool.hold(buffer, .filling)
-            return Submission(buffer: buffer, payloadBytes: 0, count: 0, stride: 0)
+            return Submission(buffer: buffer, payloadBytes: 0, count: 1, stride: 0)
         }
     }
 

@@ -16,7 +16,7 @@ import TriremeTransport
             guard waiting > 0, let buffer = pool.take(.own) else { return nil }
             waiting -= 1
             pool.hold(buffer, .filling)
-            return Submission(buffer: buffer, payloadBytes: 0, count: 0, stride: 0)
+            return Submission(buffer: buffer, payloadBytes: 0, count: 1, stride: 0)
         }
         override var hasWork: Bool { waiting > 0 }
         override func tell(standstill: Standstill?) { if told.last != standstill { told.append(standstill) } }

@@ -68,7 +68,7 @@ final class Surroundings {
     }
     /// The lane's next batches arrive, and become durable.
     func receive(_ sequences: ClosedRange<UInt64>) {
-        core.note(.needed(Self.lane, Self.generation, through: sequences.upperBound))
+        core.note(.executionAwaits(Self.lane, Self.generation, through: sequences.upperBound))
         for sequence in sequences {
             let (batch, buffer) = (Self.batch(sequence), buffer(for: sequence))
             _ = log.append(batch, frame: pool.frame(buffer), buffer: buffer)

@@ -27,7 +27,7 @@ import TriremeStorage
         override func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
             guard let buffer = pool.take(.own) else { return nil }
             pool.hold(buffer, .filling)
-            return Submission(buffer: buffer, payloadBytes: 3_000, count: 0, stride: 0)
+            return Submission(buffer: buffer, payloadBytes: 3_000, count: 1, stride: 0)
         }
         override func tell(diskIsFull: Bool) { if told.last != diskIsFull { told.append(diskIsFull) } }
     }
