@@ -10,9 +10,10 @@ import TriremeExplorer
         let met = search.counts
         #expect(met.walks == 150 && met.depth > 300)
         #expect(
-            [met.slots, met.epochs, met.readmissions, met.installs, met.thawedTurns, met.replaced].allSatisfy {
-                $0 > 10
-            })
+            [met.slots, met.epochs, met.readmissions, met.installs, met.thawedTurns, met.replaced, met.readsBehind]
+                .allSatisfy {
+                    $0 > 10
+                })
     }
 
     /// A thawed candidate has taken its successor's ballot, and proposes in its half 0 as anybody may.

@@ -35,12 +35,15 @@ package struct Bounds: Sendable {
     /// Whether questions and their answers are in flight like other messages. Otherwise they arrive at once, and so does a
     /// write after the last crash. That keeps the states few.
     package let isLate: Bool
+    /// Whether reads may arrive in a walk or a replay (PROTOCOL §11). An exhaustive search has none.
+    package let hasReads: Bool
 
     /// - Parameter options: as ``options``; needed where sizes do not say the quorums.
     package init(
         quorums: Quorums, candidacies: Int, crashes: Int, batches: Int, rounds: Rounds = .classic,
         announced: Int = 0, losses: Int = 0, replacements: Int = 0, snapshots: Int = 0, freezes: Int = 0,
-        evictions: Int = 0, isGathered: Bool = false, isLate: Bool = false, options: String? = nil
+        evictions: Int = 0, isGathered: Bool = false, isLate: Bool = false, hasReads: Bool = false,
+        options: String? = nil
     ) throws(BoundsError) {
         try Self.check("replicas", quorums.members, 1...Self.mostMembers)
         var budget = Budget()
@@ -51,12 +54,12 @@ package struct Bounds: Sendable {
         }
         try self.init(
             quorums: quorums, budget: budget, rounds: rounds, announced: announced, isGathered: isGathered,
-            isLate: isLate, options: options)
+            isLate: isLate, hasReads: hasReads, options: options)
     }
 
     init(
         quorums: Quorums, budget: Budget, rounds: Rounds, announced: Int, isGathered: Bool, isLate: Bool,
-        options: String? = nil
+        hasReads: Bool, options: String? = nil
     ) throws(BoundsError) {
         // Long paths have more ballots and batches than that, and few slots all the same. A walk ends before it fills the window.
         let slots = isLate ? 0 : (budget[.candidacy] + budget[.loss]) * budget[.batch]
@@ -73,6 +76,7 @@ package struct Bounds: Sendable {
             options ?? "--replicas \(quorums.members) --quorums \(quorums.phase1),\(quorums.classic),\(quorums.fast)"
         self.budget = budget
         self.isLate = isLate
+        self.hasReads = hasReads
         self.rounds = rounds
         self.announced = announced
         self.isGathered = isGathered

@@ -21,6 +21,8 @@ enum Choice: Equatable {
     case candidacy
     /// It seals a batch.
     case batch
+    /// A linearizable read arrives. Only walks and replays have this choice.
+    case read
     /// It takes a snapshot of what it has executed, and offers it to the others.
     case snapshot
     /// It notes in the log what is decided.
@@ -45,7 +47,7 @@ enum Choice: Equatable {
     /// All but deliveries.
     static let plain: [Choice] = [
         .durable, .crash, .loss, .replacement, .candidacy, .batch, .note, .patience, .snapshot, .freeze, .eviction,
-        .forgetOrder,
+        .forgetOrder, .read,
     ]
     /// Above all messages.
     private static var firstPlain: UInt32 { 0x0FFF_FF00 }

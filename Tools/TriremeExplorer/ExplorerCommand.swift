@@ -7,7 +7,7 @@ package enum ExplorerCommand {
         let counts = counts(bounds).map { " --\($0.name) \($0.count)" }.joined()
         return "explore \(bounds.options)\(counts)" + (bounds.rounds == .classic ? "" : " --ordering \(bounds.rounds)")
             + (bounds.announced == 0 ? "" : " --announce \(bounds.announced)") + (bounds.isGathered ? " --gather" : "")
-            + (bounds.isLate ? " --late" : "")
+            + (bounds.isLate ? " --late" : "") + (bounds.hasReads ? " --reads" : "")
     }
     /// The three usual counts, and the others where they are not 0.
     private static func counts(_ bounds: Bounds) -> [(name: String, count: Int)] {

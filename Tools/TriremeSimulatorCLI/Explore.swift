@@ -65,6 +65,8 @@ struct Explore: ParsableCommand {
     var gather = false
     @Flag(help: "Questions and their answers may be late too; otherwise they arrive at once.")
     var late = false
+    @Flag(help: "With --replay: the path may have reads, as those of random walks do.")
+    var reads = false
     @OptionGroup(title: "Random walks") var walks: WalkOptions
     @Option(help: ArgumentHelp("Begin where this path ends, in the words of a violation.", valueName: "path"))
     var after = ""
@@ -139,7 +141,7 @@ struct Explore: ParsableCommand {
             quorums: try system.quorums(members: members, allowSingleCopy: true), candidacies: candidacies,
             crashes: crashes, batches: batches, rounds: Bounds.Rounds(rawValue: ordering) ?? .classic,
             announced: announce, losses: losses, replacements: replacements, snapshots: snapshots, freezes: freezes,
-            evictions: evictions, isGathered: gather, isLate: late,
+            evictions: evictions, isGathered: gather, isLate: late, hasReads: reads,
             options: quorums.form)
     }
 }

@@ -75,6 +75,8 @@ extension ReplicaCore {
         reports.counter = progress - 1
         return takeStatus()
     }
+    /// The next status follows the one with this counter. A saved state has no counter, and reads depend on it.
+    package mutating func resumeStatuses(after counter: UInt64) { reports.counter = counter }
 }
 
 extension Acceptor {

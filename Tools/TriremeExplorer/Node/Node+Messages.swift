@@ -80,14 +80,15 @@ extension Node {
 
     /// A status of votes, of what is decided, and of the members' incarnations. What is left out decides nothing: ballots also come with
     /// prepares and proposals, and no rule by which anything is voted for, decided or proposed reads positions or the counters of echoes.
+    /// Reads need those counters and the highest vote, so a walk with reads sends them too.
     func sendStatus(ifMoreThan told: Told) {
         guard core.isStatusDue else { return }
-        let status = core.takeStatusByProgress()
+        let status = takeStatus()
         checkStatus(status)
         let tells =
             !status.votes.isEmpty || status.commitIndex > 0 || status.marks.count > 0 || status.anyFrom > 0
             || bounds.tellsStarts
-        guard told != whatIsTold, tells else { return }
+        guard (told != whatIsTold && tells) || reader.asks || reader.echoes else { return }
         var said = StatusMessage()
         (said.number, said.epoch, said.flags) = (status.number, status.epoch, status.flags)
         (said.votes, said.commitIndex, said.oldestEntry) = (status.votes, status.commitIndex, status.oldestEntry)
@@ -101,11 +102,15 @@ extension Node {
         }
         let members = bounds.members
         for member in 0..<members { said.echoes[member].generation = status.echoes[member].generation }
+        if bounds.hasReads {
+            (said.echoes, said.highestVoted) = (status.echoes, status.highestVoted)
+            reader.statusCounter = status.number.counter
+        }
         let level = max(bounds.level, bounds.isGathered ? Versions.ringLevel : 1)
         var message = vocabulary.message(.status, from: id, to: others, level: level) {
             said.encode(into: &$0, members: members)
         }
-        message.status = said.number
+        (message.status, message.asksForEchoes) = (said.number, reader.asks)
         send(message)
     }
 }

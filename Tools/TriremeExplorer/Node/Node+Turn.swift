@@ -8,6 +8,7 @@ extension Node {
     func receive(_ message: Message) {
         if let batch = message.batch { return receive(batch) }
         if message.kind == .snapshotOffer { return install(message) }
+        reader.echoes = message.asksForEchoes
         message.body.withUnsafeBytes {
             core.step(.message(message.kind, from: message.from, body: $0), into: &effects)
         }
@@ -88,7 +89,9 @@ extension Node {
             while !keepsOrder, durable < log.count { advance() }
             idle = activity == before ? idle + 1 : 0
         }
+        serveReads()
         sendStatus(ifMoreThan: told)
+        (reader.asks, reader.echoes) = (false, false)
         checkCore()
     }
 

@@ -40,6 +40,7 @@ final class Node {
     var starts: UInt32 = 0
     /// Batches sealed in the present generation.
     var sealed: UInt64 = 0
+    var reader = Reader()
 
     /// What the last choice brought about.
     var sent: [MessageID] = []
@@ -82,6 +83,7 @@ final class Node {
         log.removeSubrange(durable...)
         gate = []
         sealed = 0
+        reader = Reader()
         starts += 1
         effects.removeAll()
         blank.withUnsafeBufferPointer {
@@ -148,6 +150,8 @@ final class Node {
             core.takeBallot(into: &effects)
             carryOut()
         case .batch: seal()
+        // The replay has admitted it, since only the replay knows what is decided elsewhere.
+        case .read: break
         case .note: pass(Bounds.timing.decidedNoteNanoseconds)
         case .patience: pass(Bounds.timing.recallNanoseconds)
         case .forgetOrder:
@@ -163,6 +167,7 @@ final class Node {
         return switch choice {
         case .durable: durable < log.count
         case .batch: core.recalling.isProven
+        case .read: bounds.hasReads
         case .snapshot: core.executor.slot > snapshotSlot
         // Without a crash to come, only a readmission waits for notes.
         case .note: (keepsOrder || isForgetful) && core.learner.commitIndex > core.learner.noted

@@ -15,6 +15,8 @@ struct Message {
     var proposal: Proposed?
     /// Generation and counter of a status.
     var status: StatusNumber?
+    /// Whether it is a status that a read waits to have echoed.
+    var asksForEchoes = false
 
     /// Questions that change nothing with whoever answers, the exchange of a start, and answers that only let the asker go on.
     func isHeardAtOnce(_ bounds: Bounds) -> Bool {

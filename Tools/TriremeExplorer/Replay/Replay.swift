@@ -87,7 +87,7 @@ package final class Replay {
 
     /// A point of the path, with the states that the processes had there. A state is saved before its first turn after that point.
     private struct Mark {
-        var states: [Int: [UInt8]] = [:]
+        var states: [Int: (bytes: [UInt8], reader: Reader)] = [:]
         let nodes: [Node?]
         let left: Budget
         let ledger: Int
@@ -102,7 +102,10 @@ package final class Replay {
     func rewind() {
         guard let mark else { return }
         (nodes, left, ledger) = (mark.nodes, mark.left, mark.ledger)
-        for (process, state) in mark.states { state.withUnsafeBufferPointer { nodes[process]?.load($0) } }
+        for (process, state) in mark.states {
+            state.bytes.withUnsafeBufferPointer { nodes[process]?.load($0) }
+            nodes[process]?.reader = state.reader
+        }
         isUnderWay.subtract(underWay[mark.counts.messages...])
         underWay.removeSubrange(mark.counts.messages...)
         proposals.removeSubrange(mark.counts.proposals...)
@@ -114,13 +117,15 @@ package final class Replay {
     private func copy(_ node: Node) -> Node {
         let copy = Node(node.id, bounds, vocabulary)
         copy.load(node.save())
+        copy.reader = node.reader
         return copy
     }
 
     private func turn(_ step: Step) {
         guard let node = nodes[step.process] else { return }
         let (commitIndex, wasForgetful) = (node.core.learner.commitIndex, node.isForgetful)
-        if mark?.states[step.process] == nil { mark?.states[step.process] = Array(node.save()) }
+        if mark?.states[step.process] == nil { mark?.states[step.process] = (Array(node.save()), node.reader) }
+        if step.choice == .read { node.admitRead(decidedSlots: UInt64(decided.count)) }
         node.take(step.choice)
         taken.append(step)
         finding = finding ?? node.finding

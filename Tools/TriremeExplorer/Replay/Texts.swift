@@ -41,6 +41,7 @@ extension Replay {
         case .snapshot: return "\(replica) takes a snapshot"
         case .candidacy: return "\(replica) takes a ballot"
         case .batch: return "\(replica) seals a batch"
+        case .read: return "\(replica) gets a read"
         case .note: return "\(replica) notes what is decided"
         case .patience: return "\(replica) waits for no further answers"
         case .forgetOrder: return replica

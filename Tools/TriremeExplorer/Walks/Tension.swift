@@ -5,12 +5,12 @@ import TriremeCore
 /// resolves them within a few messages. Each walk draws one kind of unrest to look for, and a second one that breaks ties.
 struct Tension {
     private enum Kind: CaseIterable {
-        case rivalVotes, votesAtEpochEnd, forgottenVote, stalePromise, emptyDisks, laggard, snapshots
+        case rivalVotes, votesAtEpochEnd, forgottenVote, stalePromise, emptyDisks, laggard, snapshots, unawareQuorum
 
         /// Whether it has more than two conditions.
         var isDeep: Bool { [.votesAtEpochEnd, .forgottenVote, .stalePromise].contains(self) }
-        /// How often it is drawn where it may occur. Few bounds allow these two.
-        var share: Int { self == .votesAtEpochEnd ? 48 : self == .stalePromise ? 24 : 1 }
+        /// How often it is drawn where it may occur. Few bounds allow the first two, and only the third is about reads.
+        var share: Int { [.votesAtEpochEnd: 48, .stalePromise: 24, .unawareQuorum: 4][self] ?? 1 }
 
         func mayOccur(within bounds: Bounds) -> Bool {
             switch self {
@@ -25,6 +25,7 @@ struct Tension {
                 bounds.budget[.loss] > 0 && bounds.quorums.phase1 > bounds.quorums.classic && bounds.rounds != .fast
             case .emptyDisks: bounds.emptyDisks > 0
             case .snapshots: bounds.budget[.snapshot] > 0
+            case .unawareQuorum: bounds.hasReads
             }
         }
     }
@@ -119,6 +120,10 @@ struct Tension {
                     newest > 0,
                     nodes.contains { $0.core.learner.commitIndex < newest && $0.core.election.role != .follower },
                 ]
+            case .unawareQuorum:
+                // Lost disks and frozen processes can make a `Q1` that knows nothing of the last decision. It must not serve a read.
+                let unaware = nodes.filter { max($0.core.acceptor.highestVoted, $0.core.learner.commitIndex) < decided }
+                return [!unaware.isEmpty, replay.bounds.quorums.isPhase1(MemberSet(unaware.map(\.id.index)))]
             }
         }
 

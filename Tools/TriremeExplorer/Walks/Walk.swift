@@ -82,6 +82,7 @@ struct Walk {
             guard !left.isEmpty else { break }
             attempt(random.pick(left + left.filter { $0 == .candidacy || $0 == .batch }))
         }
+        perhapsRead()
         switch random.below(7) {
         case 6: while let step = first(.durable), take(step) != nil {}
         case 0: deliver(steps: random.within(0...8), milestones: .max)
@@ -114,8 +115,19 @@ struct Walk {
         var (steps, milestones) = (steps, milestones)
         while steps > 0, milestones > 0, replay.finding == nil, replay.hasRoom, let step = next() {
             steps -= 1
+            let decided = replay.decided.count
             if take(step) == true { milestones -= 1 }
+            // Just after a decision the fewest processes know of it.
+            if replay.decided.count > decided { perhapsRead() }
         }
+    }
+
+    /// A read arrives half of the time, mostly at a process that is behind.
+    private mutating func perhapsRead() {
+        guard replay.bounds.hasReads, random.oneIn(2) else { return }
+        let all = running.indices.filter { running[$0] }
+        let behind = all.filter { replay.nodes[$0]?.core.executor.slot ?? .max < replay.decided.count }
+        _ = take(Step(random.pick(behind.isEmpty || random.oneIn(4) ? all : behind), .read))
     }
 
     /// Disks come first and timeouts last.
@@ -152,6 +164,8 @@ struct Milestone: Equatable {
     let snapshotSlot: UInt64
     let isForgetful: Bool
     let isReplaced: Bool
+    let reads: Int
+    let readsBehind: Int
 
     init(_ node: Node) {
         role = node.core.election.role
@@ -162,5 +176,7 @@ struct Milestone: Equatable {
         snapshotSlot = node.snapshotSlot
         isForgetful = node.isForgetful
         isReplaced = node.isReplaced
+        reads = node.reader.served
+        readsBehind = node.reader.servedBehind
     }
 }

@@ -14,6 +14,9 @@ package struct WalkCounts: Sendable, Equatable {
     package private(set) var thawedTurns = 0
     /// Processes that ended because another machine had their place.
     package private(set) var replaced = 0
+    /// Reads that were served, and those of them whose process was behind when they arrived.
+    package private(set) var reads = 0
+    package private(set) var readsBehind = 0
 
     mutating func add(_ step: Step, isFrozen: Bool, from before: Milestone, to after: Milestone) {
         steps += 1
@@ -23,11 +26,16 @@ package struct WalkCounts: Sendable, Equatable {
         if before.isForgetful, !after.isForgetful { readmissions += 1 }
         if !before.isReplaced, after.isReplaced { replaced += 1 }
         if step.choice != .snapshot, after.snapshotSlot > before.snapshotSlot { installs += 1 }
+        reads += max(0, after.reads - before.reads)
+        readsBehind += max(0, after.readsBehind - before.readsBehind)
     }
     mutating func reach(_ replay: Replay) { depth = max(depth, replay.path.count) }
     mutating func end() { walks += 1 }
     mutating func add(_ other: WalkCounts) {
-        let sums = [\Self.walks, \.steps, \.slots, \.epochs, \.readmissions, \.installs, \.thawedTurns, \.replaced]
+        let sums = [
+            \Self.walks, \.steps, \.slots, \.epochs, \.readmissions, \.installs, \.thawedTurns, \.replaced, \.reads,
+            \.readsBehind,
+        ]
         for sum in sums { self[keyPath: sum] += other[keyPath: sum] }
         depth = max(depth, other.depth)
     }

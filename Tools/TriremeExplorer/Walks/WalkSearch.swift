@@ -67,7 +67,8 @@ package struct WalkSearch: Sendable {
             "\(counts.walks) walks, \(min(counts.walks, combinations)) of \(combinations) combinations, \(counts.steps) steps, "
                 + "longest path \(counts.depth); \(Int(seconds)) s",
             "met: slots \(counts.slots), new epochs \(counts.epochs), readmissions \(counts.readmissions), snapshots installed "
-                + "\(counts.installs), turns after a thaw \(counts.thawedTurns), ended as replaced \(counts.replaced)",
+                + "\(counts.installs), turns after a thaw \(counts.thawedTurns), ended as replaced \(counts.replaced), "
+                + "reads \(counts.reads), of them behind at first \(counts.readsBehind)",
         ]
         guard let finding else { return head + ["no violation"] }
         return head + ["seed \(finding.seed), without the steps that do not matter:"]
