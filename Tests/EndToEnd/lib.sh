@@ -78,7 +78,7 @@ kill_it() {
     eventually 60 flock -n "$DIR/$1/lock" true || die "replica $1 still writes a minute after it was killed"
 }
 ready() { "$TRIREME" status --ready "$DIR/$1" >/dev/null 2>&1; }
-counter() { "$TRIREME" status "$DIR/$1" | awk -v name="$2" '$1 == name { print $2 }'; }
+counter() { "$TRIREME" status "$DIR/$1" | awk -v name="$2" '$1 == name { gsub(",", ""); print $2 }'; }
 counts() { ready "$1" && [ "$(counter "$1" isForgetful)" = 0 ]; }
 
 # For tests that write a cluster's file themselves: its identity and port.

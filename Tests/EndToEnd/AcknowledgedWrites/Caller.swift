@@ -4,6 +4,7 @@ import Synchronization
 import TriremeSimulator
 
 /// One thread with one call under way at a time: SET, GET and INCR on keys that all callers use.
+/// No GET follows an unanswered command, so a replica serves each one without the log (PROTOCOL §11).
 final class Caller: Sendable {
     enum Operation {
         case write(UInt64)
@@ -22,13 +23,16 @@ final class Caller: Sendable {
 
     private let index: Int
     private let endpoint: Endpoint
+    /// Such a caller never waits for a write, so it goes on reading at a replica that is cut off or behind.
+    private let onlyReads: Bool
     private let calls = Mutex<[Call]>([])
     private let isStopping = Atomic<Bool>(false)
     private let hasStopped = Atomic<Bool>(false)
 
-    init(index: Int, endpoint: Endpoint) {
+    init(index: Int, endpoint: Endpoint, onlyReads: Bool) {
         self.index = index
         self.endpoint = endpoint
+        self.onlyReads = onlyReads
     }
 
     func stop() { isStopping.store(true, ordering: .releasing) }
@@ -45,7 +49,7 @@ final class Caller: Sendable {
             guard let open = connection else { continue }
             let key = Int.random(in: 0..<Self.keys.count, using: &random)
             var operation = Operation.read
-            if Bool.random(using: &random) {
+            if !onlyReads, Bool.random(using: &random) {
                 written += 1
                 operation =
                     Self.keys[key].kind == .counter ? .increment : .write(UInt64(index + 1) << 32 | UInt64(written))

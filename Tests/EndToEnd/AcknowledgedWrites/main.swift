@@ -39,8 +39,9 @@ let writers = endpoints.indices.map {
 }
 var markedAt = Writer.now
 for writer in writers { Thread.detachNewThread { writer.run() } }
-let callers = (0..<2 * endpoints.count).map {
-    Caller(index: $0, endpoint: endpoints[$0 % endpoints.count])
+// Each replica has two callers that read and write, and one that only reads.
+let callers = (0..<3 * endpoints.count).map {
+    Caller(index: $0, endpoint: endpoints[$0 % endpoints.count], onlyReads: $0 >= 2 * endpoints.count)
 }
 for caller in callers { Thread.detachNewThread { caller.run() } }
 
