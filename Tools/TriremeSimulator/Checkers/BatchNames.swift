@@ -17,6 +17,8 @@ package final class BatchNames {
     /// Per lane, the generations that have ever run, and the highest sequence sent in the last of them.
     private var generations: [Generation]
     private var sequences: [UInt64]
+    /// Batches without commands, which only have a slot decided for reads (PROTOCOL §11).
+    package private(set) var emptyBatches = 0
 
     package init(referee: Referee) {
         self.referee = referee
@@ -60,6 +62,15 @@ package final class BatchNames {
             sequences[from.index] = batch.sequence
         }
         contents[name] = content
+        if batch.count == 0 { emptyBatches += 1 }
+    }
+    /// An older release would hand an empty batch to its state machine. It stops before the slot that raises the cluster version.
+    ///
+    /// - Parameter level: the highest cluster version that is decided.
+    package func checkEmptyBatches(level: UInt8) {
+        referee.demand(
+            emptyBatches == 0 || level >= Versions.emptyBatchLevel, "an empty batch is sent at cluster version \(level)"
+        )
     }
     package var count: Int { contents.count }
 }

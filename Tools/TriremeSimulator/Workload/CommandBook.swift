@@ -1,12 +1,15 @@
 // Every command of a run: who submitted it, whether it was executed, whether its client was answered.
 import TriremeCore
+import TriremeRuntime
 
 package final class CommandBook {
     struct Command {
         var origin: ReplicaID
         var incarnation: UInt16
         var length: UInt16
-        var isExecuted = false
+        /// Its place among all executed commands.
+        var number: Int?
+        var isExecuted: Bool { number != nil }
         var isAcknowledged = false
         /// It was refused, and is not submitted again yet.
         var isRefused = false
@@ -120,7 +123,7 @@ package final class CommandBook {
                 commands[id].origin == batch.lane,
                 "command \(id) of replica \(commands[id].origin) is in lane \(batch.lane)")
             referee.demand(!commands[id].isRefused, "replica \(replica) executes command \(id), which was refused")
-            commands[id].isExecuted = true
+            commands[id].number = order.count
             order.append((Int32(id), slot))
             executedCount += 1
         }
@@ -160,6 +163,16 @@ package final class CommandBook {
         replies.append(
             Reply(command: id, time: clock?.now ?? 0, output: reply.output, slot: reply.slot, number: reply.number))
     }
+    /// A position is a slot, and how many commands of that slot came before. So no two commands have the same.
+    func check(_ place: OrderPlace, of id: Int, by replica: ReplicaID, referee: Referee) {
+        let number = commands[id].number ?? -1
+        let first = number - Int(place.index)
+        referee.demand(
+            first >= 0 && order[number].slot == place.slot && order[first].slot == place.slot
+                && (first == 0 || order[first - 1].slot < place.slot),
+            "replica \(replica) gives command \(id) position \(place.slot).\(place.index), which is not its place in the order"
+        )
+    }
     /// A refusal promises that the command is executed nowhere, unless it is submitted again.
     func refuse(_ id: Int, by replica: ReplicaID, referee: Referee) {
         referee.demand(!commands[id].isExecuted, "replica \(replica) refuses command \(id), which was executed")
@@ -171,6 +184,9 @@ package final class CommandBook {
 
     /// For tests of the checkers: one client was told something else; the first command was submitted after all was answered.
     package func forge() { replies[replies.count / 2].output &+= 1 }
+    package func pretend(_ place: OrderPlace, of id: Int, referee: Referee) {
+        check(place, of: id, by: commands[id].origin, referee: referee)
+    }
     package func pretendLate() { commands[0].submittedAt = (replies.last?.time ?? 0) + 1 }
     /// The first acknowledged command that the order lacks.
     package var firstLost: Int? { commands.firstIndex { $0.isAcknowledged && !$0.isExecuted } }

@@ -10,7 +10,9 @@ struct Cells: PartitionedStateMachine {
     static let snapshotBytes = count * 8
     private var values = [UInt64](repeating: 0, count: count)
 
-    private struct Meaning {
+    subscript(cell: Int) -> UInt64 { values[cell] }
+
+    struct Meaning {
         var cell: Int
         var other: Int?
         var addend: UInt64
@@ -76,11 +78,15 @@ struct Cells: PartitionedStateMachine {
 package final class PartitionedExecution: Application {
     /// Replies to own batches, in order.
     private final class Replies: ReplySink {
-        var batches: [[UInt8]] = []
+        struct Batch: Equatable {
+            var replies: [UInt8]
+            var place: OrderPlace
+        }
+        var batches: [Batch] = []
         var skippedBatches = 0
         var wantsReplies: Bool { true }
         func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
-            batches.append(Array(replies))
+            batches.append(Batch(replies: Array(replies), place: place))
         }
         func skipped(batches: Int) { skippedBatches += batches }
     }
@@ -90,7 +96,8 @@ package final class PartitionedExecution: Application {
     private var replies = ReplyWriter()
     private let sideBySide: StateMachineHost
     /// Replies to own batches that are not compared yet.
-    private var expected: [[UInt8]] = []
+    private var expected: [Replies.Batch] = []
+    private let reads: PartitionedReads
     private var digests: [(inOrder: UInt64, recorded: UInt64)] = []
     private let found = Replies()
     private let workers: Int
@@ -108,6 +115,7 @@ package final class PartitionedExecution: Application {
     package init(_ recording: RecordingApplication, partitions: Int, processors: Int, seed: UInt64, referee: Referee) {
         self.recording = recording
         self.referee = referee
+        reads = PartitionedReads(recording, referee: referee)
         random = CoreRandom(seed: seed)
         let choice = ExecutionChoice(.partitions, partitions: partitions, processors: processors)
         workers = choice.threads
@@ -133,10 +141,16 @@ package final class PartitionedExecution: Application {
         replies.beginBatch(count: Int(batch.count), isWanted: isOwn)
         inOrder.apply(commands, replies: &replies)
         _ = replies.endBatch()
-        if isOwn { expected.append(replies.withBytes { Array($0) }) }
+        if isOwn { expected.append(Replies.Batch(replies: replies.withBytes { Array($0) }, place: recording.place)) }
         replies.removeAll()
         return sideBySide.execute(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn)
     }
+    package func answer(_ batch: ReadBatch, to sink: any AnswerSink) {
+        referee.demand(!isRestoring, "replica \(recording.replica) reads a part of a state, during a restore")
+        reads.expect(batch, of: inOrder, for: sink)
+        sideBySide.answer(batch, to: reads)
+    }
+    package var hasRoomForReads: Bool { sideBySide.hasRoomForReads }
     package var hasRoom: Bool { sideBySide.hasRoom }
     package var hasExecuted: Bool { sideBySide.hasExecuted }
     package func takeExecuted() -> Int {

@@ -18,6 +18,13 @@ package final class RecordingApplication: Application {
     /// Commands executed so far: the number of the next one.
     private var executedCommands = 0
     private var outputs: [UInt64] = []
+    /// The place of the next command, if that is in the same slot as the last.
+    private var nextPlace = OrderPlace.none
+    /// The place of the last batch's first command.
+    private(set) var place = OrderPlace.none
+    private var isRestoring = false
+    /// The reads that were answered since ``takeAnsweredReads()``.
+    private var answeredReads: [Int] = []
     /// Bytes of a snapshot before its padding.
     private static let stateBytes = 24 + 8 * Registers.count
     package private(set) var snapshots = 0
@@ -49,6 +56,9 @@ package final class RecordingApplication: Application {
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
     ) {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
+        referee.demand(batch.count > 0, "replica \(replica) hands empty batch \(batch.name) to its state machine")
+        place = OrderPlace(slot: slot, index: slot == nextPlace.slot ? nextPlace.index : 0)
+        nextPlace = OrderPlace(slot: slot, index: place.index + batch.count)
         chain = mixed(chain, hashed(bytes, seed: batch.digest))
         chain = mixed(chain, slot &* 31 &+ timestamp)
         // What a later version does differently.
@@ -76,11 +86,34 @@ package final class RecordingApplication: Application {
                 CommandReply(output: output, slot: slot, number: first + i, item: count - 1)
                     .write(to: replies.baseAddress! + i * CommandReply.footprint)
             }
-            sink?.executed(count: outputs.count, replies: UnsafeRawBufferPointer(replies))
+            sink?.executed(count: outputs.count, replies: UnsafeRawBufferPointer(replies), at: place)
         }
     }
 
     package func skipOwn(batches count: Int) { sink?.skipped(batches: count) }
+
+    // MARK: Reads
+
+    package func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
+        let (replies, expiresAt) = answers(to: reads)
+        replies.withUnsafeBytes { sink.answered(replies: $0, expiresAt: expiresAt) }
+    }
+    func answers(to reads: ReadBatch) -> (replies: [UInt8], expiresAt: UInt64) {
+        var (replies, expiresAt) = ([UInt8](), UInt64.max)
+        let isWhole = CommandBook.forEach(reads.payload, count: reads.count, stride: 0) { bytes in
+            let query = ReadQuery(bytes) ?? ReadQuery(id: -1, leaseMicroseconds: 0)
+            var answer = ReadAnswer(id: query.id)
+            (answer.batches, answer.commands, answer.chain) = (count, executedCommands, chain)
+            (answer.timestamp, answer.expiresAt) = (reads.timestamp, query.expiry(after: reads.timestamp))
+            answer.isPartial = isRestoring
+            answer.append(to: &replies)
+            expiresAt = min(expiresAt, answer.expiresAt)
+            answeredReads.append(query.id)
+        }
+        referee.demand(isWhole, "replica \(replica) hands over reads whose bytes are not their queries")
+        return (replies, expiresAt)
+    }
+    func takeAnsweredReads() -> [Int] { exchange(&answeredReads, with: []) }
 
     // MARK: Snapshots
 
@@ -106,11 +139,12 @@ package final class RecordingApplication: Application {
     }
     package var snapshotBacklogBytes: Int { 0 }
 
-    package func beginRestore() { reading = [] }
+    package func beginRestore() { (reading, isRestoring, nextPlace) = ([], true, .none) }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) {
         reading.append(contentsOf: piece)
         guard isLast else { return }
         restores += 1
+        isRestoring = false
         guard reading.count == Self.stateBytes + paddingBytes else {
             referee.report(
                 "replica \(replica) is handed a snapshot of \(reading.count) bytes; it wrote \(Self.stateBytes + paddingBytes)"

@@ -4,18 +4,8 @@ import TriremeCore
 import TriremeRuntime
 
 final class SimulatedClient {
-    /// What a client asks for. Its tag comes back with the outcome.
-    enum Operation {
-        /// By its number in the ``CommandBook``.
-        case command(Int)
-
-        init(tag: UInt64) { self = .command(Int(tag)) }
-        var tag: UInt64 {
-            switch self {
-            case .command(let id): UInt64(id)
-            }
-        }
-    }
+    /// A tag is a number in the ``CommandBook``, or with this bit one in the ``ReadBook``.
+    private static let readBit: UInt64 = 1 << 63
     static let capacity = 2_048
     /// Small, so that the replies to a full batch overflow the ring.
     private static let replyBytes = 4_096
@@ -27,8 +17,14 @@ final class SimulatedClient {
     private let referee: Referee
     private var book: CommandBook { ledger.commands }
     private var port: PortClient
-    /// Operations that the port has not taken yet, or has refused.
-    private var waiting: ArraySlice<Operation> = []
+    /// Commands that the port has not taken yet, or has refused.
+    private var waiting: ArraySlice<Int> = []
+    private let reads: ReadBook
+    private var order: ClientOrder
+    /// Of its replica, after the last turn.
+    private var standing = ReadBook.Standing()
+    private var lastRead: Int?
+    private(set) var hasReadLast = false
     /// The ledger's item that was answered last.
     private var answeredItem: Int?
     private(set) var answeredBatches = 0
@@ -36,8 +32,10 @@ final class SimulatedClient {
     /// - Parameter isImpatient: the gateway is not told of `copies`.
     init(
         _ gateway: ClientGateway, of replica: ReplicaID, copies: Int, isImpatient: Bool, ledger: Ledger,
-        referee: Referee
+        reads: ReadBook, referee: Referee
     ) {
+        self.reads = reads
+        order = ClientOrder(referee: referee)
         self.replica = replica
         self.copies = copies
         self.ledger = ledger
@@ -50,34 +48,68 @@ final class SimulatedClient {
     }
     deinit { port.leave() }
 
-    /// Operations that have no final outcome yet.
+    /// Commands and reads that have no final outcome yet.
     var unfinished: Int { waiting.count + port.outstanding }
+    var outstandingReads: Int { order.outstandingReads }
 
-    func add(_ operation: Operation) { waiting.append(operation) }
+    var mayHaveCommandOutcomes: Bool { port.hasOutstandingCommands && port.port.hasReplies }
 
-    /// Submits what waits, until the port refuses.
+    func add(command id: Int) { waiting.append(id) }
+
+    /// Submits the commands that wait, until the port refuses.
     func submit() {
-        while let operation = waiting.first, submit(operation) { waiting.removeFirst() }
-    }
-    private func submit(_ operation: Operation) -> Bool {
-        switch operation {
-        case .command(let id):
-            guard book.withBytes(of: id, { port.submit($0, tag: operation.tag) }) == nil else { return false }
+        while let id = waiting.first, book.withBytes(of: id, { port.submit($0, tag: UInt64(id)) }) == nil {
             book.submitted(id)
-            return true
+            order.submitted(command: id)
+            waiting.removeFirst()
         }
+    }
+
+    /// Submits a read as `Client.submitRead` does. A read that is not taken, or is refused, is not repeated.
+    func read(_ strength: ReadBook.Strength, leaseMicroseconds: UInt64) {
+        let query = ReadQuery(id: reads.count, leaseMicroseconds: leaseMicroseconds)
+        var mode = strength.mode
+        mode.followsCommands = port.hasOutstandingCommands
+        guard query.withBytes({ port.read($0, mode: mode, tag: UInt64(query.id) | Self.readBit) }) == nil else {
+            return
+        }
+        reads.begin(strength, at: replica, standing)
+        order.submitted(read: query.id, followsCommands: mode.followsCommands)
+    }
+    /// Submits a read that shows whether reads are served after healing.
+    func readLast() {
+        lastRead = reads.count
+        read(.linearizable, leaseMicroseconds: 0)
     }
 
     /// Takes the outcomes that have arrived.
-    func collect() {
+    func collect(_ standing: ReadBook.Standing) {
+        self.standing = standing
         guard port.port.hasReplies else { return }
-        port.collect { tag, outcome in
-            switch Operation(tag: tag) {
-            case .command(let id): take(outcome, ofCommand: id)
+        port.collect { tag, outcome, place in
+            if tag & Self.readBit == 0 {
+                take(outcome, at: place, ofCommand: Int(tag))
+            } else {
+                take(outcome, at: place, ofRead: Int(tag & ~Self.readBit))
             }
         }
     }
-    private func take(_ outcome: CommandOutcome, ofCommand id: Int) {
+    private func take(_ outcome: CommandOutcome, at place: OrderPlace, ofRead id: Int) {
+        var seen: Int?
+        switch outcome {
+        case .executed(let bytes):
+            guard let answer = ReadAnswer(bytes) else {
+                return referee.report("replica \(replica) answers read \(id) with bytes that are not an answer")
+            }
+            reads.answer(id, answer, slot: place.slot, standing)
+            seen = answer.commands
+            if id == lastRead { hasReadLast = true }
+        case .refused(let refusal): reads.refuse(id, refusal, standing)
+        case .unknown: referee.report("replica \(replica) gives read \(id) an unknown outcome")
+        }
+        order.finished(read: id, seen: seen) { book.commands[$0].number }
+    }
+    private func take(_ outcome: CommandOutcome, at place: OrderPlace, ofCommand id: Int) {
         switch outcome {
         case .executed(let bytes):
             guard let reply = CommandReply(bytes), ledger.items.indices.contains(reply.item) else {
@@ -90,10 +122,15 @@ final class SimulatedClient {
                 ledger.images?.answered(item.batch, slot: item.slot, copies: copies, by: replica)
             }
             book.acknowledge(id, reply, by: replica, referee: referee)
+            book.check(place, of: id, by: replica, referee: referee)
+            reads.show(ReadBook.Sighting(slot: place.slot, commands: reply.number + 1), timestamp: item.timestamp)
         case .refused:
             book.refuse(id, by: replica, referee: referee)
-            add(.command(id))
-        case .unknown: book.noteUnknown()
+            order.failed(command: id)
+            add(command: id)
+        case .unknown:
+            book.noteUnknown()
+            order.failed(command: id)
         }
     }
 }

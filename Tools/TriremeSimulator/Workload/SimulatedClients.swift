@@ -1,4 +1,4 @@
-// The clients of one incarnation of a replica, and the production gateway that serves them. Commands come at seeded times.
+// The clients of one incarnation of a replica, and the production gateway that serves them. Commands and reads come at seeded times.
 // Clients run before and after each turn, in place of threads of their own.
 import TriremeCore
 import TriremeRuntime
@@ -16,18 +16,26 @@ package final class SimulatedClients {
     private var clients: [SimulatedClient] = []
     /// The client that gets new commands until the next batch is sealed.
     private var current = 0
+    /// Where the workload has reads: a client that submits no commands, and when all clients read.
+    private var reader: SimulatedClient?
+    private var schedule: ReadSchedule?
+    private let reads: ReadBook
+    private var application: RecordingApplication?
+    /// The agreed time after the last turn.
+    private var clock: UInt64 = 0
     private var issued = 0
     private var sealed = 0
     /// By the replica's clock.
     private var now: UInt64
     private var nextArrival: UInt64
-    /// Whether new commands come by themselves.
+    /// Whether new commands and reads come by themselves.
     var isOpen = true
 
     init(
-        replica: ReplicaID, incarnation: Int, workload: Workload, ledger: Ledger, referee: Referee, random: CoreRandom,
-        now: UInt64
+        replica: ReplicaID, incarnation: Int, workload: Workload, ledger: Ledger, reads: ReadBook, referee: Referee,
+        random: CoreRandom, now: UInt64
     ) {
+        self.reads = reads
         self.replica = replica
         self.incarnation = incarnation
         self.workload = workload
@@ -37,11 +45,14 @@ package final class SimulatedClients {
         self.now = now
         nextArrival = now
         nextArrival += self.random.tailed(workload.intervalNanoseconds)
+        if let load = workload.reads {
+            schedule = ReadSchedule(load, book: reads, random: self.random.fork(), now: now)
+        }
     }
 
-    var count: Int { workload.copies == nil ? 1 : 2 }
-    /// Operations that have no final outcome yet.
-    var unfinished: Int { clients.reduce(0) { $0 + $1.unfinished } }
+    var count: Int { (workload.copies == nil ? 1 : 2) + (workload.reads == nil ? 0 : 1) }
+    /// Commands and reads that have no final outcome yet.
+    var unfinished: Int { clients.reduce(reader?.unfinished ?? 0) { $0 + $1.unfinished } }
     var batchesAwaitingCopies: Int { gateway?.batchesAwaitingCopies ?? 0 }
     /// Answered batches that wanted more copies than a quorum's.
     var batchesWithCopies: Int { clients.count > 1 ? clients[1].answeredBatches : 0 }
@@ -53,10 +64,14 @@ package final class SimulatedClients {
             pool: pool, windowBatches: windowBatches, wake: {}, clock: { [unowned self] in now })
         var copies = [0]
         if let range = workload.copies { copies.append(random.between(range.lowerBound, range.upperBound)) }
-        clients = copies.map {
+        func makeClient(copies: Int) -> SimulatedClient {
             SimulatedClient(
-                gateway, of: replica, copies: $0, isImpatient: workload.isImpatient, ledger: ledger, referee: referee)
+                gateway, of: replica, copies: copies, isImpatient: workload.isImpatient, ledger: ledger, reads: reads,
+                referee: referee)
         }
+        clients = copies.map(makeClient)
+        if workload.reads != nil { reader = makeClient(copies: 0) }
+        self.application = application
         application.sink = gateway
         self.gateway = gateway
         return gateway
@@ -69,30 +84,60 @@ package final class SimulatedClients {
         return start..<book.count
     }
 
+    /// Has a linearizable read made until one is answered. Returns whether the replica needs a turn for that.
+    func beginLastRead() -> Bool { schedule?.beginLastRead() ?? false }
+    var hasReadLast: Bool { reader?.hasReadLast ?? true }
+
     /// Submits what has come by now.
     package func beforeTurn(now: UInt64) {
         self.now = now
+        let activity = workload.reads?.activity(at: book.clock?.now ?? 0) ?? .both
+        let writes = activity == .both && workload.reads?.readOnly.contains(replica) != true
+        let readsFirst = schedule?.goesFirst() ?? false
+        if readsFirst { read(isPaused: activity == .idle) }
         while isOpen, nextArrival <= now {
-            if issued - sealed < workload.backlog { arrive() }
+            if writes, issued - sealed < workload.backlog { arrive() }
             nextArrival += random.tailed(workload.intervalNanoseconds)
         }
         for client in clients { client.submit() }
+        if !readsFirst { read(isPaused: activity == .idle) }
+    }
+    private func read(isPaused: Bool) {
+        guard let reader else { return }
+        if isOpen { schedule?.submit(now: now, isPaused: isPaused, reader: reader, writers: clients) }
+        if !reader.hasReadLast { schedule?.submitLastRead(now: now, reader: reader) }
     }
 
     /// Takes the turn's outcomes, and submits into the room that it has made.
     ///
     /// - Parameter sealedCommands: how many this incarnation has sealed in all.
-    /// - Returns: when the next command comes.
-    package func afterTurn(sealedCommands: Int) -> UInt64 {
+    /// - Returns: when the next command or read comes.
+    package func afterTurn(sealedCommands: Int, standing: ReadBook.Standing = ReadBook.Standing()) -> UInt64 {
+        // The agreed time may have changed within the turn, in either direction.
+        for id in application?.takeAnsweredReads() ?? [] { reads.ran(id, clock: min(clock, standing.clock)) }
+        clock = standing.clock
+        reader?.collect(standing)
         if sealedCommands > sealed, clients.count > 1 { current = Int(random.below(UInt64(clients.count))) }
         sealed = sealedCommands
         for client in clients {
-            client.collect()
+            let isQuick = isOpen && client.mayHaveCommandOutcomes && schedule?.isQuick() == true
+            if isQuick { schedule?.submitOne(to: client) }
+            client.collect(standing)
+            if isQuick { interleave(client) }
             client.submit()
         }
-        return isOpen ? nextArrival : .max
+        if isOpen { return min(nextArrival, schedule?.nextArrival ?? .max) }
+        return hasReadLast ? .max : schedule?.retryAt ?? .max
     }
 
+    /// Reads that follow commands, and reads that do not, arrive together.
+    private func interleave(_ client: SimulatedClient) {
+        schedule?.submitOne(to: client)
+        guard client.unfinished < SimulatedClient.capacity / 2 else { return }
+        issue(to: client)
+        client.submit()
+        schedule?.submitOne(to: client)
+    }
     private func arrive() {
         let count = workload.burst > 1 && random.below(8) == 0 ? random.between(1, workload.burst) : 1
         // A client that waits for copies in vain must not fill the backlog.
@@ -105,6 +150,6 @@ package final class SimulatedClients {
             length = random.between(CommandBook.minimumBytes, max(length, CommandBook.minimumBytes))
         }
         issued += 1
-        client.add(.command(book.issue(origin: replica, incarnation: incarnation, length: length)))
+        client.add(command: book.issue(origin: replica, incarnation: incarnation, length: length))
     }
 }

@@ -15,5 +15,7 @@ package struct Workload: Sendable {
     package var copies: ClosedRange<Int>?
     /// For tests of the checkers: that client does not tell the gateway how many copies it wants.
     package var isImpatient = false
+    /// `nil`: nobody reads.
+    package var reads: ReadLoad?
     package init() {}
 }

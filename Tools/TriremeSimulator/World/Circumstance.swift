@@ -66,6 +66,7 @@ extension Mix {
             s.replay = "--mix \(self) --circumstance \(circumstance)"
         }
         s.arrange(circumstance, &random)
+        s.drawReads()
         return s
     }
 

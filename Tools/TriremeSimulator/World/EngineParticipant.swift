@@ -69,9 +69,13 @@ package final class EngineParticipant: Participant {
     package func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
         clients.beforeTurn(now: now)
         let due = engine.turn(now: now, wallClock: wallClock)
-        let arrival = clients.afterTurn(sealedCommands: Int(engine.counters.ownCommands))
+        var standing = ReadBook.Standing()
+        (standing.clock, standing.epoch) = (engine.core.clock.time ?? 0, epoch)
+        standing.sealed = engine.counters.ownBatches
+        standing.executed = standing.sealed - UInt64(engine.ownInFlight)
+        let arrival = clients.afterTurn(sealedCommands: Int(engine.counters.ownCommands), standing: standing)
         // What the reactor asks before it sleeps.
-        let hasWork = gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove
+        let hasWork = gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove || engine.hasNewReads
         return hasWork ? now : min(due, arrival)
     }
     package var commitIndex: UInt64 { engine.core.learner.commitIndex }

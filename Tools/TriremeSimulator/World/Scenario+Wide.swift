@@ -35,6 +35,7 @@ package enum Mix: String, CaseIterable, Sendable {
             scenario.timing.learnNanoseconds = 2 * scenario.timing.suspicionNanoseconds
             scenario.timing.probeNanoseconds = scenario.timing.suspicionNanoseconds
         }
+        if scenario.circumstance == nil { scenario.drawReads() }
         return scenario
     }
     /// The run of a seed without any circumstance.

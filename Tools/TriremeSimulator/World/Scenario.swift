@@ -179,7 +179,8 @@ package struct Scenario: Sendable {
         "n = \(members), quorums \(quorums), log \(segments) × \(segmentBytes), "
             + "faults [\(faults.map { "\($0)" }.joined(separator: " "))]"
             + (frail.bits == 0 ? "" : ", frail \(frail) [\(damage.map { "\($0)" }.joined(separator: " "))]")
-            + (isVolatile ? ", in memory" : "") + (circumstance.map { ", \($0)" } ?? "")
+            + (workload.reads == nil ? "" : ", with reads") + (isVolatile ? ", in memory" : "")
+            + (circumstance.map { ", \($0)" } ?? "")
             + (geography.map { ", \($0), sequencer \(sequencerPolicy)" } ?? "")
     }
 }

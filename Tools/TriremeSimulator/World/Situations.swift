@@ -30,6 +30,8 @@ package struct Situations: Sendable {
     /// Batches of which more copies than a quorum's were wanted.
     package var heldAnswers = 0
     package var slots = 0
+    package var reads = ReadCounts()
+    package var emptyBatches = 0
     // Of bad disks: sectors that rotted, writes that went astray, crashes that forgot; starts that knew it, starts to which others
     // told it; batches found damaged, and mended.
     package var rots = 0
@@ -126,6 +128,8 @@ package struct Situations: Sendable {
         ("memory flips", \.memoryFlips), ("ended by one", \.endedByFlip), ("quorums alone", \.quorumsAlone),
         ("registers searched", \.searched), ("batches", \.batches), ("slots", \.slots), ("executed", \.executed),
         ("acknowledged", \.acknowledged), ("held for copies", \.heldAnswers),
+        ("reads by a round", \.reads.byRound), ("reads by a batch", \.reads.byBatch),
+        ("reads at a position", \.reads.atLeast), ("local reads", \.reads.local),
     ]
     /// Of runs that are under a circumstance, which those of the standard mix are not.
     package nonisolated(unsafe) static let ofCircumstances: [(name: String, count: WritableKeyPath<Situations, Int>)] =
@@ -143,6 +147,9 @@ package struct Situations: Sendable {
             ("elections before the first command", \.earlyElections), ("datagrams of unknown senders", \.strange),
             ("datagrams that a path did not carry", \.swallowed), ("slow commands", \.slowCommands),
             ("commands refused", \.refusedCommands), ("unknown outcomes", \.unknownOutcomes),
+            ("reads refused", \.reads.refused), ("reads repeated for time", \.reads.repeated),
+            ("reads skipped by a snapshot", \.reads.skipped), ("reads across an epoch", \.reads.acrossEpochs),
+            ("empty batches", \.emptyBatches),
         ]
     package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("given up", \.retired),

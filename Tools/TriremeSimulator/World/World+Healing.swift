@@ -36,6 +36,7 @@ extension World {
         return
             "has executed \(application.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
             + (node.wasStranded ? ", needs a snapshot)" : ")")
+            + (node.clients?.hasReadLast == false ? " and has not answered the last read" : "")
     }
 
     private func heal() {
@@ -200,12 +201,22 @@ extension World {
         {
             return
         }
+        guard areReadsServed() else { return }
         guard asked == .all else {
             // Where all are excused nothing was shown.
             if isHopeful { situations.quorumsAlone += 1 } else { situations.hopelessQuorums += 1 }
             return healAll()
         }
         endRun()
+    }
+
+    /// Asks each healed replica for a linearizable read. The last commands are executed by now, so no batch of theirs serves it.
+    private func areReadsServed() -> Bool {
+        // Such a member hears no Q1, and its cluster has no empty batches.
+        guard scenario.workload.reads != nil, scenario.circumstance != .bridgedMember else { return true }
+        let asked = nodes.filter { healed.contains($0.replica) && !isExcused($0) }
+        for node in asked where node.clients?.beginLastRead() == true { wake(node, after: 0) }
+        return asked.allSatisfy { $0.clients?.hasReadLast == true }
     }
 
     private func endRun() {

@@ -32,7 +32,7 @@ extension World {
             paddingBytes: scenario.snapshotPaddingBytes)
         let clients = SimulatedClients(
             replica: node.replica, incarnation: node.incarnation, workload: scenario.workload, ledger: ledger,
-            referee: referee, random: random.fork(), now: node.local(queue.now))
+            reads: reads, referee: referee, random: random.fork(), now: node.local(queue.now))
         clients.isOpen = phase == .faults
         node.program = program(of: node)
         endpoint.newestLevel = node.program.knows.level

@@ -25,6 +25,7 @@ package final class World {
     package let book = CommandBook()
     let ledger: Ledger
     let entries: DecidedEntries
+    package let reads: ReadBook
     let time: TimeCheck
     let nodes: [Node]
     /// By member: the process that froze in its place, for as long as it lives (World+Frozen.swift).
@@ -55,6 +56,7 @@ package final class World {
         time = TimeCheck(
             referee: referee, step: scenario.timing.timestampStepMicroseconds, knowsTruth: scenario.wrongClock != nil)
         entries = DecidedEntries(referee: referee)
+        reads = ReadBook(ledger: ledger, entries: entries, referee: referee)
         book.clock = queue
         wire = Wire(
             queue: queue, members: scenario.members, batchBytes: scenario.largestBatchBytes, random: random.fork(),
@@ -264,6 +266,9 @@ package final class World {
         referee.demand(
             commit >= node.commitIndex,
             "replica \(node.replica) lowers its commit index from \(node.commitIndex) to \(commit)")
+        if wire.names.emptyBatches > 0 {
+            wire.names.checkEmptyBatches(level: entries.cut(entries.highest).versions.level)
+        }
         let executed = participant.executedSlot
         if executed != node.executedSlot, let application = node.application {
             referee.demand(
@@ -290,6 +295,8 @@ package final class World {
         situations.acknowledged = book.acknowledgedCount
         situations.refusedCommands = book.refusedCount
         situations.unknownOutcomes = book.unknownCount
+        situations.reads = reads.counts
+        situations.emptyBatches = wire.names.emptyBatches
         situations.slots = Int(entries.highest)
         situations.raises = entries.raises
         situations.epochs = max(1, Int(entries.cut(entries.highest).epoch)) - 1
