@@ -32,6 +32,10 @@ public final class ReadQueue: @unchecked Sendable {
     /// Reads before this offset need a later time than the order had.
     @exclusivity(unchecked) var outdatedEnd: UInt64 = 0
 
+    /// Reads before this offset wait for no command, whatever their arrival says. Its count may include commands that a read between has to
+    /// precede ◆.
+    @exclusivity(unchecked) private(set) var settledEnd: UInt64 = 0
+
     private let arrivals: UnsafeMutablePointer<Arrival>
     private let capacity: Int
     @exclusivity(unchecked) private var first = 0
@@ -62,7 +66,8 @@ public final class ReadQueue: @unchecked Sendable {
         guard end != before else { return false }
         seen = end
         trm_store_relaxed_u64(ring.seen, end)
-        var new = Arrival(end: end, round: round, batch: batch, commands: trm_load_relaxed_u64(ring.commands), at: now)
+        var new = Arrival(end: end, round: round, batch: batch, commands: trm_load_acquire_u64(ring.commands), at: now)
+        settledEnd = trm_load_relaxed_u64(ring.settledTail)
         // Reads that join a later arrival only wait for longer. That leaves room for those with another batch.
         if count == capacity || count >= Self.timedArrivals && arrival(count - 1).pointee.batch == batch,
             count == capacity || arrival(count - 1).pointee.round == round

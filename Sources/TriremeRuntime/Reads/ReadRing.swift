@@ -33,6 +33,8 @@ public struct ReadMode: Equatable, Sendable {
     /// The tail after the last linearizable read, and the client's count of commands at the last read that follows them.
     var linearizableTail: UnsafeMutablePointer<UInt64> { words + 1 }
     var commands: UnsafeMutablePointer<UInt64> { words + 2 }
+    /// Reads before this offset wait for no command: the client had all outcomes when it submitted the read after them.
+    var settledTail: UnsafeMutablePointer<UInt64> { words + 3 }
     /// Up to where the memory is free, and the tail that the consumer has seen.
     var head: UnsafeMutablePointer<UInt64> { words + 16 }
     var seen: UnsafeMutablePointer<UInt64> { words + 17 }
@@ -77,6 +79,7 @@ public struct ReadMode: Equatable, Sendable {
                 marker.storeBytes(of: ReadRing.modeMarker, as: UInt32.self)
                 marker.storeBytes(of: mode.followsCommands ? 1 : 0, toByteOffset: 4, as: UInt32.self)
                 marker.storeBytes(of: mode.slot, toByteOffset: 8, as: UInt64.self)
+                if self.mode.followsCommands, !mode.followsCommands { trm_store_relaxed_u64(ring.settledTail, before) }
                 self.mode = mode
             }
             let entry = ring.address(end - footprint)
@@ -84,7 +87,7 @@ public struct ReadMode: Equatable, Sendable {
             entry.storeBytes(of: UInt32(query.count).littleEndian, as: UInt32.self)
             if let bytes = query.baseAddress { (entry + 4).copyMemory(from: bytes, byteCount: query.count) }
             if mode.isLinearizable { trm_store_relaxed_u64(ring.linearizableTail, end) }
-            if mode.followsCommands { trm_store_relaxed_u64(ring.commands, commands) }
+            if mode.followsCommands { trm_store_release_u64(ring.commands, commands) }
             tail = end
             trm_store_release_u64(ring.tail, end)
             // Either this thread sees that the consumer has looked, or the consumer sees the new tail before it sleeps.

@@ -152,7 +152,8 @@ final class Reads: AnswerSink {
         if isUnusable, queue.isRunning { queue.rewind() }
         while queue.hasWaiting {
             let (arrival, mode) = queue.peek()
-            let handed = mode.followsCommands ? gateway.commands(of: queue, through: surroundings.executed) : 0
+            let follows = mode.followsCommands && queue.next.offset >= queue.settledEnd
+            let handed = follows ? gateway.commands(of: queue, through: surroundings.executed) : .max
             let isOutdated = queue.next.offset < queue.outdatedEnd
             func judge(_ arrival: ReadQueue.Arrival) -> ReadRules.Verdict {
                 var read = ReadRules.Read(mode, round: arrival.round, batch: arrival.batch)
