@@ -21,6 +21,8 @@ final class FakeOrder {
     }
     var items: [Item] = []
     let breach: Breach?
+    /// A fake answers no reads. If this is set, its clients read all the same.
+    var pretendsToServeReads = false
     init(breach: Breach? = nil) { self.breach = breach }
 
     func make(_ birth: Birth) throws -> any Participant { try FakeParticipant(birth, self) }
@@ -62,7 +64,8 @@ final class FakeParticipant: Participant {
         disk = SimulatedDisk(birth.image)
         pool = BufferPool(batchBytes: birth.scenario.batchBytes, own: 16, receive: 0, reserve: 0)
         // A fake has no window: what a breach loses is never executed.
-        gateway = birth.clients.connect(to: birth.application, pool: pool, windowBatches: 1_024)
+        gateway = birth.clients.connect(
+            to: birth.application, pool: pool, windowBatches: 1_024, servesReads: order.pretendsToServeReads)
         bufferBytes = birth.scenario.batchBytes + 2 * Limits.pageBytes
         memory = .allocate(byteCount: bufferBytes * Self.buffers, alignment: Limits.pageBytes)
         memory.initializeMemory(as: UInt8.self, repeating: 0, count: bufferBytes * Self.buffers)

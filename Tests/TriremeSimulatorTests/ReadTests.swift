@@ -36,12 +36,13 @@ import TriremeSimulator
         #expect(referee.violation?.sentence.contains("not its place in the order") == true)
     }
 
-    /// A fake takes no reads from its gateway.
     @Test func readsThatAreNeverAnsweredAreFound() throws {
         var scenario = try scenario()
         scenario.progressBoundNanoseconds = 200_000_000
         scenario.workload.reads?.intervalNanoseconds = 20_000_000
-        let result = World(scenario, factory: FakeOrder().make).run()
+        let order = FakeOrder()
+        order.pretendsToServeReads = true
+        let result = World(scenario, factory: order.make).run()
         #expect(result.violation?.sentence.contains("has not answered the last read") == true)
     }
 }

@@ -58,7 +58,12 @@ package final class SimulatedClients {
     var batchesWithCopies: Int { clients.count > 1 ? clients[1].answeredBatches : 0 }
 
     /// Makes the gateway, and gives each client a port. `application` sends its replies there.
-    package func connect(to application: RecordingApplication, pool: BufferPool, windowBatches: Int) -> ClientGateway {
+    ///
+    /// - Parameter servesReads: if not, nobody reads, whatever the workload says.
+    package func connect(
+        to application: RecordingApplication, pool: BufferPool, windowBatches: Int, servesReads: Bool = true
+    ) -> ClientGateway {
+        if !servesReads { schedule = nil }
         // Nobody sleeps, so nobody is woken: whoever gives turns asks the gateway for work.
         let gateway = ClientGateway(
             pool: pool, windowBatches: windowBatches, wake: {}, clock: { [unowned self] in now })
@@ -70,7 +75,7 @@ package final class SimulatedClients {
                 referee: referee)
         }
         clients = copies.map(makeClient)
-        if workload.reads != nil { reader = makeClient(copies: 0) }
+        if schedule != nil { reader = makeClient(copies: 0) }
         self.application = application
         application.sink = gateway
         self.gateway = gateway
