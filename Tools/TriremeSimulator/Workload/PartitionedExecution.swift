@@ -104,6 +104,8 @@ package final class PartitionedExecution: Application {
     private var random: CoreRandom
     /// Turns in a row after which as much was under way as before.
     private var standstill = 0
+    /// Now and then the workers pause with reads in flight, so that later batches are decided meanwhile.
+    private var pausedTurns = 0
     private static let standstillTurns = 10_000
     /// A snapshot begins with the recorded state, then the one in order, then the partitions.
     private var written: [UInt8] = []
@@ -149,12 +151,16 @@ package final class PartitionedExecution: Application {
         referee.demand(!isRestoring, "replica \(recording.replica) reads a part of a state, during a restore")
         reads.expect(batch, of: inOrder, for: sink)
         sideBySide.answer(batch, to: reads)
+        if isBusy, random.below(32) == 0 { pausedTurns = random.between(1, 300) }
     }
     package var hasRoomForReads: Bool { sideBySide.hasRoomForReads }
     package var hasRoom: Bool { sideBySide.hasRoom }
     package var hasExecuted: Bool { sideBySide.hasExecuted }
     package func takeExecuted() -> Int {
-        for _ in 0..<random.below(8) { sideBySide.step(worker: Int(random.below(UInt64(workers)))) }
+        pausedTurns = max(0, pausedTurns - 1)
+        for _ in 0..<random.below(8) where pausedTurns == 0 {
+            sideBySide.step(worker: Int(random.below(UInt64(workers))))
+        }
         let before = sideBySide.underWay
         let executed = sideBySide.takeExecuted()
         standstill = before > 0 && sideBySide.underWay == before ? standstill + 1 : 0
