@@ -117,6 +117,10 @@ final class FakeParticipant: Participant {
             statusAt = now + 5_000_000
             withUnsafeBytes(of: commitIndex) { network.multicast(.status, $0) }
         }
+        // All members share the order, so each holds every batch.
+        var reach = CopyReach()
+        for _ in 0..<birth.scenario.members { reach.add(.max) }
+        gateway.copied(reach)
         gateway.turnEnded()
         let arrival = birth.clients.afterTurn(sealedCommands: sealedCommands)
         if own == nil && gateway.hasWork || gateway.hasRepliesToMove { return now }

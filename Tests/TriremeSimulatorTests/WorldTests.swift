@@ -74,7 +74,7 @@ import TriremeSimulator
         let good = SimulatorCommand.run(
             seeds: 5, firstSeed: 100, trace: false, factory: { FakeOrder().make },
             write: { lines.append($0) })
-        #expect(good == 0)
+        #expect(good == 0, "\(lines.suffix(2))")
         #expect(lines[0].hasPrefix("5 seeds, "))
         lines = []
         let bad = SimulatorCommand.run(
