@@ -49,13 +49,18 @@ let package = Package(
             dependencies: ["CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport"],
             swiftSettings: settings),
         .target(
+            name: "TriremeExecution",
+            dependencies: ["CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine"],
+            swiftSettings: settings),
+        .target(
             name: "TriremeReports",
             dependencies: ["CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"],
             swiftSettings: settings),
         .target(
             name: "Trireme",
             dependencies: [
-                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeReports", "TriremeRuntime",
+                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
+                "TriremeRuntime",
                 "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
@@ -84,7 +89,8 @@ let package = Package(
         .target(
             name: "TriremeServerCommands",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeReports", "TriremeRuntime",
+                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
+                "TriremeRuntime",
                 "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
@@ -109,7 +115,8 @@ let package = Package(
         .target(
             name: "TriremeBench",
             dependencies: [
-                "CAuthentication", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeReports",
+                "CAuthentication", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution",
+                "TriremeReports",
                 "TriremeRuntime", "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning",
                 program("Histogram", "hdrhistogram-swift"),
                 .product(name: "Logging", package: "swift-log"),
@@ -120,13 +127,15 @@ let package = Package(
         .target(
             name: "TriremeHotPaths",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeRuntime", "TriremeStorage",
+                "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeExecution", "TriremeRuntime",
+                "TriremeStorage",
                 "TriremeTransport",
             ], path: "Tools/TriremeHotPaths", swiftSettings: settings),
         .target(
             name: "TriremeSimulator",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
+                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRuntime",
+                "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
             ],
             path: "Tools/TriremeSimulator", swiftSettings: settings),
         .executableTarget(
@@ -164,7 +173,8 @@ let package = Package(
         .testTarget(
             name: "TriremeTests",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeMetrics", "TriremeReports", "TriremeRuntime",
+                "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
+                "TriremeRuntime",
                 "TriremeStorage",
                 .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
             ],
@@ -172,7 +182,8 @@ let package = Package(
         .testTarget(
             name: "TriremeServiceTests",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeRuntime", "TriremeService", "TriremeStorage",
+                "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeService",
+                "TriremeStorage",
                 "TriremeTransport",
                 program("NIOCore", "swift-nio"),
                 program("NIOEmbedded", "swift-nio"),
@@ -188,7 +199,8 @@ let package = Package(
         .testTarget(
             name: "TriremeBenchTests",
             dependencies: [
-                "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeRuntime", "TriremeStorage",
+                "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeExecution", "TriremeRuntime",
+                "TriremeStorage",
                 "TriremeTerminal",
                 program("Histogram", "hdrhistogram-swift"),
             ], swiftSettings: unoptimized),

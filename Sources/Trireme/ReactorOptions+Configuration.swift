@@ -2,6 +2,7 @@
 import CTrireme
 import Logging
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeStorage
 import TriremeTransport

@@ -1,5 +1,6 @@
 // When too few members are left to decide anything: the state of one of them becomes a file, with which a new cluster begins.
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeStorage
 

@@ -2,6 +2,7 @@
 import CTrireme
 import Logging
 import Synchronization
+import TriremeExecution
 import TriremeRuntime
 
 /// One replica of a replicated state machine, running on threads of its own.

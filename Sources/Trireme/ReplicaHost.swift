@@ -3,6 +3,7 @@ import CTrireme
 import Logging
 import Synchronization
 import TriremeCore
+import TriremeExecution
 import TriremeReports
 import TriremeRuntime
 import TriremeStorage

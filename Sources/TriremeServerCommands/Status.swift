@@ -5,6 +5,7 @@ import Glibc
 import Trireme
 import TriremeCLISupport
 import TriremeCore
+import TriremeExecution
 import TriremeReports
 import TriremeRuntime
 import TriremeTerminal

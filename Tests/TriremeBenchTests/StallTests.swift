@@ -6,6 +6,7 @@ import Testing
 import Trireme
 import TriremeBench
 import TriremeCLISupport
+import TriremeExecution
 
 /// Stands still once, when told to.
 private struct Stalling: StateMachine, ~Copyable {

@@ -3,6 +3,7 @@ import CTrireme
 import Foundation
 import Testing
 import Trireme
+import TriremeExecution
 
 /// Three replicas; those that are healthy stay up while one goes through life after life.
 private final class Trio {

@@ -1,6 +1,7 @@
 // Which threads execute: by the configuration, the processors, and what was measured.
 import Testing
 import Trireme
+import TriremeExecution
 import TriremeRuntime
 
 @Suite struct ExecutionChoiceTests {

@@ -3,6 +3,7 @@ import CTrireme
 import Foundation
 import Testing
 import Trireme
+import TriremeExecution
 import TriremeRuntime
 
 /// One replica of a cluster of one, through a life: founded, used, ended, started again, used, ended.

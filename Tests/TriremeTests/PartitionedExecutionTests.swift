@@ -2,6 +2,7 @@
 import Testing
 import Trireme
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 
 @Suite struct PartitionedExecutionTests {

@@ -3,6 +3,7 @@ import Foundation
 import Synchronization
 import Testing
 import Trireme
+import TriremeExecution
 import TriremeReports
 import TriremeRuntime
 

@@ -3,6 +3,7 @@ import CTrireme
 import Trireme
 import TriremeBench
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeTransport
 

@@ -7,8 +7,8 @@ extension Client {
     /// Its tag comes back exactly once, as a command's does. A client's reads are answered in their order, and so are its commands; a read
     /// and a command may overtake each other's outcomes.
     ///
-    /// A read sees every command that this client submitted before it, and waits for those. It sees none of the client's later commands, unless
-    /// earlier ones were still outstanding when it was submitted. A read that was refused had no effect, and may be repeated anywhere.
+    /// A read waits for the commands that this client submitted before it, and sees those that get a reply. It sees none of the client's later
+    /// commands, unless earlier ones were still outstanding when it was submitted. A read that was refused had no effect, and may be repeated anywhere.
     ///
     /// - Parameter query: its bytes, no more than a command may have; copied before the call returns.
     /// - Throws: ``TriremeError/Code/overloaded`` when there is no room: poll and try again. ``TriremeError/Code/commandTooLarge``,

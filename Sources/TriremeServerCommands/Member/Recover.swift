@@ -3,6 +3,7 @@ import ArgumentParser
 import Glibc
 import Trireme
 import TriremeCLISupport
+import TriremeExecution
 import TriremeRuntime
 import TriremeService
 import TriremeTerminal

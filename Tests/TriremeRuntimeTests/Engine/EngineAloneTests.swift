@@ -67,6 +67,9 @@ class Nothing: Application, Gateway {
     func nextDue(now: UInt64) -> UInt64 { .max }
     func tell(diskIsFull: Bool) {}
     func tell(standstill: Standstill?) {}
+    var readQueues: ReadQueues? { nil }
+    func answer(_ reads: ReadBatch, to sink: any AnswerSink) {}
+    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {}
 }
 /// A state of so many sevens, which takes some turns.
 final class Sevens: Nothing {

@@ -54,7 +54,7 @@ import TriremeTransport
         }
         /// Another member asks for a snapshot, so that one is taken.
         func wantSnapshot() { arrive(.snapshotRequest) { SnapshotRequest(above: 0).encode(into: &$0) } }
-        private func arrive(_ kind: DatagramKind, _ fill: (inout WireWriter) -> Void) {
+        func arrive(_ kind: DatagramKind, _ fill: (inout WireWriter) -> Void) {
             let body = base.message(fill)
             script.arrivals.append { _ in .control(kind, from: ReplicaID(1), body: body) }
             turns(2)

@@ -1,6 +1,7 @@
 // A state machine that also notes when it was last called: how long a cluster stood still is seen from here.
 import CTrireme
 import Trireme
+import TriremeExecution
 
 /// Notes when batches are executed, on one thread.
 final class ExecutionWatch {

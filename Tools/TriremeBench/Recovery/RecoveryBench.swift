@@ -4,6 +4,7 @@ import Foundation
 import Trireme
 import TriremeCLISupport
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeStorage
 import TriremeTerminal

@@ -1,6 +1,7 @@
 // A state machine whose snapshots are watched. Three looks at clocks for each batch.
 import CTrireme
 import Trireme
+import TriremeExecution
 
 struct WatchedMachine<Machine: StateMachine & ~Copyable>: StateMachine, ~Copyable {
     private var machine: Machine

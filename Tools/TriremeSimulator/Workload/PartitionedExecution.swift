@@ -1,8 +1,10 @@
 // The production threads of execution in the simulator: a state in partitions, executed by workers whose steps a seed draws, beside the same
 // state executed in order.
-import Trireme
+import TriremeConfiguration
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
+import TriremeStateMachine
 
 /// Numbers under small keys. A command touches the cell that its first bytes name, and one in eight another one too.
 struct Cells: PartitionedStateMachine {

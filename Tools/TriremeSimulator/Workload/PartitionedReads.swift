@@ -1,6 +1,7 @@
 // Reads that driven workers answer from partitions, held against the same reads of the state that is executed in order.
-import Trireme
+import TriremeConfiguration
 import TriremeRuntime
+import TriremeStateMachine
 
 extension Cells {
     func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {

@@ -1,4 +1,5 @@
 // How many threads execute, and when that changes. Pure: what was measured is a value.
+import TriremeConfiguration
 import TriremeRuntime
 
 /// What a replica did since the last look, in nanoseconds.

@@ -3,6 +3,7 @@
 import CTrireme
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 /// One or more workers over the partitions of a state. Without threads the reactor steps its one worker itself.
 ///

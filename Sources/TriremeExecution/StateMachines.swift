@@ -1,6 +1,7 @@
 // All that a replica's commands change: one state machine, or the partitions of one.
 import CTrireme
 import TriremeRuntime
+import TriremeStateMachine
 
 /// The state of one replica. Owned by the threads that execute, one partition by one thread at a time.
 package struct StateMachines {

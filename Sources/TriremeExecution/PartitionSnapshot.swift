@@ -1,6 +1,7 @@
 // One partition's snapshot on its way out and back in, piece by piece. The thread that executes the partition, or the reactor while nothing is
 // under way.
 import CTrireme
+import TriremeStateMachine
 
 /// Holds the bytes that a state machine has written and nobody has taken, or those that it could not use yet.
 final class PartitionSnapshot {

@@ -1,7 +1,9 @@
 // What a replica does about replies that cannot be right. The threads that execute share it.
 import CTrireme
 import Synchronization
+import TriremeConfiguration
 import TriremeRuntime
+import TriremeStateMachine
 
 package final class ReplyRules: Sendable {
     private static let repeatNanoseconds: UInt64 = 60_000_000_000

@@ -2,8 +2,10 @@
 // batches to a crew of threads.
 import CTrireme
 import Glibc
+import TriremeConfiguration
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 /// How a host may use threads.
 package struct ExecutionSettings {

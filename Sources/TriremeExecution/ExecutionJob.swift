@@ -1,5 +1,6 @@
 // What the threads that execute are given.
 import TriremeRuntime
+import TriremeStateMachine
 
 /// A batch, or something to do at its place between two batches.
 struct ExecutionJob {

@@ -2,6 +2,7 @@
 import CTrireme
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 /// Works in steps that never wait, so that a thread, the reactor or a simulation can drive it.
 ///

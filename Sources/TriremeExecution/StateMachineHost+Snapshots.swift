@@ -1,6 +1,7 @@
 // Snapshots of a state in one or several partitions, out and in. The reactor's thread; what runs beside it does each step at its place in the
 // order.
 import TriremeRuntime
+import TriremeStateMachine
 
 extension StateMachineHost {
     package func beginSnapshot() throws {

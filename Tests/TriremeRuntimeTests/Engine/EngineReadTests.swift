@@ -1,0 +1,84 @@
+// A read and its client's next command, in the interleavings that only threads produce (PROTOCOL §11).
+import Testing
+import TriremeCore
+import TriremeRuntime
+
+@Suite struct EngineReadTests {
+    private let base = EngineAloneTests()
+
+    /// One client, and a state machine whose answers come back when the test says so.
+    private final class Client: Nothing {
+        private var feed = ReadFeed(windowBatches: 4)
+        private var sink: (any AnswerSink)?
+        var hasCommand = false
+        /// The read comes in the same moment as the command, after the turn has looked for reads.
+        var readsWithCommand = false
+        var events: [String] = []
+
+        func read() {
+            _ = feed.append(bytesMaximum: 4) {
+                $0.storeBytes(of: 0, as: UInt32.self)
+                return 4
+            }
+        }
+        func finish(expiresAt: UInt64) {
+            sink?.answered(replies: UnsafeRawBufferPointer(start: nil, count: 0), expiresAt: expiresAt)
+        }
+
+        override var readQueues: ReadQueues? { feed.queues }
+        override func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
+            guard hasCommand, let buffer = pool.take(.own) else { return nil }
+            hasCommand = false
+            if readsWithCommand { read() }
+            pool.hold(buffer, .filling)
+            return Submission(buffer: buffer, payloadBytes: 0, count: 1, stride: 0)
+        }
+        override func apply(
+            _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
+        ) { events.append("command") }
+        override func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
+            events.append("read")
+            self.sink = sink
+        }
+        override func answer(
+            _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64
+        ) { events.append("answer") }
+    }
+
+    private func decideOwnBatch(_ bench: EngineLivesTests.Bench) {
+        var cut = Cut(epoch: 1)
+        cut[0] = EngineAloneTests.batch(1, bench.generation, lane: 0).position
+        bench.decide(1, Entry(cut))
+    }
+
+    @Test func aReadThatComesWithACommandPrecedesIt() throws {
+        let client = Client()
+        let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
+        (client.hasCommand, client.readsWithCommand) = (true, true)
+        bench.turns()
+        #expect(client.events.isEmpty, "nobody has echoed")
+        decideOwnBatch(bench)
+        #expect(client.events == ["read", "command"])
+    }
+
+    @Test func aCommandWaitsForAnAnswerThatMayHaveExpired() throws {
+        let client = Client()
+        let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
+        client.read()
+        bench.turns(1)
+        var status = StatusMessage()
+        status.number = StatusNumber(EngineAloneTests.generation, 1)
+        status.epoch = 1
+        status.echoes[0] = StatusNumber(bench.generation, 1_000)
+        bench.arrive(.status) { status.encode(into: &$0, members: 3) }
+        #expect(client.events == ["read"])
+        client.hasCommand = true
+        bench.turns()
+        decideOwnBatch(bench)
+        #expect(client.events == ["read"])
+        client.finish(expiresAt: 0)
+        bench.turns()
+        client.finish(expiresAt: 0)
+        #expect(client.events == ["read", "read", "command", "answer"])
+    }
+}
