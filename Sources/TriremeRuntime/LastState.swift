@@ -121,6 +121,8 @@ public struct LastState: ~Copyable {
                     preconditionFailure("a batch is gone that was there a moment ago")
                 }
                 let batch = cell.pointee.batch
+                // No state machine sees an empty batch (PROTOCOL §11).
+                guard batch.count > 0 else { continue }
                 let payload = try directory.read(batch, at: cell.pointee.offset, into: frame)
                 application.apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: false)
                 executedBytes += UInt64(batch.payloadBytes)

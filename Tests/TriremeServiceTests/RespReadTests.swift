@@ -55,7 +55,10 @@ import TriremeService
     @Test(arguments: ["readwrite", "reset"]) func readOnlyMakesReadsLocalUntil(end: String) throws {
         let client = try harness.connect()
         try client.send("readonly\r\nget a\r\n\(end)\r\nget a\r\nmulti\r\nreadonly\r\ndiscard\r\nget a\r\n")
-        #expect(modes == [.local, .linearizable, .linearizable])
+        #expect(modes == [.local], "a read of another strength could overtake it")
+        harness.sink.execute()
+        harness.eventLoop.run()
+        #expect(modes == [.linearizable, .linearizable])
     }
 
     @Test func aRefusedReadSaysWhy() throws {

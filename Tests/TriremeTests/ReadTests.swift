@@ -123,10 +123,24 @@ private func number(_ reply: [UInt8]) -> UInt64 { reply.withUnsafeBytes { $0.loa
         }
     }
 
+    @Test func recoveryPassesOverEmptyBatches() async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true, Counters())
+        _ = try await cluster.replicas[0]!.submit([7])
+        try await Task.sleep(for: .milliseconds(10))
+        _ = try await cluster.replicas[0]!.read([254])
+        _ = try await cluster.replicas[0]!.submit([7])
+        cluster.stop(0)
+        let file = cluster.directory + "/backup"
+        _ = try await Replica.recover(
+            cluster.configuration, dataDirectory: cluster.directory + "/0", stateMachine: Counters(), to: file
+        ) { _ in true }
+        #expect(try await Replica.verifyBackup(at: file).digest == 2)
+    }
+
     @Test func aReadThatNeedsTheTimeNamesTheClusterVersionThatIsMissing() async throws {
         let cluster = TestCluster()
         cluster.configuration.level = 7
-        cluster.configuration.refuseAfterMilliseconds = 2_000
         let replicas = try await start(cluster)
         _ = try await replicas[0].submit([7])
         #expect(number(try await replicas[1].read([7])) == 1)

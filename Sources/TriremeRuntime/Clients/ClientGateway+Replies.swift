@@ -97,6 +97,7 @@ extension ClientGateway {
         if port.overflow.isEmpty {
             port.ask(forRoom: false)
             port.forgetLook()
+            if port.reads.hasWaiting { hasReadsToResume = true }
         } else {
             port.news.insert(.outcome)
         }

@@ -39,6 +39,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public var pendingSince: UInt64? { pending?.since }
     /// A partial batch was not to be had, since its client was writing into it.
     @exclusivity(unchecked) private var isBusy = false
+    /// A client has made room for the answers to reads that wait.
+    @exclusivity(unchecked) var hasReadsToResume = false
     /// Own batches that were executed, here or by others: the sequence of the last one (PROTOCOL §3.1: they start at 1).
     @exclusivity(unchecked) private(set) var executedSequence: UInt64 = 0
     @exclusivity(unchecked) public var batchesAwaitingCopies = 0
@@ -156,7 +158,11 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         takeArrivals()
         tend()
         guard orderCount < order.count else { return nil }
-        defer { findPending() }
+        defer {
+            findPending()
+            // A thread may have made a port for a read just before it submitted what was taken here. That read has to be seen first.
+            if takeArrivals() { tend() }
+        }
         // Clients that always have a full buffer do not keep another one's partial one waiting.
         if mustSeal, let pending, let submission = take(from: pending.port, now: now, mustSeal: true) {
             return submission
@@ -210,6 +216,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     private static let busyNanoseconds: UInt64 = 20_000
 
     public func nextDue(now: UInt64) -> UInt64 {
+        if exchange(&hasReadsToResume, with: false) { return now }
         guard isBusy else { return .max }
         isBusy = false
         return now + Self.busyNanoseconds

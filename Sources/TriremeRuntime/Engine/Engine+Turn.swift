@@ -76,7 +76,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         stages.end(.order, work: 0)
         beginWrites()
         finishWhatIsDone()
-        if reads.isActive { serveReads() }
+        if reads.isActive {
+            if reads.hasMany { flush() }
+            serveReads()
+            stages.end(.execute, work: 0)
+        }
         timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
         gateway.turnEnded()

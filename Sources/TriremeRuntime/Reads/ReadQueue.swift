@@ -55,6 +55,7 @@ public final class ReadQueue: @unchecked Sendable {
 
     var hasArrivals: Bool { trm_load_acquire_u64(ring.tail) != seen }
     var hasWaiting: Bool { next.offset < seen && !isClosed }
+    var waitingBytes: UInt64 { seen - next.offset }
     var hasUnanswered: Bool { count > 0 || hasArrivals }
     private func arrival(_ index: Int) -> UnsafeMutablePointer<Arrival> {
         arrivals + (first + index < capacity ? first + index : first + index - capacity)
@@ -68,10 +69,8 @@ public final class ReadQueue: @unchecked Sendable {
         trm_store_relaxed_u64(ring.seen, end)
         var new = Arrival(end: end, round: round, batch: batch, commands: trm_load_acquire_u64(ring.commands), at: now)
         settledEnd = trm_load_relaxed_u64(ring.settledTail)
-        // Reads that join a later arrival only wait for longer. That leaves room for those with another batch.
-        if count == capacity || count >= Self.timedArrivals && arrival(count - 1).pointee.batch == batch,
-            count == capacity || arrival(count - 1).pointee.round == round
-        {
+        // Reads may wait for a later round, but not for a later batch ◆. The window bounds the batches, so there is room for each.
+        if count == capacity || count >= Self.timedArrivals && arrival(count - 1).pointee.batch == batch {
             count -= 1
             new.at = arrival(count).pointee.at
         }

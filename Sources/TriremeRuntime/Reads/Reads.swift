@@ -33,10 +33,14 @@ final class Reads: AnswerSink {
         var end = ReadRing.Cursor()
         var rewinds = 0
         var slot: UInt64 = 0
+        var begunAt: UInt64 = 0
         /// The agreed time when it began, if answers that have expired by then do not count.
         var clock: UInt64?
     }
+    /// Runs that other threads may have at a time. A turn begins no more either, so that receiving and voting go on meanwhile.
     private static let runsMaximum = 4
+    /// So many bytes of queries take some 20 µs.
+    private static let quickBytes: UInt64 = 8_192
     /// Turns come with each heartbeat, so a longer gap is a pause of this process. That does not count as waiting.
     private static let pauseNanoseconds: UInt64 = 100_000_000
 
@@ -49,6 +53,7 @@ final class Reads: AnswerSink {
     @exclusivity(unchecked) private var firstQueue = 0
     @exclusivity(unchecked) private var firstRun = 0
     @exclusivity(unchecked) private var runCount = 0
+    @exclusivity(unchecked) private var runsLeft = 0
     @exclusivity(unchecked) private var resumedAt: UInt64 = 0
     @exclusivity(unchecked) private var waitsUntil = UInt64.max
     @exclusivity(unchecked) private var isServing = false
@@ -75,6 +80,8 @@ final class Reads: AnswerSink {
     }
     /// Asked before the reactor sleeps.
     var hasArrivals: Bool { queues.all.contains { $0.hasArrivals } }
+    /// Whether answering may take so long that the turn's messages should leave first.
+    var hasMany: Bool { queues.all.reduce(0) { $0 + $1.waitingBytes } > Self.quickBytes }
     var expectsEchoes: Bool { isActive && rounds.awaitsEchoes && !isStalled }
     var dueAt: UInt64 { isActive ? min(rounds.dueAt, waitsUntil) : .max }
 
@@ -122,6 +129,9 @@ final class Reads: AnswerSink {
         if let stalledAt, stalledAt != (rules.passedRound, rules.reachedBatch) { self.stalledAt = nil }
         (wantsBatch, waitsUntil, isServing) = (false, .max, true)
         defer { isServing = false }
+        runsLeft = Self.runsMaximum
+        var surroundings = surroundings
+        if runCount > 0, hasWaitedTooLong(since: runs[firstRun].begunAt) { surroundings.refusal = .unread(.stuck) }
         var (isBusy, hasWaiting) = (false, false)
         let all = queues.all
         // No client always gets the room first.
@@ -167,7 +177,12 @@ final class Reads: AnswerSink {
             case _ where isUnusable: break
             case .run, .runTentatively:
                 // A client that takes no answers gets no more, unless its later commands are about to be executed.
-                guard arrival.batch <= rules.reachedBatch || gateway.takesAnswers(queue) else { return true }
+                let isDue = arrival.batch <= rules.reachedBatch
+                guard isDue || gateway.takesAnswers(queue) else { return true }
+                guard isDue || runsLeft > 0 else {
+                    waitsUntil = rules.now
+                    return true
+                }
                 guard runCount < Self.runsMaximum, application.hasRoomForReads else { return false }
                 let end = min(queue.end { judge($0) == verdict }, isOutdated ? queue.outdatedEnd : .max)
                 let clock = verdict == .run ? nil : core.clock.time ?? .max - 1
@@ -207,11 +222,17 @@ final class Reads: AnswerSink {
         // Commands have found out already that nothing is decided. A round may pass all the same.
         if let refusal = surroundings.refusal, verdict != .awaitRound || batchAt == 0 { return refusal }
         if isStalled, verdict == .awaitRound || verdict == .awaitBatch { return .unread(reason()) }
-        guard refuseAfterNanoseconds > 0 else { return nil }
-        guard rules.now - max(arrival.at, resumedAt) >= refuseAfterNanoseconds else { return nil }
+        // A new cluster raises its version before it orders anything else.
+        let isTooOld = !queues.mayUseLog && surroundings.timestamp > 0
+        if isTooOld, verdict == .awaitBatch, arrival.batch > surroundings.sealed { return .clusterVersion }
+        guard hasWaitedTooLong(since: arrival.at) else { return nil }
         if verdict == .awaitRound { stalledAt = (rules.passedRound, rules.reachedBatch) }
         if verdict == .awaitBatch, !queues.mayUseLog { return .clusterVersion }
         return .unread(verdict == .awaitState ? .catchingUp : reason())
+    }
+
+    private func hasWaitedTooLong(since: UInt64) -> Bool {
+        refuseAfterNanoseconds > 0 && rules.now - max(since, resumedAt) >= refuseAfterNanoseconds
     }
 
     private func run(
@@ -222,8 +243,9 @@ final class Reads: AnswerSink {
         let (bytes, numbers) = queue.take(before: end)
         runs[(firstRun + runCount) % Self.runsMaximum] = Run(
             queue: queue, numbers: numbers, end: queue.next, rewinds: queue.rewinds, slot: surroundings.slot,
-            clock: clock)
+            begunAt: rules.now, clock: clock)
         runCount += 1
+        runsLeft -= 1
         application.answer(
             ReadBatch(payload: bytes, count: numbers.count, slot: surroundings.slot, timestamp: surroundings.timestamp),
             to: self)

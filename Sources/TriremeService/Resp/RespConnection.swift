@@ -288,7 +288,7 @@ package final class RespConnection: ChannelInboundHandler {
             }
         switch refusal {
         case nil:
-            if way == .log { route.noteLogged(submitted, isRead: isRead) }
+            route.noteSent(submitted, way, isRead: isRead)
             submitted &+= 1
             return true
         case .overloaded: return false

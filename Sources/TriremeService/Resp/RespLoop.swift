@@ -23,6 +23,8 @@ package final class RespLoop: @unchecked Sendable {
 
     private let wakeUp = RespWakeUp()
     @exclusivity(unchecked) private var client: (any RespClient)!
+    /// A client's reads are answered in order, so local ones get their own with the first of them: they wait for no quorum.
+    @exclusivity(unchecked) private var localReads: (any RespClient)?
     @exclusivity(unchecked) private var isCountPlanned = false
     @exclusivity(unchecked) private var hasEmptyBatches = false
     @exclusivity(unchecked) private var hasWaitingReads = false
@@ -99,10 +101,20 @@ package final class RespLoop: @unchecked Sendable {
     func read(_ mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
         planCount()
         if waiting.isEmpty { hasWaitingReads = false }
+        if hasWaitingReads, waiting.mustWait { return .overloaded }
         let refusal =
-            hasWaitingReads && waiting.mustWait ? .overloaded : client.read(encoder.command, mode: mode, tag: tag)
+            mode == .local
+            ? localClient().read(encoder.command, mode: mode, tag: tag)
+            : client.read(encoder.command, mode: mode, tag: tag)
         if case .overloaded = refusal { hasWaitingReads = true }
         return refusal
+    }
+    private func localClient() -> any RespClient {
+        if let localReads { return localReads }
+        let new = provider.makeClient(
+            copies: 0, onOutcomes: wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() })
+        localReads = new
+        return new
     }
     /// The cluster version only rises.
     var readsMayUseLog: Bool {
@@ -168,7 +180,7 @@ package final class RespLoop: @unchecked Sendable {
 
     private func drain() {
         var isTickDue = false
-        client.collect { tag, outcome in
+        func take(_ tag: UInt64, _ outcome: CommandOutcome) {
             guard tag != Self.clockTag else {
                 isTickDue = ticked(outcome.reply)
                 return
@@ -182,6 +194,8 @@ package final class RespLoop: @unchecked Sendable {
                 touched.append(connection)
             }
         }
+        localReads?.collect(take)
+        client.collect(take)
         // Only now, since nothing may be submitted while outcomes are collected.
         if isTickDue { tick() }
         for connection in touched {

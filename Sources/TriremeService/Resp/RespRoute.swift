@@ -6,7 +6,7 @@ struct RespRoute {
     enum Way: Equatable {
         case log
         case read(ReadMode)
-        /// Once the commands before it have their replies.
+        /// Once those before it have their replies.
         case later
     }
     /// After so many reads in a row, a pipeline that never runs empty is emptied once. Otherwise one write would keep it on the log for ever.
@@ -17,21 +17,31 @@ struct RespRoute {
     /// The number of the last command that went to the log, while it has no outcome.
     private var lastLogged: UInt32?
     private var loggedReads = 0
+    /// The same of the last read. Local reads have a queue of their own, so they could overtake linearizable ones, or the other way round.
+    private var lastRead: (number: UInt32, isLocal: Bool)?
 
     /// - Parameter mayUseLog: whether the replica can answer a read that needs the present time.
     @inline(__always)
     func way(isRead: Bool, mayUseLog: Bool) -> Way {
         guard isRead else { return .log }
         guard lastLogged == nil else { return loggedReads < Self.loggedReadsMaximum || !mayUseLog ? .log : .later }
+        if let lastRead, lastRead.isLocal != isLocal { return .later }
         return isLocal ? .read(.local) : mayUseLog ? .read(.linearizable) : .log
     }
     @inline(__always)
-    mutating func noteLogged(_ number: UInt32, isRead: Bool) {
+    mutating func noteSent(_ number: UInt32, _ way: Way, isRead: Bool) {
+        guard way == .log else {
+            lastRead = (number, isLocal)
+            return
+        }
         lastLogged = number
         loggedReads = isRead ? loggedReads &+ 1 : 0
     }
     @inline(__always)
-    mutating func noteCompleted(_ number: UInt32) { if lastLogged == number { lastLogged = nil } }
+    mutating func noteCompleted(_ number: UInt32) {
+        if lastLogged == number { lastLogged = nil }
+        if lastRead?.number == number { lastRead = nil }
+    }
 }
 
 /// Outcomes that came before their turn. That is rare: a command may be refused while a read before it still waits.

@@ -68,6 +68,8 @@ class Nothing: Application, Gateway {
     func tell(diskIsFull: Bool) {}
     func tell(standstill: Standstill?) {}
     var readQueues: ReadQueues? { nil }
+    func takesAnswers(_ queue: ReadQueue) -> Bool { true }
+    func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {}
     func answer(_ reads: ReadBatch, to sink: any AnswerSink) {}
     func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {}
 }

@@ -13,7 +13,10 @@ import TriremeRuntime
         var hasCommand = false
         /// The read comes in the same moment as the command, after the turn has looked for reads.
         var readsWithCommand = false
+        var takesAnswers = true
         var events: [String] = []
+        var refusals: [CommandOutcome.Refusal] = []
+        var readCount = 0
 
         func read() {
             _ = feed.append(bytesMaximum: 4) {
@@ -26,6 +29,10 @@ import TriremeRuntime
         }
 
         override var readQueues: ReadQueues? { feed.queues }
+        override func takesAnswers(_ queue: ReadQueue) -> Bool { takesAnswers }
+        override func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
+            refusals.append(refusal)
+        }
         override func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
             guard hasCommand, let buffer = pool.take(.own) else { return nil }
             hasCommand = false
@@ -38,6 +45,7 @@ import TriremeRuntime
         ) { events.append("command") }
         override func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
             events.append("read")
+            readCount += reads.count
             self.sink = sink
         }
         override func answer(
@@ -49,6 +57,45 @@ import TriremeRuntime
         var cut = Cut(epoch: 1)
         cut[0] = EngineAloneTests.batch(1, bench.generation, lane: 0).position
         bench.decide(1, Entry(cut))
+    }
+
+    /// Member 1 echoes everything so far.
+    private func echo(_ bench: EngineLivesTests.Bench, number: UInt64 = 1) {
+        var status = StatusMessage()
+        status.number = StatusNumber(EngineAloneTests.generation, number)
+        status.epoch = 1
+        status.echoes[0] = StatusNumber(bench.generation, 1_000_000 + number)
+        bench.arrive(.status) { status.encode(into: &$0, members: 3) }
+    }
+
+    @Test func aReadPrecedesTheNextCommandHoweverManyRoundsHavePassed() throws {
+        let client = Client()
+        let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
+        client.takesAnswers = false
+        for round in 1...100 as ClosedRange<UInt64> {
+            client.read()
+            bench.turns(1)
+            echo(bench, number: round)
+        }
+        client.hasCommand = true
+        bench.turns()
+        client.read()
+        bench.turns()
+        decideOwnBatch(bench)
+        #expect(client.events == ["read", "command"] && client.readCount == 100)
+    }
+
+    @Test func readsAreRefusedWhenTheirThreadIsStuck() throws {
+        let client = Client()
+        let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client, refuseAfter: 2_000_000_000)
+        client.read()
+        bench.turns(1)
+        echo(bench)
+        bench.turns(190, milliseconds: 10)
+        #expect(client.events == ["read"])
+        bench.turns(20, milliseconds: 10)
+        client.finish(expiresAt: .max)
+        #expect(client.events == ["read"] && client.refusals == [.unread(.stuck)])
     }
 
     @Test func aReadThatComesWithACommandPrecedesIt() throws {
@@ -66,11 +113,7 @@ import TriremeRuntime
         let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
         client.read()
         bench.turns(1)
-        var status = StatusMessage()
-        status.number = StatusNumber(EngineAloneTests.generation, 1)
-        status.epoch = 1
-        status.echoes[0] = StatusNumber(bench.generation, 1_000)
-        bench.arrive(.status) { status.encode(into: &$0, members: 3) }
+        echo(bench)
         #expect(client.events == ["read"])
         client.hasCommand = true
         bench.turns()
