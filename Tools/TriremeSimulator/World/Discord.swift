@@ -62,6 +62,19 @@ extension World {
         situations.resyncs += 1
         resync(node.replica.index)
     }
+    /// A replica that has fetched a snapshot is only a copy of one side, so there may be no verdict. After a while the operator names a donor.
+    func settleDispute() {
+        guard situations.installs > 0, queue.now > max(scenario.healAtNanoseconds, faultsHeldUntil) + 2_500_000_000,
+            let donor = nodes.first(where: { $0.application?.isChanged == false })?.replica
+        else { return }
+        for node in nodes where node.application?.isChanged == true {
+            guard let participant = node.participant, participant.comparison(with: donor).differs,
+                !participant.isStranded
+            else { continue }
+            trace.note(queue.now, node.replica.index, "is told to resync from replica \(donor)")
+            resync(node.replica.index, from: donor.index)
+        }
+    }
     /// Whether all replicas have one state again, and serve.
     var areStatesAlike: Bool {
         Set(nodes.compactMap { $0.application?.isChanged }).count <= 1

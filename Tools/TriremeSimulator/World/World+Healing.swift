@@ -192,7 +192,7 @@ extension World {
         for node in nodes where healed.contains(node.replica) && !isExcused(node) {
             guard let application = node.application, application.count == ledger.items.count else { return }
         }
-        if scenario.diverging != nil, !areStatesAlike { return }
+        if scenario.diverging != nil, !areStatesAlike { return settleDispute() }
         // Everybody is up and has kept everything since: nobody stays outside.
         if scenario.mix.changesMembers, nodes.contains(where: { $0.hasForgotten && !isExcused($0) }) { return }
         // Nobody lacks a disk, and all hear one another: every client gets its outcomes, also one that waits for more copies.
