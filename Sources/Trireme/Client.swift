@@ -112,7 +112,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
             throw TriremeError(
                 .commandTooLarge,
                 "a \(kind) of \(bytes) bytes was submitted; one batch holds at most \(largest): split it"
-                    + (fitsLargerBatch ? ", or raise batchBytes" : " into several commands")
+                    + (fitsLargerBatch ? ", or raise batchBytes" : " into several")
             )
         }
     }

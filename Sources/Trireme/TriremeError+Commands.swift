@@ -30,7 +30,7 @@ extension TriremeError {
 
     static let overloaded = TriremeError(
         .overloaded, "the replica has no room for another command now: poll for replies and submit again")
-    static let ended = TriremeError(.stopped, "the replica has ended: commands go to another one")
+    static let ended = TriremeError(.stopped, "the replica has ended: use another one")
     static let endedUnderWay = TriremeError(
         .outcomeUnknown, "the replica ended before it answered: the command may have been executed or not")
     static let unanswerable = TriremeError(
@@ -64,7 +64,7 @@ extension TriremeError {
 
     static let readCancelled = TriremeError(.notSubmitted, "the task was cancelled before the read was answered")
     static let readLate = TriremeError(
-        .unavailable, "the read was not answered within its timeout: try again, or at another replica")
+        .unavailable, "the read was not answered within its timeout: try again, or use another replica")
     static let unreadable = TriremeError(
         .invalidArgument,
         "the state machine answers no such reads: implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions"
@@ -81,7 +81,7 @@ extension TriremeError {
         uniqueKeysWithValues: Standstill.allCases.map {
             let sentence = Wording.library().of($0.sentence)
             return (
-                $0, TriremeError(.unavailable, "the read was refused: \(sentence); try again, or at another replica")
+                $0, TriremeError(.unavailable, "the read was refused: \(sentence); try again, or use another replica")
             )
         })
 
@@ -93,7 +93,7 @@ extension TriremeError {
             return (
                 reason,
                 TriremeError(
-                    .unavailable, "the command was not executed: \(sentence); try again, or at another replica")
+                    .unavailable, "the command was not executed: \(sentence); try again, or use another replica")
             )
         })
 }

@@ -99,6 +99,7 @@ private func number(_ reply: [UInt8]) -> UInt64 { reply.withUnsafeBytes { $0.loa
         #expect(await error { try await replica.read([7], timeout: .milliseconds(20)) }?.code == .unavailable)
         let refusal = await error { try await replica.read([7]) }
         #expect(refusal?.code == .unavailable && refusal?.message.contains("hears too few") == true)
+        #expect(await error { try await replica.submit([7]) }?.code == .unavailable, "it knows that already")
         #expect(number(try await replica.read([7], .local)) == 1)
         #expect(number(try await replica.read([7], .atLeast(position))) == 1)
         #expect(number(try await replica.read([254], .local)) > 0, "a local read takes the time that there is")
@@ -121,6 +122,18 @@ private func number(_ reply: [UInt8]) -> UInt64 { reply.withUnsafeBytes { $0.loa
             #expect(time > last)
             last = time
         }
+    }
+
+    @Test func aReplicaThatHasLostItsStateAnswersNoLocalReadFromNothing() async throws {
+        let cluster = TestCluster(durability: .memory)
+        cluster.configuration.refuseAfterMilliseconds = 1_000
+        for id in 0..<3 { try await cluster.start(id, format: true, Counters()) }
+        while await error({ try await cluster.replicas[0]!.submit([7]) }) != nil {
+            try await Task.sleep(for: .milliseconds(10))
+        }
+        for id in 0..<3 { cluster.stop(id) }
+        try await cluster.start(0, Counters())
+        #expect(await error { try await cluster.replicas[0]!.read([7], .local) }?.code == .unavailable)
     }
 
     @Test func recoveryPassesOverEmptyBatches() async throws {

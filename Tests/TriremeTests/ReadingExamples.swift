@@ -44,7 +44,7 @@ import Trireme
         let total = try await replica.read([])
         let (_, position) = try await replica.submitWithPosition(five)
         let cookie = position.description
-        let mine = try await replica.read([], .atLeast(CommandPosition(cookie)!))
+        let mine = try await replica.read([], CommandPosition(cookie).map(ReadStrength.atLeast) ?? .linearizable)
         #expect(total == Array(repeating: 0, count: 8) && mine == five)
 
         var positions: [CommandPosition] = []

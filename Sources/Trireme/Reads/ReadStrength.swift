@@ -19,7 +19,9 @@ public struct ReadStrength: Hashable, Sendable {
         ReadStrength(kind: .atLeast, position: position)
     }
 
-    /// Whatever this replica has executed. That may be arbitrarily old if the replica is cut off, or has just started.
+    /// Whatever this replica has executed. That may be arbitrarily old if the replica is cut off.
+    ///
+    /// After a start it waits until the replica has executed its log again. After a loss of data it waits until the replica has caught up.
     public static var local: ReadStrength { ReadStrength(kind: .local) }
 
     /// A cluster that was founded from a backup numbers its slots again, so another cluster's position means nothing here ◆.

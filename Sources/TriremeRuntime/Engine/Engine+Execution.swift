@@ -167,6 +167,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             standstillReason
         }
         if reads.isStalled != wasStalled {
+            rounds.isWanted = true
             note(wasStalled ? "reads are served again" : "linearizable reads are refused: \(standstillReason.sentence)")
         }
         return mayFollow

@@ -60,7 +60,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if progress.standstill == nil {
             let since = progress.since ?? now
             progress.since = since
-            guard now - since >= settings.refuseAfterNanoseconds else { return }
+            // Reads have waited for that long, and their empty batch for nearly as long. A command would only get an unknown outcome.
+            let haveReadsWaited = reads.isStalled && !own.maySealEmpty
+            guard now - since >= settings.refuseAfterNanoseconds || haveReadsWaited else { return }
             note("clients are refused: \(standstillReason.sentence)\(slowDisksAdvice)")
         }
         let reason = standstillReason

@@ -76,6 +76,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         stages.end(.order, work: 0)
         beginWrites()
         finishWhatIsDone()
+        reads.noteRecovery(core: core, isDurable: log.device.isDurable)
         if reads.isActive {
             if reads.hasMany { flush() }
             serveReads()

@@ -12,6 +12,8 @@ package struct ReadRules {
     package var executedSlot: UInt64 = 0
     /// False while a snapshot is lost or being restored: the state is then behind ``executedSlot``.
     package var isStateWhole = true
+    /// Whether the replica has executed again what it knew as decided before it started. One that has lost its data knows that from the others.
+    package var hasRecovered = true
     /// Whether an empty batch can be sealed, and is likely to be decided.
     package var mayUseLog = true
 
@@ -61,6 +63,8 @@ package struct ReadRules {
             if isOrdered { return .run }
             return read.isOutdated ? .awaitBatch : isConfirmed ? .runTentatively : .awaitRound
         }
+        // A local read may be stale, but it must not show the empty state with which a replica starts.
+        if read.mode.slot == 0, !hasRecovered, passedRound == 0, reachedBatch == 0 { return .awaitRound }
         // A position that a client holds was decided before its read arrived.
         guard read.mode.slot <= executedSlot else { return isConfirmed ? .refuse(.unknownPosition) : .awaitRound }
         if isOrdered || !mayUseLog { return .run }

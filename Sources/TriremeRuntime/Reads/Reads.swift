@@ -54,6 +54,8 @@ final class Reads: AnswerSink {
     @exclusivity(unchecked) private var firstRun = 0
     @exclusivity(unchecked) private var runCount = 0
     @exclusivity(unchecked) private var runsLeft = 0
+    /// The commit index when this replica first knew what it had decided before its start.
+    @exclusivity(unchecked) private var recoveredSlot: UInt64?
     @exclusivity(unchecked) private var resumedAt: UInt64 = 0
     @exclusivity(unchecked) private var waitsUntil = UInt64.max
     @exclusivity(unchecked) private var isServing = false
@@ -71,6 +73,7 @@ final class Reads: AnswerSink {
         self.gateway = gateway
         queues = gateway.readQueues ?? ReadQueues()
         self.refuseAfterNanoseconds = refuseAfterNanoseconds
+        rules.hasRecovered = false
     }
 
     var counters: ReadCounters {
@@ -84,6 +87,14 @@ final class Reads: AnswerSink {
     var hasMany: Bool { queues.all.reduce(0) { $0 + $1.waitingBytes } > Self.quickBytes }
     var expectsEchoes: Bool { isActive && rounds.awaitsEchoes && !isStalled }
     var dueAt: UInt64 { isActive ? min(rounds.dueAt, waitsUntil) : .max }
+
+    /// Each turn.
+    func noteRecovery(core: borrowing ReplicaCore, isDurable: Bool) {
+        guard !rules.hasRecovered, !core.isForgetful, isDurable || core.recalling.isProven else { return }
+        let slot = recoveredSlot ?? core.learner.commitIndex
+        recoveredSlot = slot
+        rules.hasRecovered = core.executor.slot >= slot
+    }
 
     /// Notes new reads. Call it after a client's batch was taken and before that is sealed, so that the client's earlier reads precede it ◆.
     func admit(sealed: UInt64, now: UInt64) {

@@ -123,6 +123,7 @@ final class AdminSite: Sendable {
             .init(name: "ownCommandsPerSecond", value: Self.rounded(live.ownPerSecond)),
             .init(name: "answerMicroseconds", value: Self.percentiles(live.answers)),
             .init(name: "readsPerSecond", value: Self.rounded(live.readsPerSecond)),
+            .init(name: "readRoundsPerSecond", value: Self.rounded(live.readRoundsPerSecond)),
             .init(name: "readMicroseconds", value: Self.percentiles(live.reads)),
             .init(name: "diskMicroseconds", value: Self.percentiles(live.disk)),
             .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),

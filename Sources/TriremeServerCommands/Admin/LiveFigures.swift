@@ -18,6 +18,7 @@ package struct LiveFigures: Sendable {
     package var ownPerSecond = 0.0
     package var answers = TimeBuckets.Counts()
     package var readsPerSecond = 0.0
+    package var readRoundsPerSecond = 0.0
     package var reads = TimeBuckets.Counts()
     package var disk = TimeBuckets.Counts()
     /// Processors that the process kept busy.
@@ -44,6 +45,7 @@ package struct LiveFigures: Sendable {
         ownPerSecond = counted("ownCommands") / seconds
         answers = now.answers - earlier.answers
         readsPerSecond = counted("readsAnswered") / seconds
+        readRoundsPerSecond = counted("readRounds") / seconds
         reads = now.reads - earlier.reads
         disk = now.disk - earlier.disk
         processors = counted("cpuNanoseconds") / seconds / 1e9

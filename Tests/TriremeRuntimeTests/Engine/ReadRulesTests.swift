@@ -24,6 +24,15 @@ import TriremeRuntime
         #expect(rules.verdict(.init(ReadMode(atLeast: .max), round: 4, batch: 10)) == .refuse(.unknownPosition))
     }
 
+    @Test func aLocalReadWaitsUntilTheReplicaHasRecoveredOrARoundHasPassed() {
+        var rules = ReadRules()
+        (rules.hasRecovered, rules.executedSlot) = (false, 100)
+        #expect(rules.verdict(.init(.local, round: 1, batch: 1)) == .awaitRound)
+        #expect(rules.verdict(.init(ReadMode(atLeast: 100), round: 1, batch: 1)) == .runTentatively)
+        rules.passedRound = 1
+        #expect(rules.verdict(.init(.local, round: 2, batch: 1)) == .runTentatively)
+    }
+
     @Test(arguments: modes) func noReadRunsDuringARestore(mode: ReadMode) {
         var rules = rules
         rules.isStateWhole = false

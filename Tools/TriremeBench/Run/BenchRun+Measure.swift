@@ -199,11 +199,13 @@ extension BenchRun {
             series.append(point)
             let commits = counters.indices.map { killed.contains($0) ? "-" : "\(counters[$0]["commitIndex"] ?? 0)" }
             let reads = options.unloggedPercent > 0 ? readFigures(from: previous, to: now) : ""
+            let commands =
+                Format.padded(Format.grouped(Int(point.commandsPerSecond)), 14) + " commands/s   p50 "
+                + Format.padded(Format.duration(microseconds: point.p50Microseconds), 8) + "   p99 "
+                + Format.padded(Format.duration(microseconds: point.p99Microseconds), 8)
             say(
-                Format.padded("\(second) s", 5) + Format.padded(Format.grouped(Int(point.commandsPerSecond)), 14)
-                    + " commands/s   p50 "
-                    + Format.padded(Format.duration(microseconds: point.p50Microseconds), 8) + "   p99 "
-                    + Format.padded(Format.duration(microseconds: point.p99Microseconds), 8) + reads + "   commit "
+                Format.padded("\(second) s", 5) + (options.unloggedPercent == 100 ? "" : commands) + reads
+                    + "   commit "
                     + commits.joined(separator: " "))
             previous = now
             second += 1

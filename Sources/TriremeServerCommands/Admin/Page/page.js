@@ -31,7 +31,7 @@ function spark(id) {
   picture.setAttribute("preserveAspectRatio", "none");
   picture.setAttribute("class", "spark");
   picture.setAttribute("role", "img");
-  picture.setAttribute("aria-label", "commands a second in the last two minutes");
+  picture.setAttribute("aria-label", "commands and reads a second in the last two minutes");
   const most = Math.max(1, ...points);
   const line = document.createElementNS(space, "polyline");
   line.setAttribute("class", "l a");
@@ -54,6 +54,7 @@ function figures(status) {
   add("latency p99", duration(status.answerMicroseconds.p99));
   // A replica of an older release reports no reads.
   add("reads/s", whole(status.readsPerSecond ?? 0));
+  add("read rounds/s", whole(status.readRoundsPerSecond ?? 0));
   add("read p50", duration(status.readMicroseconds?.p50));
   add("read p99", duration(status.readMicroseconds?.p99));
   add("last slot decided", whole(status.commitIndex));
@@ -135,7 +136,7 @@ function show(cluster) {
   document.title = `${ready}/${members.length} Trireme`;
   for (const member of members) {
     const points = history.get(member.id) ?? [];
-    points.push(member.status?.executedCommandsPerSecond ?? 0);
+    points.push((member.status?.executedCommandsPerSecond ?? 0) + (member.status?.readsPerSecond ?? 0));
     history.set(member.id, points.slice(-HISTORY));
   }
   byId("replicas").classList.remove("gone");
