@@ -64,7 +64,7 @@ extension World {
     }
     /// A replica that has fetched a snapshot is only a copy of one side, so there may be no verdict. After a while the operator names a donor.
     func settleDispute() {
-        guard situations.installs > 0, queue.now > max(scenario.healAtNanoseconds, faultsHeldUntil) + 2_500_000_000,
+        guard situations.stranded > 0, queue.now > max(scenario.healAtNanoseconds, faultsHeldUntil) + 2_500_000_000,
             let donor = nodes.first(where: { $0.application?.isChanged == false })?.replica
         else { return }
         for node in nodes where node.application?.isChanged == true {
