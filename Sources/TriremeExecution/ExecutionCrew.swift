@@ -9,7 +9,7 @@ import TriremeStateMachine
 ///
 /// No lock and no allocation for a batch: jobs lie in a ring, and each word that threads share has one writer or is counted down.
 final class ExecutionCrew: @unchecked Sendable {
-    /// Jobs under way: the batches that a replica hands over at most, reads, and what belongs to a snapshot.
+    /// Jobs in flight: the batches that a replica hands over at most, reads, and what belongs to a snapshot.
     static let places = 16
     /// A batch has no more commands: each takes a byte or more.
     static let commandsMaximum = Limits.batchBytesMaximum

@@ -43,10 +43,10 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) private var executed = 0
     /// The place of the next command, if that is in the same slot as the last.
     @exclusivity(unchecked) var nextPlace = OrderPlace.none
-    /// Read batches that the crew has, and who waits for their answers.
+    /// Read batches that the workers have, and who waits for their answers.
     @exclusivity(unchecked) private var readJobs = 0
     @exclusivity(unchecked) private var answers: (any AnswerSink)?
-    /// Digests that the crew is done with, oldest first; and what the last one took.
+    /// Digests that the workers are done with, oldest first; and what the last one took.
     @exclusivity(unchecked) private var digests: [TimedDigest] = []
     @exclusivity(unchecked) private var digestNanoseconds: UInt64 = 0
     /// Waking a thread takes longer than such a digest.

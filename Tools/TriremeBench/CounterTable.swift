@@ -47,16 +47,19 @@ package struct CounterTable: ~Copyable {
         trm_prefetch_write(line + 8)
     }
 
+    /// A bit for each of a line's four keys that is this one. All are compared before the one branch, which nearly always goes the same way.
+    @inline(__always)
+    private static func matches(_ key: UInt64, in line: UnsafePointer<UInt64>) -> Int {
+        (line[0] == key ? 1 : 0) | (line[2] == key ? 2 : 0) | (line[4] == key ? 4 : 0) | (line[6] == key ? 8 : 0)
+    }
+
     /// The place of the key's value, which is 0 at first. `nil` for a new key when the table is full.
     @inline(__always)
     package mutating func value(of key: UInt64) -> UnsafeMutablePointer<UInt64>? {
         var bucket = Self.bucket(key)
         while true {
-            // All four are compared before the one branch, which nearly always goes the same way.
             let line = words + bucket &* 8
-            let found =
-                (line[0] == key ? 1 : 0) | (line[2] == key ? 2 : 0) | (line[4] == key ? 4 : 0)
-                | (line[6] == key ? 8 : 0)
+            let found = Self.matches(key, in: line)
             if found != 0 { return line + (found.trailingZeroBitCount &* 2 &+ 1) }
             if line[6] == 0 { return insert(key, in: line) }
             bucket = (bucket &+ 1) & (Self.buckets &- 1)
@@ -69,9 +72,7 @@ package struct CounterTable: ~Copyable {
         var bucket = Self.bucket(key)
         while true {
             let line = words + bucket &* 8
-            let found =
-                (line[0] == key ? 1 : 0) | (line[2] == key ? 2 : 0) | (line[4] == key ? 4 : 0)
-                | (line[6] == key ? 8 : 0)
+            let found = Self.matches(key, in: line)
             if found != 0 { return line[found.trailingZeroBitCount &* 2 &+ 1] }
             if line[6] == 0 { return 0 }
             bucket = (bucket &+ 1) & (Self.buckets &- 1)
@@ -108,9 +109,7 @@ package struct CounterTable: ~Copyable {
         var bucket = Self.bucket(key)
         while true {
             let line = words + bucket &* 8
-            let found =
-                (line[0] == key ? 1 : 0) | (line[2] == key ? 2 : 0) | (line[4] == key ? 4 : 0)
-                | (line[6] == key ? 8 : 0)
+            let found = Self.matches(key, in: line)
             if found != 0 {
                 setAside(bucket)
                 return line + (found.trailingZeroBitCount &* 2 &+ 1)
