@@ -17,7 +17,7 @@ import TriremeRuntime
 public final class Replica: Sendable {
     let host: ReplicaHost
     private let submitter: AsyncSubmitter
-    /// What waits for different things has a client each, from its first use on. So no class holds up another.
+    /// Each class gets its own client with its first use, so no class holds up another.
     private enum WaitClass: Hashable {
         case commands(moreCopies: Int)
         case reads(ReadStrength.Kind)

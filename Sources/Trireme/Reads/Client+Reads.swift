@@ -31,8 +31,7 @@ extension Client {
         if let refusal = base.read(query, mode: mode, tag: tag) { throw TriremeError(refusal) }
     }
 
-    /// Submits one read, and sleeps while there is no room. It is to ``submitRead(_:_:tag:)-(RawSpan,_,_)`` what ``send(_:tag:_:)-(RawSpan,_,_)`` is
-    /// to `submit`.
+    /// Submits one read, and sleeps while there is no room. It never throws: a refusal comes back as the tag's outcome.
     ///
     /// - Parameter body: takes the outcomes that arrive meanwhile.
     public mutating func sendRead(

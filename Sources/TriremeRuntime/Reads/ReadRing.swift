@@ -30,8 +30,9 @@ public struct ReadMode: Equatable, Sendable {
     private let words: UnsafeMutablePointer<UInt64>
     private let base: UnsafeMutableRawPointer
     var tail: UnsafeMutablePointer<UInt64> { words }
-    /// The tail after the last linearizable read, and the client's count of commands at the last read that follows them.
+    /// The tail after the last linearizable read.
     var linearizableTail: UnsafeMutablePointer<UInt64> { words + 1 }
+    /// How many commands the client had submitted before its last read that waits for commands.
     var commands: UnsafeMutablePointer<UInt64> { words + 2 }
     /// Reads before this offset wait for no command: the client had all outcomes when it submitted the read after them.
     var settledTail: UnsafeMutablePointer<UInt64> { words + 3 }

@@ -17,7 +17,7 @@ package struct ReadRules {
     /// Whether an empty batch can be sealed, and is likely to be decided.
     package var mayUseLog = true
 
-    /// A local read waits so long for the order's time to catch up. Then it takes the time that there is.
+    /// How long a local read waits for a new slot's time. After that it runs with the old time.
     package static var localWaitNanoseconds: UInt64 { 100_000_000 }
 
     package init() {}

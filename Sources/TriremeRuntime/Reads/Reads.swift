@@ -37,7 +37,7 @@ final class Reads: AnswerSink {
         /// The agreed time when it began, if answers that have expired by then do not count.
         var clock: UInt64?
     }
-    /// Runs that other threads may have at a time. A turn begins no more either, so that receiving and voting go on meanwhile.
+    /// Most runs in flight, and most runs that one turn begins. The limit lets receiving and voting go on meanwhile.
     private static let runsMaximum = 4
     /// So many bytes of queries take some 20 µs.
     private static let quickBytes: UInt64 = 8_192

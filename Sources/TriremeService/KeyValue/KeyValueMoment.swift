@@ -1,4 +1,4 @@
-// What the commands or reads of one batch see beside the keys. It is no part of the replicated state.
+// The time and the version that one batch sees. They are not part of the replicated state.
 
 /// Reads change no store, and yet they need a time and report an expiry. So these values are outside of the store's own memory.
 struct KeyValueMoment: ~Copyable {

@@ -23,7 +23,7 @@ package final class RespLoop: @unchecked Sendable {
 
     private let wakeUp = RespWakeUp()
     @exclusivity(unchecked) private var client: (any RespClient)!
-    /// A client's reads are answered in order, so local ones get their own with the first of them: they wait for no quorum.
+    /// Local reads have their own client, made with the first of them. In a shared one they would wait behind linearizable reads.
     @exclusivity(unchecked) private var localReads: (any RespClient)?
     @exclusivity(unchecked) private var isCountPlanned = false
     @exclusivity(unchecked) private var hasEmptyBatches = false

@@ -17,7 +17,7 @@ struct RespRoute {
     /// The number of the last command that went to the log, while it has no outcome.
     private var lastLogged: UInt32?
     private var loggedReads = 0
-    /// The same of the last read. Local reads have a queue of their own, so they could overtake linearizable ones, or the other way round.
+    /// The last read, while it has no outcome. Local and linearizable reads have separate queues, so one could overtake the other.
     private var lastRead: (number: UInt32, isLocal: Bool)?
 
     /// - Parameter mayUseLog: whether the replica can answer a read that needs the present time.
