@@ -33,11 +33,14 @@ final class AsyncSubmitter: @unchecked Sendable {
     }
 
     /// - Parameter strength: makes it a read.
-    func submit(_ command: [UInt8], reading strength: ReadStrength? = nil, whenFull: WhenFull, timeout: Duration?)
+    func submit(
+        _ command: [UInt8], _ envelope: Envelope = Envelope(), reading strength: ReadStrength? = nil,
+        whenFull: WhenFull, timeout: Duration?
+    )
         async throws(TriremeError) -> Submission.Reply
     {
         let deadline = timeout.map { trm_monotonic_nanoseconds() + $0.wholeNanoseconds } ?? .max
-        let submission = Submission(command, strength: strength, deadline: deadline)
+        let submission = Submission(command, envelope, strength: strength, deadline: deadline)
         let result = await withTaskCancellationHandler {
             await withCheckedContinuation { answer in
                 guard submission.begin(answer) else { return }
@@ -90,7 +93,9 @@ final class AsyncSubmitter: @unchecked Sendable {
             if let strength = submission.strength {
                 try held.client.submitRead(command.span.bytes, strength, tag: number)
             } else {
-                try held.client.submit(command.span.bytes, tag: number)
+                try command.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
+                    try held.client.submit(bytes, submission.envelope, tag: number)
+                }
             }
         } catch {
             tag.release()

@@ -6,9 +6,9 @@ extension Client {
     public enum Outcome {
         /// It was executed. The reply's memory is valid only during the call.
         case reply(UnsafeRawBufferPointer)
-        /// It was not executed and will not be. The error says why.
+        /// It was not executed and will not be. The error says why. With a session this speaks of one copy; only `expired` speaks of all.
         case refused(TriremeError)
-        /// It may have been executed, and there is no reply.
+        /// It may have been executed, and there is no reply. With `replyDropped` it was.
         case unknown(TriremeError)
     }
 
@@ -24,9 +24,15 @@ extension Client {
 
     /// Submits one command that is in memory of one's own: see ``send(_:tag:_:)-(RawSpan,_,_)``.
     public mutating func send(_ command: UnsafeRawBufferPointer, tag: UInt64, _ body: (UInt64, Outcome) -> Void) {
+        send(tag: tag, body) { (client) throws(TriremeError) in try client.submit(command, tag: tag) }
+    }
+    @inline(__always)
+    mutating func send(
+        tag: UInt64, _ body: (UInt64, Outcome) -> Void, submit: (inout Client) throws(TriremeError) -> Void
+    ) {
         while true {
             do {
-                return try submit(command, tag: tag)
+                return try submit(&self)
             } catch {
                 guard error.code == .overloaded else {
                     collectAll(body)

@@ -1,6 +1,5 @@
 // The fast way to a replica: submit and poll, without allocation, for one thread.
 import CTrireme
-import TriremeCore
 import TriremeRuntime
 
 /// Submits commands and reads to one replica and takes the replies.
@@ -20,8 +19,11 @@ import TriremeRuntime
 public struct Client: ~Copyable, @unchecked Sendable {
     @usableFromInline var base: PortClient
     private var port: ClientPort { base.port }
+    /// Most bytes of a query, and of a command that travels in one piece.
     private let largest: Int
-    @usableFromInline let cluster: ClusterID
+    let limits: Limits
+    /// The cluster of its replica.
+    public let cluster: ClusterID
     /// The replica, which runs as long as this client is there.
     private let replica: AnyObject?
     /// Told when a poll has had no closure for a tag.
@@ -29,18 +31,30 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Commands and reads that were submitted and not answered yet.
     public var outstanding: Int { base.outstanding }
 
+    /// What the configuration allows it.
+    package struct Limits: Sendable {
+        var commandBytes: Int
+        var sessions = Configuration.Sessions()
+        package init(_ configuration: Configuration) {
+            (commandBytes, sessions) = (configuration.maximumCommandBytes, configuration.sessions)
+        }
+        package init(commandBytes: Int) { self.commandBytes = commandBytes }
+    }
+
     /// What a client may have unanswered unless it is told otherwise: small commands then fill the default window of batches.
     package static let defaultOutstanding = 16_384
     /// The tags take 24 bytes each.
     static let outstandingRange = 1...1 << 24
 
     package init(
-        port: ClientPort, capacity: Int, largestCommandBytes: Int, cluster: ClusterID = ClusterID(high: 0, low: 0),
+        port: ClientPort, capacity: Int, largestCommandBytes: Int, limits: Limits? = nil,
+        cluster: ClusterID = ClusterID(high: 0, low: 0),
         keeping replica: AnyObject? = nil,
         onDroppedTags: (@Sendable () -> Void)? = nil
     ) {
         self.onDroppedTags = onDroppedTags
         largest = largestCommandBytes
+        self.limits = limits ?? Limits(commandBytes: largestCommandBytes)
         self.cluster = cluster
         self.replica = replica
         base = PortClient(port: port, capacity: capacity)
@@ -55,13 +69,13 @@ public struct Client: ~Copyable, @unchecked Sendable {
     ///   - command: its bytes; copied before the call returns.
     ///   - tag: comes back with the reply.
     /// - Throws: ``TriremeError/Code/overloaded`` when as many commands are outstanding as may be, or no buffer is free: poll and
-    ///   try again. ``TriremeError/Code/commandTooLarge`` when it fits into no batch. ``TriremeError/Code/diskFull`` while the
+    ///   try again. ``TriremeError/Code/commandTooLarge`` beyond ``Configuration/maximumCommandBytes``. ``TriremeError/Code/diskFull`` while the
     ///   replica's log has no room, since its disk is full. ``TriremeError/Code/damagedLog`` while the
     ///   replica can execute nothing, since something that comes before this command is lost. ``TriremeError/Code/unavailable`` while it
     ///   gets nothing decided. ``TriremeError/Code/stopped`` when the
     ///   replica has ended.
     ///
-    /// Cost: one copy and one compare-and-swap; about 20 ns for 64 bytes.
+    /// Cost: one copy and one compare-and-swap; about 20 ns for 64 bytes. A command that no batch holds costs an allocation and one more copy.
     public mutating func submit(_ command: borrowing RawSpan, tag: UInt64) throws(TriremeError) {
         try command.withUnsafeBytes { (bytes) throws(TriremeError) in try submit(bytes, tag: tag) }
     }
@@ -69,7 +83,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Submits one command that lies in memory of one's own: see ``submit(_:tag:)-(RawSpan,_)``.
     public mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
         try check(command.count)
-        if let refusal = base.submit(command, tag: tag) { throw TriremeError(refusal) }
+        if let refusal = base.submit(command, tag: tag) { throw error(refusal, bytes: command.count) }
     }
 
     /// Submits commands of one length that lie one after another, such as those of one datagram.
@@ -93,26 +107,37 @@ public struct Client: ~Copyable, @unchecked Sendable {
     public mutating func submit(
         _ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64
     ) throws(TriremeError) -> Int {
-        guard length > 0, commands.count % length == 0 else {
+        try check(commands.count, each: length)
+        let (taken, refusal) = base.submit(commands, each: length, tag: tag)
+        if let refusal { throw error(refusal, bytes: length) }
+        return taken
+    }
+    private func error(_ refusal: CommandOutcome.Refusal, bytes: Int) -> TriremeError {
+        refusal == .noEnvelopes ? .needsPieces(bytes: bytes, batchedBytes: largest) : TriremeError(refusal)
+    }
+
+    func check(_ bytes: Int, each length: Int) throws(TriremeError) {
+        guard length > 0, bytes % length == 0 else {
             throw TriremeError(
                 .invalidArgument,
-                "\(commands.count) bytes were submitted as commands of \(length) bytes each; whole commands of at least 1 byte are needed"
+                "\(bytes) bytes were submitted as commands of \(length) bytes each; whole commands of at least 1 byte are needed"
             )
         }
         try check(length)
-        let (taken, refusal) = base.submit(commands, each: length, tag: tag)
-        if let refusal { throw TriremeError(refusal) }
-        return taken
     }
-
-    /// Whether a command of so many bytes fits into a batch.
-    func check(_ bytes: Int, of kind: StaticString = "command") throws(TriremeError) {
-        guard bytes <= largest else {
-            let fitsLargerBatch = bytes <= Limits.batchBytesMaximum - Limits.headerBytes - 8
+    func check(_ bytes: Int) throws(TriremeError) {
+        guard bytes <= limits.commandBytes else {
             throw TriremeError(
                 .commandTooLarge,
-                "a \(kind) of \(bytes) bytes was submitted; one batch holds at most \(largest): split it"
-                    + (fitsLargerBatch ? ", or raise batchBytes" : " into several")
+                "a command of \(bytes) bytes was submitted; maximumCommandBytes is \(limits.commandBytes): split it, or raise that"
+            )
+        }
+    }
+    func check(queryBytes bytes: Int) throws(TriremeError) {
+        guard bytes <= largest else {
+            throw TriremeError(
+                .commandTooLarge,
+                "a query of \(bytes) bytes was submitted; one batch holds at most \(largest): split it, or submit it as a command"
             )
         }
     }
@@ -157,7 +182,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     // MARK: Replies
 
     /// Sleeps until ``poll(limit:unknown:refused:_:)`` finds something. The thread uses no processor meanwhile, so a task should not call
-    /// this: it has ``Replica/submit(_:durability:whenFull:timeout:)``.
+    /// this: it has ``Replica/submit(_:id:deadline:durability:whenFull:timeout:)``.
     ///
     /// - Parameter limit: how long at most; `nil`: as long as it takes.
     /// - Returns: whether there is something to poll. `false` when the time is up, and at once when nothing is outstanding.

@@ -154,7 +154,7 @@ extension ReplicaHost {
     /// Clients that wait for replies are long gone.
     private final class Nobody: ReplySink {
         var wantsReplies: Bool { false }
-        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {}
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {}
         func skipped(batches: Int) {}
     }
 }

@@ -134,6 +134,9 @@ public final class Replica: Sendable {
     /// It ends at once when its task is cancelled. A command that is under way then may be executed or not.
     ///
     /// - Parameters:
+    ///   - id: for a caller that numbers a session's commands itself, such as a gateway that passes on its clients' retries. A ``Session`` does
+    ///     that for you.
+    ///   - deadline: the command is not executed after it. `timeout` only ends the waiting.
     ///   - durability: whether the reply waits until more members than a quorum hold the command. Each class goes its own
     ///     way: two commands of different classes are ordered only where one is submitted after the other's reply. A class takes
     ///     one of the replica's 64 clients, from its first command on.
@@ -142,21 +145,57 @@ public final class Replica: Sendable {
     /// - Throws: ``TriremeError`` `overloaded` (with `.fail`, or when a class finds no client left), `commandTooLarge`,
     ///   `unattainableDurability`, `diskFull`, `damagedLog`, `unavailable`, `stopped`; `notSubmitted` when the task was cancelled or the time was
     ///   up before the replica took the command; or `outcomeUnknown` when either happened later, and when the replica ended, or found that
-    ///   it can execute nothing more, with the command under way.
+    ///   it can execute nothing more, with the command under way. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
+    ///   `sessionEnded`, `replyDropped`, `numberRetired`, `wrongCluster` or `invalidArgument`.
     public func submit(
-        _ command: [UInt8], durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
+        _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
+        whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {
-        try await submitWithPosition(command, durability: durability, whenFull: whenFull, timeout: timeout).reply
+        try await submitWithPosition(
+            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout
+        ).reply
     }
 
-    /// As ``submit(_:durability:whenFull:timeout:)``, and with the command's position in the order.
+    /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.
     public func submitWithPosition(
-        _ command: [UInt8], durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
+        _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
+        whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
         let submitter =
             durability.more == 0 ? submitter : try submitter(for: .commands(moreCopies: durability.more), durability)
-        return try await submitter.submit(command, whenFull: whenFull, timeout: timeout)
+        return try await submitter.submit(
+            command, Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout)
     }
+
+    /// Opens a session, whose commands are executed once however often they are sent.
+    ///
+    /// If this throws `outcomeUnknown`, call it again. A session that was opened all the same expires.
+    ///
+    /// - Parameters:
+    ///   - idle: the session expires when nothing of it is ordered for so long, by the agreed time: 10 ms to 30 days. Make it longer than the
+    ///     outages that its commands shall outlast.
+    ///   - keepsAlive: whether the session sends a keep-alive three times within that, as long as the object exists.
+    /// - Throws: `tooManySessions`; `unsupportedVersion` while a member runs an older release; or as
+    ///   ``submit(_:id:deadline:durability:whenFull:timeout:)``.
+    public func openSession(
+        idle: Duration = Session.defaultIdle, keepsAlive: Bool = false, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Session {
+        let reply = try await submit(.open(idle: idle, host.limits.sessions), for: nil, timeout: timeout).reply
+        guard let id = reply.withUnsafeBytes({ SessionID(reply: $0, in: host.cluster) }) else {
+            throw .malformedEnvelope
+        }
+        return Session(id, at: self, keptAliveEvery: keepsAlive ? idle / 3 : nil)
+    }
+    func submit(_ control: SessionControl, for id: CommandID?, timeout: Duration?) async throws(TriremeError)
+        -> Submission.Reply
+    {
+        try await submitter.submit(
+            control.withBytes { Array($0) }, Envelope(controlling: id, in: host.cluster), whenFull: .wait,
+            timeout: timeout)
+    }
+
+    /// The time that a command would see now, in microseconds since 1970; `nil` while this replica does not know it.
+    public var agreedTime: UInt64? { host.agreedTime }
 
     /// Reads the state at this replica. The state machine's `answer(queries:replies:)` answers, and nothing is logged.
     ///
@@ -169,7 +208,7 @@ public final class Replica: Sendable {
     /// A read that throws had no effect, and may be repeated at any replica.
     ///
     /// - Parameters:
-    ///   - query: no more bytes than a command may have.
+    ///   - query: no more bytes than one batch holds.
     ///   - strength: what the read has to see. Each of the three takes one of the replica's 64 clients, from its first read on.
     ///   - timeout: how long to wait for the answer; `nil`: until the replica answers or refuses.
     /// - Throws: ``TriremeError`` `unavailable` when the replica cannot confirm that its state is fresh enough, or the time is up; the message

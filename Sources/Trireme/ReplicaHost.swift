@@ -19,13 +19,19 @@ package final class ReplicaHost: Sendable {
     /// Resumes the embedder's tasks.
     let relay: Relay
     private let ending: ReplicaEnding
+    let limits: Client.Limits
+    var cluster: ClusterID {
+        ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
+    }
     private let hasDroppedTags = Flag()
     var quorums: Quorums { reactor.options.engine.core.quorums }
     var countersPath: String? { reactor.options.countersPath }
 
     private init(
-        reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore]
+        reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
+        limits: Client.Limits
     ) {
+        self.limits = limits
         self.reactor = reactor
         self.clients = clients
         self.log = log
@@ -121,7 +127,8 @@ package final class ReplicaHost: Sendable {
             let keeper = AddressKeeper(reactor, entries: configuration.members.map(\.address))
             let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
-                reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores)
+                reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
+                limits: Client.Limits(configuration))
         } catch {
             relay.close()
             log.close()
@@ -202,7 +209,7 @@ package final class ReplicaHost: Sendable {
         return Client(
             port: port, capacity: outstanding,
             largestCommandBytes: reactor.options.engine.batchBytes - Limits.headerBytes - 8,
-            cluster: ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow),
+            limits: limits, cluster: cluster,
             keeping: keepsReplica ? self : nil
         ) { [log, hasDroppedTags] in
             guard !hasDroppedTags.set() else { return }

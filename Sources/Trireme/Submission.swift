@@ -1,5 +1,6 @@
 // One command or read of a task that waits for its reply.
 import Synchronization
+import TriremeRuntime
 
 /// Whoever ends it first resumes the task: the reply, a cancellation, a timeout, or the end of the replica.
 final class Submission: @unchecked Sendable {
@@ -16,14 +17,16 @@ final class Submission: @unchecked Sendable {
     /// Written before the first stage ends.
     private var answer: Answer?
     let command: [UInt8]
+    let envelope: Envelope
     /// Of a read.
     let strength: ReadStrength?
     /// When its task waits no longer, on the monotonic clock.
     let deadline: UInt64
 
-    init(_ command: [UInt8], strength: ReadStrength?, deadline: UInt64) {
+    init(_ command: [UInt8], _ envelope: Envelope, strength: ReadStrength?, deadline: UInt64) {
         self.strength = strength
         self.command = command
+        self.envelope = envelope
         self.deadline = deadline
     }
 

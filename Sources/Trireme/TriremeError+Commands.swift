@@ -15,6 +15,8 @@ extension TriremeError {
             case .unknownPosition: .unknownPosition
             case .clusterVersion: .readNeedsVersion
             case .unreadable: .unreadable
+            case .noEnvelopes: .noEnvelopes
+            case .ruledOut(let fault): TriremeError(fault)
             }
     }
     @usableFromInline init(_ uncertainty: CommandOutcome.Uncertainty) {
@@ -22,9 +24,21 @@ extension TriremeError {
             switch uncertainty {
             case .ended: .endedUnderWay
             case .unresolved: .unanswerable
-            case .faulty(.miscounted): .miscounted
-            case .faulty(.tooLarge): .replyTooLarge
-            case .faulty(.unreadable): .unreadable
+            case .faulty(let fault): TriremeError(fault)
+            }
+    }
+    private init(_ fault: ReplyFault) {
+        self =
+            switch fault {
+            case .miscounted: .miscounted
+            case .tooLarge: .replyTooLarge
+            case .unreadable: .unreadable
+            case .dropped: .replyDropped
+            case .expired: .expired
+            case .sessionEnded: .sessionEnded
+            case .numberRetired: .numberRetired
+            case .tooManySessions: .tooManySessions
+            case .malformed: .malformedEnvelope
             }
     }
 
@@ -48,10 +62,11 @@ extension TriremeError {
     static let miscounted = TriremeError(
         .outcomeUnknown,
         "the command was executed and its reply is lost, since the state machine did not finish one reply for each command of the batch: the "
-            + "replica's log names the slot")
+            + "replica's log names the slot", cause: UselessReply())
     static let replyTooLarge = TriremeError(
         .outcomeUnknown,
-        "the command was executed and its reply is lost, since that was larger than Configuration.maximumReplyBytes: ask for less at a time"
+        "the command was executed and its reply is lost, since that was larger than Configuration.maximumReplyBytes: ask for less at a time",
+        cause: UselessReply()
     )
     static let damaged = TriremeError(
         .damagedLog,

@@ -46,6 +46,9 @@ package enum ClusterFileText {
         if configuration.way != .multicast {
             all.append(.init(name: "dissemination", value: .string(configuration.way.rawValue)))
         }
+        if configuration.maximumCommandBytes != Configuration.defaultMaximumCommandBytes {
+            all.append(.init(name: "maximumCommandBytes", value: .integer(configuration.maximumCommandBytes)))
+        }
         if let mtu = configuration.mtu { all.append(.init(name: "mtu", value: .integer(mtu))) }
         if configuration.io != .automatic {
             all.append(.init(name: "io", value: .string(configuration.io.rawValue)))

@@ -37,6 +37,11 @@ extension Configuration {
         try Self.check("refuseAfterMilliseconds", refuseAfterMilliseconds, Self.refuseAfterMillisecondsAllowed)
         try Self.check("partitions", partitions, Self.partitionsAllowed)
         try Self.check("maximumReplyBytes", maximumReplyBytes, 1...1 << 31)
+        try Self.check(
+            "maximumCommandBytes", maximumCommandBytes, Limits.batchBytesMaximum...Limits.commandBytesMaximum)
+        try Self.check("sessions.maximum", sessions.maximum, 0...Limits.sessions)
+        try Self.check("sessions.replyBytes", sessions.replyBytes, 0...Limits.commandBytesMaximum)
+        try Self.check("sessions.keptMebibytes", sessions.keptMebibytes, 1...1_024)
         if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }

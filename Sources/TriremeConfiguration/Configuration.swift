@@ -201,6 +201,9 @@ public struct Configuration: Sendable, Equatable {
     public var strictReplies: Bool = false
     /// Most bytes of one reply, up to 2 GiB. A command with a larger one is executed, and fails with `outcomeUnknown`.
     public var maximumReplyBytes: Int = Configuration.defaultMaximumReplyBytes
+    /// Most bytes of one command, up to 64 MiB. A command that no batch holds travels in pieces. Replicas of one cluster may differ.
+    public var maximumCommandBytes: Int = Configuration.defaultMaximumCommandBytes
+    public var sessions = Sessions()
     /// How many members a sequencer names, in its round and durably, that alone decide in it; 0: nobody is named, any `Q2` decides
     /// (PROTOCOL §14; Flexible Paxos, section 7). A later sequencer then needs no `Q1`, but a majority with a member of every `Q2` among those. Needs
     /// `Q1` of more than half the members, and classic rounds; a fast round names nobody.
@@ -260,9 +263,10 @@ public struct Configuration: Sendable, Equatable {
         self.durability = durability
     }
 
-    /// Most bytes of one command: a batch less its header and the command's own.
+    /// Most bytes of a query, and of a command that travels in one piece: a batch less its header and the command's own.
     package var largestCommandBytes: Int { batchBytes - Limits.headerBytes - 8 }
 
+    package static let defaultMaximumCommandBytes = 16 << 20
     package static let defaultMaximumReplyBytes = 1 << 30
     /// With so many members votes that go to the sequencer first save processor time: `make bench-votes`.
     package static let gatheringMembers = 13

@@ -29,7 +29,7 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let network = Code("network")
         /// The machine lacks, or forbids, what is needed: io_uring, memory, processors.
         public static let unsupportedMachine = Code("unsupportedMachine")
-        /// A newer release of Trireme, or a newer version of the state machine, wrote what is stored.
+        /// A newer release of Trireme, or a newer version of the state machine, wrote what is stored. Or a call needs a newer cluster version.
         public static let unsupportedVersion = Code("unsupportedVersion")
         /// The state machine could not write a snapshot, or did not restore one as it was written.
         public static let stateMachine = Code("stateMachine")
@@ -37,7 +37,7 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let unavailable = Code("unavailable")
         /// There is no room for another command now.
         public static let overloaded = Code("overloaded")
-        /// The command fits into no batch.
+        /// The command is larger than ``Configuration/maximumCommandBytes``, or a query fits into no batch.
         public static let commandTooLarge = Code("commandTooLarge")
         /// More copies were asked for than there are members.
         public static let unattainableDurability = Code("unattainableDurability")
@@ -48,6 +48,16 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         /// The command was under way when the replica ended, the task was cancelled or its time was up, or nothing was decided for too long: it
         /// may have been executed or not. A command whose reply the state machine got wrong has this code too.
         public static let outcomeUnknown = Code("outcomeUnknown")
+        /// The command was not ordered by its deadline. It was not executed; with a session, no copy of it was or will be.
+        public static let expired = Code("expired")
+        /// The session is closed or has expired. This copy of the command was not executed; an earlier one may have been.
+        public static let sessionEnded = Code("sessionEnded")
+        /// As many sessions are open as ``Configuration/Sessions/maximum`` allows.
+        public static let tooManySessions = Code("tooManySessions")
+        /// An earlier copy of the command was executed, and its session has not kept the reply.
+        public static let replyDropped = Code("replyDropped")
+        /// The session's client has said that it no longer waits for this number. This copy was not executed; an earlier one may have been.
+        public static let numberRetired = Code("numberRetired")
         /// A mistake in Trireme itself.
         public static let `internal` = Code("internal")
     }

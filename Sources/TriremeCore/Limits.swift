@@ -16,6 +16,12 @@ public enum Limits {
     /// Most bytes of one batch on the wire, header included: fifteen pages, the largest whole number of pages that
     /// fits into one UDP datagram of 65,507 bytes.
     public static let batchBytesMaximum = 15 * pageBytes
+    /// Most bytes of a command that travels in pieces. Each lane may hold one in memory and in a snapshot until its last piece comes.
+    public static let commandBytesMaximum = 64 << 20
+    /// Most sessions. A session's number has 20 bits for its place among them.
+    public static let sessions = 1 << 20
+    /// Most numbers of a session from its oldest unanswered one to its newest. A run has 16 bits for that distance.
+    public static let sessionWindow = 1 << 16
     /// Least bytes of one batch: one page.
     public static let batchBytesMinimum = pageBytes
     /// Bytes of a control message's body that fit one datagram on any usual path, tunnels included (MTU 1,400 − 28 − 40 and

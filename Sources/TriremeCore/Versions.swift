@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, and the version of the state machine. Four bytes; both only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 8
+    public static let newestLevel: UInt8 = 9
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -23,8 +23,10 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let introductionLevel: UInt8 = 7
     /// From this level on a batch may have no commands, and no state machine sees such a batch (PROTOCOL §11).
     public static let emptyBatchLevel: UInt8 = 8
-    /// A status has three bits for the level that its sender knows.
-    public static let levelMaximum: UInt8 = 8
+    /// From this level on batches may have envelopes and pieces, timers fire, and a snapshot begins with the sessions (PROTOCOL §16).
+    public static let envelopeLevel: UInt8 = 9
+    /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
+    public static let shortLevelMaximum: UInt8 = 8
 
     public var level: UInt8
     public var machine: UInt16

@@ -177,7 +177,7 @@ final class ExecutionCrew: @unchecked Sendable {
     func finish(_ number: UInt64) {
         guard trm_fetch_add_u64(left(number), .max) == 1 else { return }
         let job = jobs + Int(number % UInt64(Self.places))
-        if job.pointee.isWanted, state.router != nil { merge(number, job.pointee) }
+        if job.pointee.isWanted, job.pointee.count > 0, state.router != nil { merge(number, job.pointee) }
         trm_store_release_u64(left(number) + 1, 1)
         // With enough to go on with, the reactor is let sleep until it can give several batches at once.
         if threads > 0, trm_load_relaxed_u64(published) - number <= trm_load_relaxed_u64(ahead) / 2 + 1 { wake() }
@@ -192,6 +192,7 @@ final class ExecutionCrew: @unchecked Sendable {
             let writer = routes[index] == PartitionRouter.several ? several : Int(routes[index])
             offsets[writer] += (first + writer).pointee.copyReply(at: offsets[writer], to: &all.pointee)
         }
+        if job.judged != nil { all.pointee.finishAll() }
         _ = all.pointee.endBatch()
         for writer in 0...several {
             all.pointee.expires(at: (first + writer).pointee.expiresAt)

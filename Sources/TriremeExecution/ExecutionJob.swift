@@ -22,22 +22,49 @@ struct ExecutionJob {
     /// What the state machine is asked, for the report of a crash or a stall.
     var call: MachineCall
     var timestamp: UInt64 = 0
-    /// How many commands of its slot come before it.
-    var index: UInt32 = 0
+    var origins = CommandOrigins()
     var version = 1
     var isOwn = false
-    /// Somebody waits for its replies.
+    /// A client waits for its replies, or a session keeps them.
     var isWanted = false
+    /// Whether the cluster version has timers.
+    var firesTimers = false
+    /// `nil` for a plain batch with which no session ends.
+    var judged: Unmanaged<JudgedBatch>?
 
     var slot: UInt64 { call.slot }
+    /// That of the ordered batch's first command.
+    var position: OrderPosition { OrderPosition(slot: slot, index: origins.firstIndex) }
     var isReads: Bool { if case .reads = work { true } else { false } }
     var isDigest: Bool { if case .digest = work { true } else { false } }
 
     /// Some of its commands, which lie at `bytes`.
-    func commands(_ bytes: UnsafeRawBufferPointer, count: Int) -> CommandBatch {
+    func commands(_ bytes: UnsafeRawBufferPointer, count: Int, origins: CommandOrigins) -> CommandBatch {
         CommandBatch(
             payload: bytes, count: count, stride: stride, slot: slot, timestamp: timestamp, isOwn: isOwn,
-            version: version)
+            version: version, origins: origins)
+    }
+
+    private var moment: Moment { Moment(timestamp: timestamp, slot: slot, version: version) }
+    /// What each partition does before a batch, whether or not that has commands for it ◆. Returns whether a timer has fired.
+    @inline(__always)
+    func begin(_ machine: AnyStateMachine) -> Bool {
+        let isDue = firesTimers && machine.nextTimer <= timestamp
+        if isDue { machine.fire(at: moment) }
+        guard let judged = judged?.takeUnretainedValue() else { return isDue }
+        for session in judged.expired { machine.sessionEnded(session, reason: .expired, at: moment) }
+        return isDue
+    }
+    /// What each partition does after a batch.
+    @inline(__always)
+    func end(_ machine: AnyStateMachine) {
+        guard let judged = judged?.takeUnretainedValue() else { return }
+        for session in judged.closed { machine.sessionEnded(session, reason: .closed, at: moment) }
+    }
+
+    /// As ``footprint(at:)``, where a wrong length may have led to the end of the payload.
+    func checkedFootprint(at offset: Int) -> Int {
+        stride > 0 || payload.count - offset >= CommandLayout.headerBytes ? footprint(at: offset) : 0
     }
     /// Bytes that the command at an offset takes: it was found there when the commands were routed. The last one's padding may be missing.
     @inline(__always)

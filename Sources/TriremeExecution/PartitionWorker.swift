@@ -32,6 +32,8 @@ final class PartitionWorker {
     private struct Share {
         /// Nil for another worker's partition.
         var memory: UnsafeMutableRawPointer?
+        /// For each command, its number in the ordered batch.
+        var numbers: UnsafeMutablePointer<UInt16>?
         var bytes = 0
         var count = 0
     }
@@ -52,13 +54,17 @@ final class PartitionWorker {
             let isMine = partitions > 1 && partition % workers == number
             let memory =
                 isMine ? UnsafeMutableRawPointer.allocate(byteCount: Limits.batchBytesMaximum, alignment: 64) : nil
-            (shares + partition).initialize(to: Share(memory: memory))
+            let numbers = isMine ? UnsafeMutablePointer<UInt16>.allocate(capacity: ExecutionCrew.commandsMaximum) : nil
+            (shares + partition).initialize(to: Share(memory: memory, numbers: numbers))
         }
         scratch = .allocate(capacity: ExecutionCrew.commandsMaximum)
         tell()
     }
     deinit {
-        for partition in 0..<allPartitions { shares[partition].memory?.deallocate() }
+        for partition in 0..<allPartitions {
+            shares[partition].memory?.deallocate()
+            shares[partition].numbers?.deallocate()
+        }
         shares.deallocate()
         scratch.deallocate()
     }
@@ -86,8 +92,9 @@ final class PartitionWorker {
         return true
     }
     private func tell() {
-        account.snapshotBacklogBytes = 0
+        (account.snapshotBacklogBytes, account.nextTimer) = (0, .max)
         for partition in partitions {
+            account.nextTimer = min(account.nextTimer, crew.state.machines[partition].nextTimer)
             account.snapshotBacklogBytes += UInt64(crew.state.machines[partition].snapshotBacklogBytes)
             account.longestSnapshotPause = max(account.longestSnapshotPause, crew.snapshots[partition].longestPause)
         }
@@ -97,11 +104,17 @@ final class PartitionWorker {
     private func execute(_ job: UnsafePointer<ExecutionJob>) -> Bool {
         switch job.pointee.work {
         case .batch, .reads:
-            if crew.state.router == nil {
-                apply(job, job.pointee.payload, count: job.pointee.count, to: 0)
-            } else if !executeShares(job) {
+            if !isUnderWay {
+                for partition in partitions where job.pointee.begin(crew.state.machines[partition]) {
+                    account.timersFired += 1
+                }
+            }
+            if job.pointee.count > 0, crew.state.router == nil {
+                apply(job, job.pointee.payload, count: job.pointee.count, job.pointee.origins, to: 0)
+            } else if job.pointee.count > 0, !executeShares(job) {
                 return false
             }
+            for partition in partitions { job.pointee.end(crew.state.machines[partition]) }
             account.batches &+= 1
         case .beginSnapshot:
             for partition in partitions { crew.snapshots[partition].begin(version: job.pointee.version) }
@@ -114,19 +127,20 @@ final class PartitionWorker {
     }
 
     private func apply(
-        _ job: UnsafePointer<ExecutionJob>, _ bytes: UnsafeRawBufferPointer, count: Int, to partition: Int
+        _ job: UnsafePointer<ExecutionJob>, _ bytes: UnsafeRawBufferPointer, count: Int, _ origins: CommandOrigins,
+        to partition: Int
     ) {
         let replies = crew.replies(of: next, partition: partition)
         replies.pointee.beginBatch(count: count, isWanted: job.pointee.isWanted)
-        let batch = job.pointee.commands(bytes, count: count)
+        let batch = job.pointee.commands(bytes, count: count, origins: origins)
         if job.pointee.isReads {
             crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
         } else {
             crew.state.machines[partition].apply(batch, replies: &replies.pointee)
         }
         replies.pointee.check(rules, slot: job.pointee.slot)
-        // To be put in order with those of other partitions, each command needs one.
-        if crew.state.router != nil { replies.pointee.finishAll() }
+        // To be put in order with those of other partitions, or kept, each command needs one.
+        if crew.state.router != nil || job.pointee.judged != nil { replies.pointee.finishAll() }
         _ = replies.pointee.endBatch()
         account.commands &+= UInt64(count)
     }
@@ -138,7 +152,8 @@ final class PartitionWorker {
         if !isUnderWay {
             isUnderWay = true
             (index, offset) = (0, 0)
-            let batch = job.pointee.commands(job.pointee.payload, count: job.pointee.count)
+            let batch = job.pointee.commands(
+                job.pointee.payload, count: job.pointee.count, origins: job.pointee.origins)
             found = crew.state.router!.route(batch, among: crew.state.count, into: routes)
             if number == 0 { crew.note(routed: found, of: next) }
         }
@@ -147,10 +162,13 @@ final class PartitionWorker {
                 guard canStep else { return false }
                 cross(job, routes)
             }
-            if allPartitions == 1 {
-                // Nothing has to be picked out.
+            if allPartitions == 1 || job.pointee.count == 1 {
+                // Nothing has to be picked out, and a large command is not copied.
                 let run = advance(job, routes, over: { $0 != PartitionRouter.several })
-                if run.count > 0 { apply(job, run.bytes, count: run.count, to: 0) }
+                let partition = run.count > 0 ? Int(routes[index - 1]) : nil
+                if let partition, partition % workers == number {
+                    apply(job, run.bytes, count: run.count, run.origins, to: partition)
+                }
             } else {
                 gather(job, routes)
                 applyShares(job)
@@ -164,8 +182,11 @@ final class PartitionWorker {
     private func applyShares(_ job: UnsafePointer<ExecutionJob>) {
         for partition in partitions where shares[partition].count > 0 {
             let share = shares[partition]
+            var origins = job.pointee.origins
+            origins.numbers = UnsafePointer(share.numbers)
             apply(
-                job, UnsafeRawBufferPointer(start: share.memory, count: share.bytes), count: share.count, to: partition)
+                job, UnsafeRawBufferPointer(start: share.memory, count: share.bytes), count: share.count, origins,
+                to: partition)
             (shares[partition].bytes, shares[partition].count) = (0, 0)
         }
     }
@@ -173,13 +194,16 @@ final class PartitionWorker {
     /// Goes on over commands with such routes. Returns where they lie.
     private func advance(
         _ job: UnsafePointer<ExecutionJob>, _ routes: UnsafePointer<UInt8>, over isMeant: (UInt8) -> Bool
-    ) -> (bytes: UnsafeRawBufferPointer, count: Int) {
+    ) -> (bytes: UnsafeRawBufferPointer, count: Int, origins: CommandOrigins) {
         let (first, start) = (index, offset)
         while index < found, isMeant(routes[index]) {
             offset &+= job.pointee.footprint(at: offset)
             index &+= 1
         }
-        return (UnsafeRawBufferPointer(rebasing: job.pointee.payload[start..<offset]), index - first)
+        return (
+            UnsafeRawBufferPointer(rebasing: job.pointee.payload[start..<offset]), index - first,
+            job.pointee.origins.dropFirst(first)
+        )
     }
 
     /// Copies this worker's commands up to the next one that touches several partitions.
@@ -198,6 +222,8 @@ final class PartitionWorker {
                 } else {
                     target.copyMemory(from: base + offset, byteCount: footprint)
                 }
+                share.pointee.numbers.unsafelyUnwrapped[share.pointee.count] = UInt16(
+                    truncatingIfNeeded: job.origins.number(of: next))
                 share.pointee.bytes &+= footprint
                 share.pointee.count &+= 1
             }
@@ -215,7 +241,7 @@ final class PartitionWorker {
         guard number == 0 else { return }
         let replies = crew.replies(of: next, partition: crew.state.count)
         replies.pointee.beginBatch(count: run.count, isWanted: job.pointee.isWanted)
-        let batch = job.pointee.commands(run.bytes, count: run.count)
+        let batch = job.pointee.commands(run.bytes, count: run.count, origins: run.origins)
         if job.pointee.isReads {
             crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)
         } else {

@@ -6,6 +6,7 @@ import TriremeStateMachine
 extension StateMachineHost {
     package func beginSnapshot() throws {
         turn = 0
+        section.begin(hasEnvelopes ? envelopes : nil)
         step(.beginSnapshot)
     }
     /// Has the crew do it at this place in the order, or does it at once.
@@ -19,7 +20,9 @@ extension StateMachineHost {
         defer { record.leave() }
         switch work {
         case .batch, .reads, .digest: preconditionFailure("that is not a step of a snapshot")
-        case .beginSnapshot: for snapshot in snapshots { snapshot.begin(version: version) }
+        case .beginSnapshot:
+            section.batchesFinished(envelopes)
+            for snapshot in snapshots { snapshot.begin(version: version) }
         case .continueSnapshot(let partition, let budget): snapshots[partition].fill(budgetBytes: budget)
         case .endSnapshot: for snapshot in snapshots { snapshot.end() }
         }
@@ -34,6 +37,7 @@ extension StateMachineHost {
         into memory: UnsafeMutableRawBufferPointer
     ) throws -> (bytes: Int, isFinished: Bool) {
         guard !awaitsSnapshot else { return (0, false) }
+        if let bytes = try section.take(into: memory) { return (bytes, false) }
         if snapshots[turn].isTaken, let next = nextTurn {
             turn = next
             if snapshots[turn].isTaken {
@@ -53,7 +57,10 @@ extension StateMachineHost {
         }
         return nil
     }
-    package func endSnapshot() { step(.endSnapshot) }
+    package func endSnapshot() {
+        section.end()
+        step(.endSnapshot)
+    }
     package var longestSnapshotPause: UInt64 {
         guard let crew, crew.threads > 0 else { return snapshots.reduce(0) { max($0, $1.longestPause) } }
         return crew.account.longestSnapshotPause
@@ -67,14 +74,20 @@ extension StateMachineHost {
         drain()
         sorter = SnapshotSorter()
         nextPlace = .none
+        try section.beginRestore(envelopes, isThere: hasEnvelopes)
         try record.during(.restore) { for snapshot in snapshots { try snapshot.beginRestore() } }
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
+        guard let piece = try section.restore(piece, isLast: isLast, into: envelopes) else { return }
         record.enter(MachineCall(.restore))
         defer { record.leave() }
-        guard state.count > 1 else { return try snapshots[0].restore(piece, isLast: isLast, version: version) }
-        try sorter.take(piece, isLast: isLast, partitions: state.count) { partition, bytes, isLast in
-            try snapshots[partition].restore(bytes, isLast: isLast, version: version)
+        if state.count == 1 {
+            try snapshots[0].restore(piece, isLast: isLast, version: version)
+        } else {
+            try sorter.take(piece, isLast: isLast, partitions: state.count) { partition, bytes, isLast in
+                try snapshots[partition].restore(bytes, isLast: isLast, version: version)
+            }
         }
+        if isLast { timerAt = state.nextTimer }
     }
 }

@@ -39,10 +39,19 @@ package final class StateMachineHost: Application {
     private static let trimNanoseconds: UInt64 = 1_000_000_000
     /// Of the state machine, in force for what is executed next.
     @exclusivity(unchecked) var version = 1
+    /// Whether the cluster version has sessions and timers.
+    @exclusivity(unchecked) private(set) var hasEnvelopes = false
+    let envelopes = Envelopes()
+    /// The earliest timer of all partitions after the last batch that has finished, and the batches that have not.
+    @exclusivity(unchecked) var timerAt: UInt64
+    @exclusivity(unchecked) private var handedBatches = 0
+    /// A timer was due, and the cluster version has none. The log says so once.
+    @exclusivity(unchecked) private var hasLateTimer = false
+    @exclusivity(unchecked) private var isLateTimerTold = false
     /// Batches that the crew is done with and the engine does not know of yet.
     @exclusivity(unchecked) private var executed = 0
     /// The place of the next command, if that is in the same slot as the last.
-    @exclusivity(unchecked) var nextPlace = OrderPlace.none
+    @exclusivity(unchecked) var nextPlace = OrderPosition.none
     /// Read batches that the workers have, and who waits for their answers.
     @exclusivity(unchecked) private var readJobs = 0
     @exclusivity(unchecked) private var answers: (any AnswerSink)?
@@ -59,6 +68,7 @@ package final class StateMachineHost: Application {
     /// Steps of a snapshot that the crew was given and has not done.
     @exclusivity(unchecked) var snapshotSteps = 0
     @exclusivity(unchecked) var sorter = SnapshotSorter()
+    @exclusivity(unchecked) var section = EnvelopeSection()
 
     /// What was timed here, and what crews that are gone had told.
     @exclusivity(unchecked) private var timed = WorkerAccount()
@@ -72,6 +82,7 @@ package final class StateMachineHost: Application {
         self.settings = settings
         choice = settings.choice
         rules = settings.replies
+        timerAt = state.nextTimer
         replies = ReplyWriter(maximumBytes: rules.maximumBytes)
         record = settings.calls.record(ofThread: 0)
         snapshots = state.machines.enumerated().map { place, machine in
@@ -100,38 +111,58 @@ package final class StateMachineHost: Application {
     package func execute(
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
     ) -> Bool {
-        let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
-        let isWanted = isOwn && sink.wantsReplies
-        let call = MachineCall(applying: batch, slot: slot)
-        let place = OrderPlace(slot: slot, index: slot == nextPlace.slot ? nextPlace.index : 0)
-        nextPlace = OrderPlace(slot: slot, index: place.index &+ batch.count)
-        if let crew {
-            crew.give(
-                ExecutionJob(
-                    payload: bytes, count: Int(batch.count), stride: Int(batch.stride), call: call,
-                    timestamp: timestamp, index: place.index, version: version, isOwn: isOwn, isWanted: isWanted))
-            guard crew.threads == 0 else { return false }
-            collect()
-            executed = 0
+        execute(
+            batch, UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes)), slot, timestamp, isOwn: isOwn
+        )
+    }
+    package func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool {
+        // No gateway waits for it.
+        !hasEnvelopes || execute(batch, UnsafeRawBufferPointer(start: nil, count: 0), slot, timestamp, isOwn: false)
+    }
+    private func execute(
+        _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, _ slot: UInt64, _ timestamp: UInt64, isOwn: Bool
+    ) -> Bool {
+        let index = slot == nextPlace.slot ? nextPlace.index : 0
+        nextPlace = OrderPosition(slot: slot, index: index &+ batch.count)
+        var job = ExecutionJob(
+            payload: payload, count: Int(batch.count), stride: batch.commandStride,
+            call: MachineCall(applying: batch, slot: slot), timestamp: timestamp,
+            origins: CommandOrigins(firstIndex: index), version: version, isOwn: isOwn,
+            isWanted: isOwn && sink.wantsReplies, firesTimers: hasEnvelopes)
+        if !hasEnvelopes, timestamp >= timerAt { hasLateTimer = true }
+        envelopes.judge(&job, batch)
+        guard let crew else {
+            executeHere(job)
             return true
         }
-        let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
-        let commands = CommandBatch(
-            payload: bytes, count: Int(batch.count), stride: Int(batch.stride), slot: slot, timestamp: timestamp,
-            isOwn: isOwn, version: version)
-        replies.beginBatch(count: Int(batch.count), isWanted: isWanted)
-        record.enter(call)
-        state.machines[0].apply(commands, replies: &replies)
-        record.leave()
-        replies.check(rules, slot: slot)
-        let range = replies.endBatch()
-        if since > 0 { account(commands: Int(batch.count), since: since) }
-        guard isOwn else { return true }
-        replies.withBytes {
-            sink.executed(count: Int(batch.count), replies: UnsafeRawBufferPointer(rebasing: $0[range]), at: place)
-        }
-        replies.removeAll()
+        handedBatches += 1
+        crew.give(job)
+        guard crew.threads == 0 else { return false }
+        collect()
+        executed = 0
         return true
+    }
+    private func executeHere(_ job: ExecutionJob) {
+        let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
+        let machine = state.machines[0]
+        replies.beginBatch(count: job.count, isWanted: job.isWanted)
+        record.enter(job.call)
+        if job.begin(machine) { timed.timersFired += 1 }
+        if job.count > 0 {
+            machine.apply(job.commands(job.payload, count: job.count, origins: job.origins), replies: &replies)
+        }
+        job.end(machine)
+        timerAt = machine.nextTimer
+        record.leave()
+        replies.check(rules, slot: job.slot)
+        if job.judged != nil { replies.finishAll() }
+        let range = replies.endBatch()
+        if since > 0 { account(commands: job.count, since: since) }
+        replies.withBytes { finish(job, replies: UnsafeRawBufferPointer(rebasing: $0[range])) }
+        replies.removeAll()
+    }
+    private func finish(_ job: ExecutionJob, replies: UnsafeRawBufferPointer) {
+        envelopes.finish(job, replies: replies) { sink.executed(count: $0, replies: $1, at: job.position) }
     }
     private func account(commands: Int, since: UInt64) {
         timed.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since
@@ -157,7 +188,8 @@ package final class StateMachineHost: Application {
         replies.removeAll()
         replies.beginBatch(count: reads.count, isWanted: true)
         record.enter(call)
-        state.machines[0].answer(queries: job.commands(reads.payload, count: reads.count), replies: &replies)
+        state.machines[0].answer(
+            queries: job.commands(reads.payload, count: reads.count, origins: job.origins), replies: &replies)
         record.leave()
         replies.check(rules, slot: reads.slot)
         _ = replies.endBatch()
@@ -189,15 +221,16 @@ package final class StateMachineHost: Application {
                     return
                 }
                 guard case .batch = job.work else {
+                    if case .beginSnapshot = job.work { section.batchesFinished(envelopes) }
                     if job.isDigest { digests.append(crew.digest) } else { snapshotSteps -= 1 }
                     return
                 }
                 executed += 1
                 shared.count()
                 state.afterBatch?()
-                if job.isOwn {
-                    sink.executed(count: job.count, replies: replies, at: OrderPlace(slot: job.slot, index: job.index))
-                }
+                handedBatches -= 1
+                if handedBatches == 0 { timerAt = crew.account.nextTimer }
+                finish(job, replies: replies)
             }
         }
     }
@@ -241,6 +274,10 @@ package final class StateMachineHost: Application {
         return digests.removeFirst()
     }
     package func use(version: UInt16) { self.version = Int(version) }
+    package func use(level: UInt8) { hasEnvelopes = level >= Versions.envelopeLevel }
+    package var nextTimer: UInt64 {
+        hasEnvelopes && handedBatches == 0 && !section.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max
+    }
 
     package func skipOwn(batches count: Int) {
         drain()
@@ -271,6 +308,8 @@ package final class StateMachineHost: Application {
         report.wakeUps = formerWakeUps + (crew?.wakeUps ?? 0)
         report.busyNanoseconds = account.busyNanoseconds
         report.timedCommands = account.commands
+        report.timersFired = account.timersFired
+        report.envelopes = envelopes.counts
         return report
     }
 
@@ -279,6 +318,11 @@ package final class StateMachineHost: Application {
             trimAt = now + Self.trimNanoseconds
             replies.trim()
             crew?.trimReplies()
+        }
+        if hasLateTimer, !exchange(&isLateTimerTold, with: true) {
+            return
+                "state machine: a timer is due, and timers fire from cluster version \(Versions.envelopeLevel) on: run this release on every "
+                + "member, without the setting \"level\""
         }
         let reactor = trm_thread_cpu_nanoseconds()
         let account = account
@@ -305,6 +349,7 @@ package final class StateMachineHost: Application {
             timed.busyNanoseconds &+= crew.account.busyNanoseconds
             timed.commands &+= crew.account.commands
             timed.batches &+= crew.account.batches
+            timed.timersFired &+= crew.account.timersFired
             formerWakeUps += crew.wakeUps
             shared.end()
             shared = SharedProcessors()

@@ -24,6 +24,8 @@ package struct StateMachines {
     package var count: Int { machines.count }
     package var newestVersion: Int { machines[0].newestVersion }
     package var digest: UInt64 { machines.reduce(0) { $0 &+ $1.digest } }
+    /// The earliest of all partitions; `UInt64.max` for none.
+    var nextTimer: UInt64 { machines.reduce(.max) { min($0, $1.nextTimer) } }
     /// What some partitions add to the digest.
     func digest(of partitions: some Sequence<Int>) -> TimedDigest {
         let since = trm_monotonic_nanoseconds()

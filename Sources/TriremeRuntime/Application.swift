@@ -1,5 +1,6 @@
 // The two neighbours of an engine: the state machine above it and the source of own commands.
 import TriremeCore
+import TriremeStateMachine
 
 /// The state machine as the engine sees it: one call per batch.
 public protocol Application: AnyObject {
@@ -7,6 +8,8 @@ public protocol Application: AnyObject {
     func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
     /// From here on batches are executed, and snapshots written and restored, as this version of the state machine does it.
     func use(version: UInt16)
+    /// From here on timers fire, and snapshots are laid out, as this cluster version says.
+    func use(level: UInt8)
     /// Hash of the state, for comparing replicas. It waits for batches that other threads execute.
     var stateDigest: UInt64 { get }
 
@@ -41,6 +44,10 @@ public protocol Application: AnyObject {
     /// ``takeExecuted()`` has counted the batch.
     func execute(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
         -> Bool
+    /// The same for an empty batch, which only fires the timers that are due.
+    func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool
+    /// The agreed time from which a batch would fire a timer or end a session. `UInt64.max` for none, and while other threads have batches.
+    var nextTimer: UInt64 { get }
     /// How batches are executed at present.
     var execution: ExecutionReport { get }
     /// Whether one more batch can be executed or handed over.
@@ -84,11 +91,32 @@ public struct ExecutionReport: Sendable, Equatable {
     /// Time that commands took to execute, summed over the threads, and how many were timed.
     public var busyNanoseconds: UInt64 = 0
     public var timedCommands: UInt64 = 0
+    /// Calls of the state machine's `fire(at:)`, over all partitions.
+    public var timersFired: UInt64 = 0
+    public var envelopes = EnvelopeCounts()
+    public init() {}
+}
+
+/// What sessions, deadlines and large commands have done at this replica. The first two are of this moment; the others count since its start.
+public struct EnvelopeCounts: Sendable, Equatable {
+    public var sessions: UInt64 = 0
+    public var keptReplyBytes: UInt64 = 0
+    public var sessionsExpired: UInt64 = 0
+    /// Copies of commands that were executed before.
+    public var retries: UInt64 = 0
+    /// Replies that were not kept, because of a limit.
+    public var repliesDropped: UInt64 = 0
+    /// Commands that came after their deadline.
+    public var commandsExpired: UInt64 = 0
+    public var largeCommands: UInt64 = 0
     public init() {}
 }
 
 extension Application {
     public func use(version: UInt16) {}
+    public func use(level: UInt8) {}
+    public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
+    public var nextTimer: UInt64 { .max }
     public var longestSnapshotPause: UInt64 { 0 }
     public func execute(
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
@@ -118,7 +146,11 @@ public struct Submission {
     public var count: Int
     /// Bytes of each command, or 0 when each carries its own length.
     public var stride: Int
-    public init(buffer: UInt32, payloadBytes: Int, count: Int, stride: Int) {
+    public var form: BatchForm
+    var hasLocalDeadlines = false
+    var isEmpty: Bool { count == 0 && form == .plain }
+    public init(buffer: UInt32, payloadBytes: Int, count: Int, stride: Int, form: BatchForm = .plain) {
+        self.form = form
         self.buffer = buffer
         self.payloadBytes = payloadBytes
         self.count = count
@@ -149,6 +181,8 @@ public protocol Gateway: AnyObject {
     /// Nothing of this replica's clients is decided: they hear so, what was sealed gets an outcome, which stays unknown, and nothing more is
     /// taken. Told at every turn while it lasts, and with nil once when it is over.
     func tell(standstill: Standstill?)
+    /// Told at every turn, before the first poll.
+    func tell(_ envelopes: EnvelopeSupport, now: UInt64)
     /// When the gateway wants to be polled again although nothing else happens; `UInt64.max` for never. Asked once a turn.
     func nextDue(now: UInt64) -> UInt64
 
@@ -181,6 +215,7 @@ extension Gateway {
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}
     public func tell(standstill: Standstill?) {}
+    public func tell(_ envelopes: EnvelopeSupport, now: UInt64) {}
     public func sealedEmptyBatch() {}
     public var readQueues: ReadQueues? { nil }
     public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 { .max }
@@ -194,10 +229,10 @@ public protocol ReplySink: AnyObject {
     /// Whether replies shall be collected at all.
     var wantsReplies: Bool { get }
     /// The next own batch, in the order of sealing, was executed: `count` replies, each a u32 length and bytes padded to
-    /// four, or a ``ReplyFault``. Without ``wantsReplies`` the bytes are empty.
+    /// four, or a ``ReplyFault``. Without ``wantsReplies`` the bytes are empty. An enveloped batch may have ``ComposedReplies``.
     ///
     /// - Parameter place: that of its first command.
-    func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace)
+    func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition)
     /// The next `batches` own batches, in the order of sealing, were decided and executed by others; their replies are not to be
     /// had here, so that to their clients the outcome is unknown.
     func skipped(batches: Int)

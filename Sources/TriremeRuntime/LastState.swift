@@ -113,7 +113,7 @@ public struct LastState: ~Copyable {
         var executedBytes: UInt64 = 0
         while recovered.core.executor.slot < slot, let step = recovered.core.nextExecution() {
             guard case .batches(let slot, let lane, let generation, let first, let last, let timestamp) = step else {
-                application.use(version: recovered.core.executor.cut.versions.machine)
+                application.use(recovered.core.executor.cut.versions)
                 continue
             }
             for sequence in first...last {
@@ -121,8 +121,10 @@ public struct LastState: ~Copyable {
                     preconditionFailure("a batch is gone that was there a moment ago")
                 }
                 let batch = cell.pointee.batch
-                // No state machine sees an empty batch (PROTOCOL §11).
-                guard batch.count > 0 else { continue }
+                guard !batch.isEmpty else {
+                    _ = application.executeEmpty(batch, slot: slot, timestamp: timestamp)
+                    continue
+                }
                 let payload = try directory.read(batch, at: cell.pointee.offset, into: frame)
                 application.apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: false)
                 executedBytes += UInt64(batch.payloadBytes)

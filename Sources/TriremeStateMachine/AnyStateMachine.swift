@@ -11,6 +11,10 @@ package class AnyStateMachine {
 
     package func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) { fatalError("abstract") }
     package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) { fatalError("abstract") }
+    /// `UInt64.max` for none.
+    package var nextTimer: UInt64 { fatalError("abstract") }
+    package func fire(at moment: Moment) { fatalError("abstract") }
+    package func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) { fatalError("abstract") }
     package func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress { fatalError("abstract") }
     package func continueSnapshot(to writer: inout SnapshotWriter, budgetBytes: Int) throws -> SnapshotProgress {
         fatalError("abstract")
@@ -37,6 +41,11 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
     }
     override func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
         machine.answer(queries: queries, replies: &replies)
+    }
+    override var nextTimer: UInt64 { machine.nextTimer ?? .max }
+    override func fire(at moment: Moment) { machine.fire(at: moment) }
+    override func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+        machine.sessionEnded(session, reason: reason, at: moment)
     }
     override func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try machine.beginSnapshot(to: &writer)

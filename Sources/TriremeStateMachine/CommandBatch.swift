@@ -11,6 +11,7 @@ public struct CommandBatch: ~Copyable {
     @usableFromInline let byteCount: Int
     /// Keeps the memory of a batch that does not come from a replica.
     @usableFromInline let owner: AnyObject?
+    @usableFromInline let origins: CommandOrigins
 
     /// Number of commands, at least 1.
     public let count: Int
@@ -22,19 +23,20 @@ public struct CommandBatch: ~Copyable {
     public let timestamp: UInt64
     /// The version of the state machine that is in force (``StateMachine/newestVersion``): the same at every replica.
     public let version: Int
-    /// Whether the batch was submitted to this replica. Differs between replicas, so the state must not depend on it.
+    /// Whether the batch was submitted to this replica. Differs between replicas, so neither the state nor a reply may depend on it.
     public let isOwn: Bool
 
     /// A view of `payload`, which must outlive the view, be aligned to four bytes, and with a stride have just `count` times as
     /// many bytes: a datagram that says otherwise is refused. Lengths within it may be wrong; then there are fewer commands.
     @inlinable package init(
         payload: UnsafeRawBufferPointer, count: Int, stride: Int, slot: UInt64, timestamp: UInt64, isOwn: Bool,
-        version: Int = 1, owner: AnyObject? = nil
+        version: Int = 1, origins: CommandOrigins = CommandOrigins(), owner: AnyObject? = nil
     ) {
         precondition(stride == 0 || stride * count == payload.count, "a batch's stride does not fit its payload")
         base = payload.baseAddress ?? UnsafeRawPointer(bitPattern: 4)!
         byteCount = payload.count
         self.owner = owner
+        self.origins = origins
         self.count = count
         self.stride = stride
         self.slot = slot
@@ -56,15 +58,20 @@ public struct CommandBatch: ~Copyable {
     ///   - isPacked: lays commands of one length without headers, so that ``stride`` is that length. A replica does so where
     ///     that is at least 8 and a multiple of 4.
     ///     Without effect where the lengths differ or are 0.
+    ///   - session: the session of all commands (``context(of:)``).
     public init(
         _ commands: [[UInt8]], slot: UInt64 = 1, timestamp: UInt64 = 0, isOwn: Bool = true, isPacked: Bool = false,
-        version: Int = 1
+        version: Int = 1, session: UInt64? = nil
     ) {
         let length = commands.first?.count ?? 0
         let isPacked = isPacked && length > 0 && commands.allSatisfy { $0.count == length }
+        let start = 8 * commands.count
         let memory = OwnedBytes(
-            count: isPacked ? commands.count * length : commands.reduce(0) { $0 + CommandLayout.footprint($1.count) })
-        var offset = 0
+            count: commands.reduce(start) { $0 + (isPacked ? length : CommandLayout.footprint($1.count)) })
+        var origins = CommandOrigins()
+        origins.sessions = UnsafePointer(
+            memory.bytes.baseAddress!.initializeMemory(as: UInt64.self, repeating: session ?? 0, count: commands.count))
+        var offset = start
         for command in commands {
             let target = memory.bytes.baseAddress! + offset
             command.withUnsafeBytes { bytes in
@@ -77,9 +84,9 @@ public struct CommandBatch: ~Copyable {
             }
         }
         self.init(
-            payload: UnsafeRawBufferPointer(rebasing: memory.bytes[..<offset]), count: commands.count,
+            payload: UnsafeRawBufferPointer(rebasing: memory.bytes[start..<offset]), count: commands.count,
             stride: isPacked ? length : 0, slot: slot, timestamp: timestamp, isOwn: isOwn, version: version,
-            owner: memory)
+            origins: origins, owner: memory)
     }
 
     /// The whole payload. With a ``stride``, command `i` is its bytes `i * stride ..< (i + 1) * stride`.

@@ -2,7 +2,7 @@
 
 /// Takes the bytes of a reply. Every call returns at once where nobody waits for it.
 public protocol ReplyOutput: ~Copyable {
-    /// Whether a client of this replica waits for the reply. It differs between replicas, so the state must not depend on it.
+    /// Whether this replica needs the reply. It differs between replicas, so the state must not depend on it.
     var isWanted: Bool { get }
     mutating func append(_ bytes: UnsafeRawBufferPointer)
     /// Adds an integer's little-endian bytes.

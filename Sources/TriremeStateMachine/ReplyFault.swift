@@ -1,6 +1,6 @@
 // What can go wrong with replies. The thread that executes finds it, and the gateway tells the client.
 
-/// Why an executed command has no reply. In a batch's replies, the raw value stands in place of that reply's length.
+/// Why an ordered command has no reply. In a batch's replies, the raw value stands in place of that reply's length.
 ///
 /// It is public for the runtime. A service gets an error instead.
 @_documentation(visibility: internal)
@@ -10,6 +10,21 @@ public enum ReplyFault: UInt32, Sendable {
     case tooLarge = 0xFFFF_FFF8
     /// It was a read, and the state machine answers none.
     case unreadable = 0xFFFF_FFFA
+    /// An earlier copy was executed, and its session has not kept the reply.
+    case dropped = 0xFFFF_FFF0
+    /// The agreed time had passed its deadline.
+    case expired = 0xFFFF_FFF1
+    /// Its session is closed, expired or unknown.
+    case sessionEnded = 0xFFFF_FFF2
+    /// Its client has said that it no longer waits for that number.
+    case numberRetired = 0xFFFF_FFF3
+    /// It was to open a session, and there are as many as may be.
+    case tooManySessions = 0xFFFF_FFF4
+    /// Its envelope or its pieces make no sense, which no replica's client brings about.
+    case malformed = 0xFFFF_FFF5
+
+    /// No reply is this long.
+    @inlinable package static var lowestRawValue: UInt32 { 0xFFFF_FFF0 }
 }
 
 /// What was wrong with the replies to one batch.

@@ -1,4 +1,4 @@
-// Where replies are written: on the origin only, into one buffer that is reused from batch to batch.
+// Where replies are written: into one buffer that is reused from batch to batch.
 
 /// Takes one reply for each command of a batch, in the order of the commands. Hand it to ``CommandBatch/forEach(replies:_:)``.
 ///
@@ -10,8 +10,9 @@
 /// - More replies than commands fail the batch's commands.
 /// - A reply beyond `Configuration.maximumReplyBytes` fails its command.
 ///
-/// On all replicas but the one that the client talks to nobody waits: there ``isWanted`` is `false` and every call returns at
-/// once without storing anything. Ask ``isWanted`` before work that only the reply needs.
+/// Only the replica that the client talks to needs a reply. At the others ``isWanted`` is `false`, and every call returns at
+/// once without storing anything. Ask ``isWanted`` before work that only the reply needs. A session's commands are the exception: every
+/// replica keeps their replies for retries.
 ///
 /// Cost: a few ns and one copy of the bytes for each reply. The buffer doubles until it fits a batch's replies, and is reused.
 public struct ReplyWriter: ~Copyable, ReplyOutput {
@@ -41,7 +42,7 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     /// The default of `Configuration.maximumReplyBytes`, for a state machine's tests. A replica passes its own limit.
     package static let defaultMaximumBytes = 1 << 30
 
-    /// Whether anybody waits for the replies of this batch. Differs between replicas: the state must not depend on it.
+    /// Whether this replica needs the replies of this batch. Differs between replicas: the state must not depend on it.
     public internal(set) var isWanted = false
     /// The earliest time that was given to ``expires(at:)``; `UInt64.max` for none.
     @usableFromInline package var expiresAt = UInt64.max

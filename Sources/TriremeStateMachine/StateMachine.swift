@@ -32,7 +32,7 @@ public protocol StateMachine: ~Copyable {
     ///
     /// - Parameters:
     ///   - batch: the commands; its memory is valid only during the call.
-    ///   - replies: takes one reply for each command, in order. It stores nothing when nobody waits on this replica
+    ///   - replies: takes one reply for each command, in order. It stores nothing when this replica has no use for them
     ///     (``ReplyWriter/isWanted``); the state must not depend on that.
     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter)
 
@@ -50,6 +50,23 @@ public protocol StateMachine: ~Copyable {
     ///
     /// Without this method, the replica refuses reads.
     func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter)
+
+    /// The agreed time, in microseconds since 1970, at which ``fire(at:)`` is due next; `nil` for never. ``Timers`` keeps any number of them.
+    ///
+    /// It must follow from the state alone, also after a restore. The replica reads it after every batch, so it has to be quick.
+    var nextTimer: UInt64? { get }
+
+    /// Does what has become due. Every replica calls it at the same place: before the first batch whose time has reached ``nextTimer``. An idle
+    /// cluster orders a batch for that.
+    ///
+    /// It is called once before a batch at most. If ``nextTimer`` is still due afterwards, it is called again before the next batch. So it may
+    /// leave a part of much work for later.
+    mutating func fire(at moment: Moment)
+
+    /// Tells that a session has ended. None of its commands is executed after this. Each partition is told, also of sessions that it never saw.
+    ///
+    /// - Parameter session: as in ``CommandContext/session``.
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment)
 
     /// Writes the whole state at once. Called between batches; execution stands still meanwhile, and the bytes are kept in memory
     /// until they are written. A state that is too large for that is written in pieces: ``beginSnapshot(to:)``.
@@ -131,6 +148,9 @@ public enum SnapshotProgress: Sendable {
 
 extension StateMachine where Self: ~Copyable {
     public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) { replies.refuseReads() }
+    public var nextTimer: UInt64? { nil }
+    public mutating func fire(at moment: Moment) {}
+    public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {}
     public var newestVersion: Int { 1 }
     public mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try snapshot(to: &writer)

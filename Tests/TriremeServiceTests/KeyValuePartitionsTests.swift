@@ -10,7 +10,7 @@ import TriremeService
     private final class Sink: ReplySink {
         var replies: [String] = []
         var wantsReplies: Bool { true }
-        func executed(count: Int, replies bytes: UnsafeRawBufferPointer, at place: OrderPlace) {
+        func executed(count: Int, replies bytes: UnsafeRawBufferPointer, at place: OrderPosition) {
             var found = Replies(bytes)
             for _ in 0..<count { replies.append(String(decoding: found.next(), as: UTF8.self)) }
         }

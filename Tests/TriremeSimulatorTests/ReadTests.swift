@@ -3,6 +3,7 @@ import Testing
 import TriremeCore
 import TriremeRuntime
 import TriremeSimulator
+import TriremeStateMachine
 
 @Suite struct ReadTests {
     /// Replica 2 only reads.
@@ -32,7 +33,7 @@ import TriremeSimulator
         let world = World(try scenario(), factory: EngineParticipant.maker())
         #expect(world.run().violation == nil)
         let referee = Referee(seed: 1, queue: EventQueue())
-        world.book.pretend(OrderPlace(slot: 0, index: 0), of: 0, referee: referee)
+        world.book.pretend(OrderPosition(slot: 0, index: 0), of: 0, referee: referee)
         #expect(referee.violation?.sentence.contains("not its place in the order") == true)
     }
 

@@ -58,7 +58,7 @@ import TriremeRuntime
         var batches: [[UInt8]] = []
         var skippedBatches = 0
         var wantsReplies: Bool { true }
-        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {
             batches.append(Array(replies))
         }
         func skipped(batches: Int) { skippedBatches += batches }

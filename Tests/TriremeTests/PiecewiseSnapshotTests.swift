@@ -9,7 +9,7 @@ import TriremeRuntime
     private final class Sink: ReplySink {
         var wantsReplies: Bool { false }
         var skippedBatches = 0
-        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {}
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {}
         func skipped(batches: Int) { skippedBatches += batches }
     }
     private struct Bytes: StateMachine {

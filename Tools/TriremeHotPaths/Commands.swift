@@ -15,7 +15,7 @@ extension HotPath {
     private final class Nobody: ReplySink {
         var wantsReplies: Bool { false }
         var executed = 0
-        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) { executed += count }
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) { executed += count }
         func skipped(batches: Int) {}
     }
 

@@ -10,7 +10,7 @@ extension Client {
     /// A read waits for the commands that this client submitted before it, and sees those that get a reply. It sees none of the client's later
     /// commands, unless earlier ones were still outstanding when it was submitted. A read that was refused had no effect, and may be repeated anywhere.
     ///
-    /// - Parameter query: its bytes, no more than a command may have; copied before the call returns.
+    /// - Parameter query: its bytes, no more than one batch holds; copied before the call returns.
     /// - Throws: ``TriremeError/Code/overloaded`` when there is no room: poll and try again. ``TriremeError/Code/commandTooLarge``,
     ///   ``TriremeError/Code/stopped``, or ``TriremeError/Code/wrongCluster`` for another cluster's position.
     ///
@@ -25,7 +25,7 @@ extension Client {
     public mutating func submitRead(
         _ query: UnsafeRawBufferPointer, _ strength: ReadStrength = .linearizable, tag: UInt64
     ) throws(TriremeError) {
-        try check(query.count, of: "query")
+        try check(queryBytes: query.count)
         var mode = try strength.mode(in: cluster)
         mode.followsCommands = base.hasOutstandingCommands
         if let refusal = base.read(query, mode: mode, tag: tag) { throw TriremeError(refusal) }

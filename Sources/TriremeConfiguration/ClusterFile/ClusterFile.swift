@@ -98,6 +98,7 @@ package enum ClusterFile {
         read.segmentMebibytes = file.int("log.segmentMebibytes") ?? read.segmentMebibytes
         read.segments = file.int("log.segments") ?? read.segments
         read.batchBytes = file.int("batchBytes") ?? read.batchBytes
+        read.maximumCommandBytes = file.int("maximumCommandBytes") ?? read.maximumCommandBytes
         read.windowBatches = file.int("windowBatches")
         read.sealAfterMicroseconds = file.int("sealAfterMicroseconds") ?? read.sealAfterMicroseconds
         read.pollMicroseconds = file.int("pollMicroseconds")

@@ -48,6 +48,7 @@ enum ClusterSchema {
         ("log.segmentMebibytes", .integer, false),
         ("log.segments", .integer, false),
         ("batchBytes", .integer, false),
+        ("maximumCommandBytes", .integer, false),
         ("windowBatches", .integer, false),
         ("sealAfterMicroseconds", .integer, false),
         ("pollMicroseconds", .integer, false),

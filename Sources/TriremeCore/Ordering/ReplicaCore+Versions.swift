@@ -45,10 +45,12 @@ extension ReplicaCore {
 
     /// This cluster has never ordered a command, though it may have begun with a backup. A member that is late then has no say in the versions.
     var isFounding: Bool { learner.committed.isEmpty && sequencing.lastCut.isEmpty }
-    /// Whether the first cut waits, so that no command sees an older state machine than all founders have. A member tells its version once it
-    /// knows that the level has risen.
+    /// Whether the first cut waits, so that no command sees older versions than all founders have. A member tells its state machine's
+    /// version, and levels above ``Versions/shortLevelMaximum``, once it knows that the level has risen.
     var awaitsFirstVersions: Bool {
-        guard configuration.offers.machine > learner.committed.versions.machine, isFounding,
+        let (offers, inForce) = (configuration.offers, learner.committed.versions)
+        guard offers.machine > inForce.machine || offers.level > max(inForce.level, Versions.shortLevelMaximum),
+            isFounding,
             now - sequencing.raisedAt < timeouts.election
         else { return false }
         return sequencing.nextSlot > learner.commitIndex + 1

@@ -133,7 +133,7 @@ public struct StatusMessage: Sendable {
         w.put(number.counter)
         w.put(epoch)
         // A program of level 1 passes over bits that it does not know.
-        w.put(flags.rawValue | (min(knows.level, Versions.levelMaximum) - 1) << Flags.bits)
+        w.put(flags.rawValue | (min(knows.level, Versions.shortLevelMaximum) - 1) << Flags.bits)
         w.put(promise)
         w.put(votes.ballot)
         w.put(votes.first)
@@ -161,7 +161,9 @@ public struct StatusMessage: Sendable {
         marks.encode(into: &w)
         if w.level > 1 { w.put(knows.machine) }
         if w.level >= Versions.ringLevel {
-            w.put(UInt8(usesRing ? 1 : 0) | (isLast && w.level >= Versions.placementLevel ? 2 : 0))
+            let beyond =
+                w.level >= Versions.shortLevelMaximum ? knows.level - min(knows.level, Versions.shortLevelMaximum) : 0
+            w.put(UInt8(usesRing ? 1 : 0) | (isLast && w.level >= Versions.placementLevel ? 2 : 0) | beyond << 2)
             w.put(passedVotes.voters.bits)
             w.put(passedVotes.slots)
             w.put(passedVotes.starts)
@@ -216,6 +218,7 @@ public struct StatusMessage: Sendable {
         let way: UInt8 = r.hasMore ? r.take() : 0
         s.pointee.usesRing = way & 1 != 0
         s.pointee.isLast = way & 2 != 0
+        s.pointee.knows.level += way >> 2
         s.pointee.passedVotes = PassedVotes()
         if r.hasMore {
             s.pointee.passedVotes.voters = MemberSet(bits: r.take()).intersection(.first(members))

@@ -32,17 +32,18 @@ public struct OwnLane {
         let checksum = trm_crc32c(0, payload, submission.payloadBytes)
         let bytes = UInt32(submission.payloadBytes)
         sealed += 1
-        if submission.count == 0 { empty = sealed }
+        if submission.isEmpty { empty = sealed }
         sealedAt = now
         laggards.noteSealed(payloadBytes: submission.payloadBytes)
         digest = BatchDescriptor.chain(digest, checksum: checksum, payloadBytes: bytes)
         return BatchDescriptor(
             lane: settings.core.me, generation: settings.generation, sequence: sealed, payloadBytes: bytes,
-            payloadChecksum: checksum, count: UInt32(submission.count), stride: UInt32(submission.stride),
+            payloadChecksum: checksum, count: UInt32(submission.count),
+            stride: submission.form.field(stride: submission.stride),
             digest: digest)
     }
     public mutating func noteExecuted(_ sequence: UInt64) { executed = sequence }
-    /// Another member's snapshot reaches so far in this lane. Returns how many own batches with commands it has executed in this replica's place.
+    /// Another member's snapshot reaches so far in this lane. Returns how many own batches that are not empty it has executed in this replica's place.
     public mutating func skip(to position: Position) -> Int {
         guard position.generation == settings.generation, position.sequence > executed else { return 0 }
         defer { executed = position.sequence }

@@ -1,10 +1,11 @@
 // Replies on their way from the executed batches to the clients that wait for them. The reactor's thread.
 import TriremeCore
+import TriremeStateMachine
 
 extension ClientGateway {
     public var wantsReplies: Bool { true }
 
-    public func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
+    public func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {
         guard let (port, commands) = takeOldest() else { return }
         precondition(count == commands.count, "a batch came back with another number of commands")
         guard port.copies == 0 else {
@@ -46,7 +47,7 @@ extension ClientGateway {
 
     /// Gives a client the replies to these commands, whether or not earlier ones have theirs; nil: their outcome stays unknown.
     package func answer(
-        _ port: ClientPort, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer?, at place: OrderPlace = .none
+        _ port: ClientPort, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer?, at place: OrderPosition = .none
     ) {
         guard let replies else { return fail(port, commands, .unknown(.unresolved)) }
         beginOutcomes(port, commands, at: place)
@@ -58,7 +59,7 @@ extension ClientGateway {
             let footprint = ReplyRing.footprint(length)
             if !isCopied { deliver(replies.baseAddress! + offset, footprint: footprint, to: port) }
             offset += footprint
-            stored += 1
+            if length != ReplyRing.position { stored += 1 }
         }
         // Empty replies at the end of a batch are not stored.
         let count = commands.count
@@ -75,7 +76,7 @@ extension ClientGateway {
     }
 
     /// The entries that are delivered next answer these commands.
-    private func beginOutcomes(_ port: ClientPort, _ commands: Range<UInt64>, at place: OrderPlace) {
+    private func beginOutcomes(_ port: ClientPort, _ commands: Range<UInt64>, at place: OrderPosition) {
         port.news.insert(.outcome)
         flushOverflow(port)
         ReplyRing.withJump(to: commands.lowerBound, at: place) { deliver($0, footprint: $1, to: port) }

@@ -27,7 +27,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         /// Its place in the own lane.
         var sequence: UInt64 = 0
         var since: UInt64 = 0
-        /// Its client has an outcome already.
+        /// Its client has an outcome already, or it is a piece that has none.
         var isAnswered = false
     }
     @exclusivity(unchecked) private var order: [Sealed]
@@ -47,6 +47,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public var isFedByThreads: Bool { true }
     /// How long commands took, from when this replica saw them until they were executed.
     public let answerTimes = TimeBuckets()
+    @exclusivity(unchecked) private var envelopes: EnvelopeGate
+    private let envelopeSignal = EnvelopeSignal()
     public let reads = ReadQueues()
     public var readQueues: ReadQueues? { reads }
 
@@ -61,6 +63,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         self.pool = pool
         self.wake = wake
         spare = windowBatches
+        envelopes = EnvelopeGate(envelopeSignal)
         order = Array(repeating: Sealed(), count: windowBatches * 2 + 8)
         let ring = MemoryLayout<trm_mpsc>.stride
         storage = .allocate(
@@ -94,7 +97,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         }
         let port = ClientPort(
             pool: pool, capacity: capacity, copies: copies, replyBytes: replyBytes,
-            reads: ReadQueue(windowBatches: spare), wake: wake,
+            reads: ReadQueue(windowBatches: spare), envelopes: envelopeSignal, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)
@@ -135,7 +138,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         }
         for port in ports {
             guard let port, !port.hasLeft else { continue }
-            let kept = port.underWay > 0 ? 0 : spare
+            // A large command takes its buffers one by one.
+            let kept = port.underWay == 0 ? spare : envelopes.owner == nil ? 0 : 1
             while port.lent < ClientPort.buffers, pool.freeCount(.own) > kept { port.lend() }
         }
         guard pool.freeCount(.own) == 0 else { return }
@@ -177,22 +181,49 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     }
 
     private func take(from index: Int, now: UInt64, mustSeal: Bool) -> Submission? {
-        // Who does not take the replies that are there gets no more of them.
-        guard let port = ports[index], port.overflow.isEmpty else { return nil }
-        guard let submission = port.take(mustSeal: mustSeal, isBusy: &isBusy) else {
+        guard let port = ports[index], mayTake(from: port) else { return nil }
+        var taken = port.take(mustSeal: mustSeal, isBusy: &isBusy)
+        if let special = taken, special.form != .plain { taken = admit(special, of: port, now: now) }
+        guard let submission = taken else {
             port.pendingSince = port.look() ? port.pendingSince ?? now : nil
             return nil
         }
         let commands = port.number(submission)
         sealedSequence += 1
         order[(orderHead + orderCount) % order.count] = Sealed(
-            port: index, commands: commands, sequence: sealedSequence, since: port.pendingSince ?? now)
+            port: index, commands: commands, sequence: sealedSequence, since: port.pendingSince ?? now,
+            isAnswered: commands.isEmpty)
         port.pendingSince = nil
         port.underWay += 1
         orderCount += 1
         return submission
     }
 
+    /// A client that does not take its replies gets no more of them. But its large command must not hold up those of others.
+    private func mayTake(from port: ClientPort) -> Bool { port.overflow.isEmpty || envelopes.owner == port.place }
+
+    /// Returns what can be sealed now of an enveloped batch or a large command.
+    private func admit(_ submission: Submission, of port: ClientPort, now: UInt64) -> Submission? {
+        switch envelopes.next(submission, of: port.place, since: port.pendingSince ?? now, pool: pool, now: now) {
+        case .seal(let whole): return whole
+        case .sealPiece(let piece):
+            port.parked = submission
+            return piece
+        // Outcomes come in the order of submission.
+        case .refuse(let refusal) where port.underWay == 0 && port.held.count == 0:
+            refuse(submission, of: port, refusal)
+        case .wait, .refuse: port.parked = submission
+        }
+        return nil
+    }
+    private func refuse(_ submission: Submission, of port: ClientPort, _ refusal: CommandOutcome.Refusal) {
+        let commands = port.number(submission)
+        if !port.hasLeft { fail(port, commands, .refused(refusal)) }
+        envelopes.discard(submission, of: port.place, pool: pool)
+        _ = pool.drop(submission.buffer, .filling)
+    }
+
+    public func tell(_ support: EnvelopeSupport, now: UInt64) { envelopes.note(support, now: now) }
     public func sealedEmptyBatch() { sealedSequence += 1 }
 
     public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 {
@@ -224,14 +255,19 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     /// Whether a client has put something in that no poll has seen: asked before the reactor sleeps.
     public var hasWork: Bool {
-        for port in ports { if let port, port.overflow.isEmpty, port.hasNewWork { return true } }
+        for port in ports {
+            guard let port, mayTake(from: port) else { continue }
+            if port.parked.map({ envelopes.lets($0, of: port.place, pool: pool) }) ?? port.hasNewWork { return true }
+        }
         return false
     }
 
     public var hasWaitingClients: Bool {
         for i in 0..<orderCount where !order[(orderHead + i) % order.count].isAnswered { return true }
         for port in ports {
-            if let port, !port.hasLeft, !port.overflow.isEmpty || port.reads.hasUnanswered { return true }
+            if let port, !port.hasLeft, !port.overflow.isEmpty || port.reads.hasUnanswered || port.parked != nil {
+                return true
+            }
         }
         return pending != nil || hasWork || batchesAwaitingCopies > 0
     }
@@ -274,11 +310,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// What was submitted and is not sealed will be executed nowhere. Replies that are held up come first.
     private func refuseUnsealed(_ port: ClientPort, _ refusal: CommandOutcome.Refusal) {
         guard port.held.count == 0, port.overflow.isEmpty else { return }
-        while let submission = port.take(mustSeal: true, isBusy: &isBusy) {
-            let commands = port.number(submission)
-            if !port.hasLeft { fail(port, commands, .refused(refusal)) }
-            _ = pool.drop(submission.buffer, .filling)
-        }
+        while let submission = port.take(mustSeal: true, isBusy: &isBusy) { refuse(submission, of: port, refusal) }
         port.pendingSince = nil
     }
     /// Sealed batches may still be executed, here or elsewhere, once what is lost has come back: their clients wait no longer for that.

@@ -1,7 +1,6 @@
 // Where one client thread meets the reactor: an open buffer that the one fills and the other seals, without a lock
 // (ARCHITECTURE, principle 6). One copy of a command's bytes, one compare-and-swap.
 import CTrireme
-import Glibc
 import TriremeCore
 
 /// Shared by one client thread and the reactor. A reference type, since both hold it.
@@ -13,7 +12,7 @@ public final class ClientPort: @unchecked Sendable {
     /// Commands submitted and not yet answered, at most.
     let capacity: Int
     /// Buffer + 1 in the low half, a count of uses in the high half; 0 for none. Written by the client.
-    private let current: UnsafeMutablePointer<UInt64>
+    let current: UnsafeMutablePointer<UInt64>
     /// Empty buffers for the client, each + 1; 0 for none. Whoever exchanges one for 0 has it: the client to fill it, the reactor to
     /// take it back.
     let ready: UnsafeMutablePointer<UInt64>
@@ -21,6 +20,9 @@ public final class ClientPort: @unchecked Sendable {
     private let storage: UnsafeMutableRawPointer
     let replies: ReplyRing
     let reads: ReadQueue
+    let envelopes: EnvelopeSignal
+    /// Most bytes of a command without an envelope that one batch holds.
+    let batchedBytes: Int
     /// Not 0 while commands are refused: see ``RefusalBit``.
     let refusing: UnsafeMutablePointer<UInt64>
     /// Set when the client is gone: its buffers come back.
@@ -33,13 +35,7 @@ public final class ClientPort: @unchecked Sendable {
     let wake: @Sendable () -> Void
 
     // The client's own.
-    @exclusivity(unchecked) private var open: UInt32?
-    @exclusivity(unchecked) private var uses: UInt64 = 0
-    /// The open buffer's word, as this client wrote it.
-    @exclusivity(unchecked) private var state: UInt64 = 0
-    /// The length of all commands in the open buffer as long as they can be packed, else 0. For commands that
-    /// come one by one, the next buffer begins packed if those in the last one could be; so does the first.
-    @exclusivity(unchecked) private var stride = 8
+    @exclusivity(unchecked) private var filler = BufferFiller()
 
     // The reactor's own.
     /// Its place among the gateway's ports.
@@ -50,6 +46,8 @@ public final class ClientPort: @unchecked Sendable {
     @exclusivity(unchecked) var overflow = ByteQueue()
     /// Since when a partial batch has been waiting, if one is: nanoseconds.
     @exclusivity(unchecked) var pendingSince: UInt64?
+    /// What was taken from it and is not sealed, or not whole. Everything after it waits.
+    @exclusivity(unchecked) var parked: Submission?
     @exclusivity(unchecked) var news: News = []
     /// Its batches that are sealed and not executed.
     @exclusivity(unchecked) var underWay = 0
@@ -65,7 +63,7 @@ public final class ClientPort: @unchecked Sendable {
     let subscribed: News
 
     init(
-        pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, reads: ReadQueue,
+        pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, reads: ReadQueue, envelopes: EnvelopeSignal,
         wake: @escaping @Sendable () -> Void,
         subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
@@ -73,6 +71,8 @@ public final class ClientPort: @unchecked Sendable {
         self.capacity = capacity
         self.copies = copies
         self.reads = reads
+        self.envelopes = envelopes
+        batchedBytes = pool.payloadBytes - 8
         self.wake = wake
         self.subscribed = subscribed
         self.onReplies = onReplies
@@ -90,133 +90,42 @@ public final class ClientPort: @unchecked Sendable {
         replies = ReplyRing(capacity: replyBytes)
     }
     deinit {
+        if let parked, parked.form == .piece { LargeCommand.release(from: pool.payload(parked.buffer)) }
+        var next: UInt64 = 0
+        while trm_spsc_try_pop(full, &next) {
+            if word(UInt32(next)).pointee & OpenWord.large != 0 {
+                LargeCommand.release(from: pool.payload(UInt32(next)))
+            }
+        }
         storage.deallocate()
         replies.deallocate()
     }
 
-    private func word(_ buffer: UInt32) -> UnsafeMutablePointer<UInt64> {
+    func word(_ buffer: UInt32) -> UnsafeMutablePointer<UInt64> {
         (pool.frame(buffer) - 128).assumingMemoryBound(to: UInt64.self)
     }
 
     // MARK: The client's side
 
-    /// Copies one command in. False when no buffer is free: that is back-pressure.
-    ///
-    /// The buffer is claimed before a byte is written. The reactor seals an open buffer without a word to its client, which may come
-    /// back when that buffer is long on its way, or another client's; its claim then fails (``OpenWord``), and it has touched nothing.
-    /// All changes of one word have one order, on every processor: either the seal came first and the claim fails, or the reactor
-    /// finds the claim and waits for its end, whose release shows it the bytes.
-    public func append(_ command: UnsafeRawBufferPointer) -> Bool {
-        while true {
-            guard let buffer = open ?? takeBuffer() else { return false }
-            let length = OpenWord.length(state)
-            let count = OpenWord.count(state)
-            var wasPacked = state & OpenWord.packed != 0
-            if count == 0 {
-                wasPacked = stride > 0
-                stride = PackedCommands.stride(command.count)
-            } else if command.count != stride {
-                stride = 0
-            }
-            let isPacked = wasPacked && stride > 0
-            let headers = wasPacked && !isPacked ? 4 * count : 0
-            let footprint = isPacked ? command.count : (command.count + 7) & ~3
-            guard length + headers + footprint <= pool.payloadBytes else {
-                close(buffer)
-                continue
-            }
-            guard claim(buffer) else { continue }
-            var target = pool.payload(buffer) + length
-            if isPacked {
-                target.copyMemory(from: command.baseAddress!, byteCount: command.count)
-                state |= OpenWord.packed
-            } else {
-                if headers > 0 {
-                    PackedCommands.unpack(pool.payload(buffer), count: count, stride: length / count)
-                    target += headers
-                    state &= ~OpenWord.packed
-                }
-                // The padding first: it lies in the last word, which the command may partly cover.
-                if footprint > 4 { target.storeBytes(of: 0, toByteOffset: footprint - 4, as: UInt32.self) }
-                target.storeBytes(of: UInt32(command.count).littleEndian, as: UInt32.self)
-                if let base = command.baseAddress { (target + 4).copyMemory(from: base, byteCount: command.count) }
-            }
-            state += OpenWord.commands(1, footprint: headers + footprint)
-            trm_store_release_u64(word(buffer), state)
-            // Of a buffer that it has seen the reactor knows when to take it; a full one is told of when it is closed.
-            if OpenWord.count(state) == 1 { announce() }
-            return true
-        }
-    }
+    /// Copies one command in that fits into a batch. False when no buffer is free: that is back-pressure.
+    public func append(_ command: UnsafeRawBufferPointer) -> Bool { filler.append(command, to: self) }
 
     /// Copies commands of one length in that lie one after another: as many as fit beside each other, with one claim for all of them.
     /// Returns how many; 0 when no buffer is free.
     public func append(_ commands: UnsafeRawBufferPointer, each length: Int) -> Int {
-        guard PackedCommands.stride(length) == length else {
-            return append(UnsafeRawBufferPointer(rebasing: commands[..<length])) ? 1 : 0
-        }
-        while true {
-            guard let buffer = open ?? takeBuffer() else { return 0 }
-            let used = OpenWord.length(state)
-            let isFirst = used == 0
-            guard isFirst || state & OpenWord.packed != 0 && stride == length else {
-                // What lies there has headers, or will need them.
-                return append(UnsafeRawBufferPointer(rebasing: commands[..<length])) ? 1 : 0
-            }
-            let count = min(commands.count, pool.payloadBytes - used) / length
-            guard count > 0 else {
-                close(buffer)
-                continue
-            }
-            guard claim(buffer) else { continue }
-            (pool.payload(buffer) + used).copyMemory(from: commands.baseAddress!, byteCount: count * length)
-            stride = length
-            state = (state | OpenWord.packed) + OpenWord.commands(count, footprint: count * length)
-            trm_store_release_u64(word(buffer), state)
-            if isFirst { announce() }
-            // A full buffer does not wait for the next command.
-            if pool.payloadBytes - OpenWord.length(state) < length { close(buffer) }
-            return count
-        }
+        filler.append(commands, each: length, to: self)
     }
 
-    /// Keeps the reactor from sealing the open buffer until its word is written again. False when the reactor has sealed it already: what was
-    /// to go into it goes into the next one.
-    private func claim(_ buffer: UInt32) -> Bool {
-        var expected = state
-        let isMine = trm_cas_u64(word(buffer), &expected, state | OpenWord.claimed)
-        if !isMine { open = nil }
-        return isMine
+    /// The same for one or more commands of any size that have an envelope. Their numbers count up.
+    func append(_ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope) -> Int {
+        filler.append(commands, each: length, envelope, to: self)
     }
-
-    private func takeBuffer() -> UInt32? {
-        for place in 0..<Self.buffers where trm_load_relaxed_u64(ready + place) != 0 {
-            let next = trm_exchange_u64(ready + place, 0)
-            guard next != 0 else { continue }
-            let buffer = UInt32(next) - 1
-            state = trm_load_acquire_u64(word(buffer))
-            uses += 1
-            trm_store_release_u64(current, uses << 32 | next)
-            open = buffer
-            return buffer
-        }
-        return nil
-    }
-
-    /// The buffer is full: hands it over, unless the reactor took it already.
-    private func close(_ buffer: UInt32) {
-        open = nil
-        var expected = state
-        guard trm_cas_u64(word(buffer), &expected, state | OpenWord.sealed) else { return }
-        var value = UInt64(buffer)
-        let pushed = trm_spsc_try_push(full, &value)
-        precondition(pushed, "more full buffers than were lent")
-        announce(closed: 1)
-    }
+    /// Whether the cluster version is known to have sessions, deadlines and large commands.
+    public var takesEnvelopes: Bool { envelopes.state == .taken }
 
     /// The client goes: what it has submitted is carried out all the same, its replies are nobody's.
     public func leave() {
-        if let buffer = open { close(buffer) }
+        filler.close(self)
         trm_store_release_u64(left, 1)
         wake()
     }
@@ -258,7 +167,7 @@ public final class ClientPort: @unchecked Sendable {
     /// Takes back the buffers of a client that is gone. Returns whether nothing of it is left to be done.
     func reclaim() -> Bool {
         takeBack(keeping: 0)
-        return lent == 0 && underWay == 0
+        return lent == 0 && underWay == 0 && parked == nil
     }
     /// Takes back empty buffers that the client has not begun, as long as it has more than so many.
     func takeBack(keeping kept: Int) {
@@ -294,6 +203,7 @@ public final class ClientPort: @unchecked Sendable {
     /// - Parameter isBusy: set where the client has long been writing into the open one, and so perhaps sleeps in the middle of it:
     ///   it is to be asked for again soon.
     func take(mustSeal: Bool, isBusy: inout Bool) -> Submission? {
+        if let submission = parked.take() { return submission }
         // Looked up before the full ones: whatever the client closed before it opened this one is then seen there, and goes first.
         let open = mustSeal ? openBuffer : nil
         var next: UInt64 = 0
@@ -335,10 +245,11 @@ public final class ClientPort: @unchecked Sendable {
     func look() -> Bool {
         let use = openUse
         seenUse = use
-        return use != 0 || trm_spsc_count(full) > 0
+        return use != 0 || trm_spsc_count(full) > 0 || parked != nil
     }
     /// Whether anything waits that no ``look()`` has seen.
     var hasNewWork: Bool {
+        guard parked == nil else { return false }
         if trm_spsc_count(full) > 0 { return true }
         let use = openUse
         return use != 0 && use != seenUse
@@ -362,8 +273,15 @@ public final class ClientPort: @unchecked Sendable {
     }
 
     private func submission(_ buffer: UInt32, _ word: UInt64) -> Submission {
-        Submission(
+        var submission = Submission(
             buffer: buffer, payloadBytes: OpenWord.length(word), count: OpenWord.count(word),
-            stride: OpenWord.stride(word))
+            stride: OpenWord.stride(word), form: word & OpenWord.large != 0 ? .piece : .plain)
+        submission.hasLocalDeadlines = word & OpenWord.localDeadlines != 0
+        if word & OpenWord.enveloped != 0 {
+            submission.form = .enveloped
+            submission.payloadBytes = RunWriter.close(
+                .init(start: pool.payload(buffer), count: pool.payloadBytes), commandBytes: submission.payloadBytes)
+        }
+        return submission
     }
 }

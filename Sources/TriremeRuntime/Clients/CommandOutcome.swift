@@ -30,6 +30,10 @@ public enum CommandOutcome {
         case clusterVersion
         /// The state machine answers no reads.
         case unreadable
+        /// It has a session or a deadline, or is larger than a batch, and the cluster version has none of that.
+        case noEnvelopes
+        /// It was ordered, and every replica has refused it.
+        case ruledOut(ReplyFault)
     }
 
     /// Why a command that may have been executed has no reply.
@@ -38,8 +42,17 @@ public enum CommandOutcome {
         case ended
         /// The replica goes on, but a snapshot skipped the command, or nothing was decided for too long.
         case unresolved
-        /// The command was executed, and the state machine's reply is of no use.
+        /// The command was executed, and its reply is of no use, or is not kept.
         case faulty(ReplyFault)
+    }
+
+    init(_ fault: ReplyFault) {
+        self =
+            switch fault {
+            case .unreadable: .refused(.unreadable)
+            case .miscounted, .tooLarge, .dropped: .unknown(.faulty(fault))
+            case .expired, .sessionEnded, .numberRetired, .tooManySessions, .malformed: .refused(.ruledOut(fault))
+            }
     }
 
     @inlinable public var reply: UnsafeRawBufferPointer? { if case .executed(let reply) = self { reply } else { nil } }

@@ -1,4 +1,5 @@
 // Replies that were made and are not given yet: their batches lie on too few members (PROTOCOL §5). The reactor's thread.
+import TriremeStateMachine
 
 /// One client's batches that wait for copies, in the order of their execution, with their replies.
 ///
@@ -9,7 +10,7 @@ struct HeldReplies {
         /// Its place in the own lane; 0: nothing has to be waited for but those before it.
         var sequence: UInt64
         var commands: Range<UInt64>
-        var place: OrderPlace
+        var place: OrderPosition
         var bytes: Int
         var isUnknown: Bool
     }
@@ -19,7 +20,7 @@ struct HeldReplies {
     var count: Int { batches.count }
 
     mutating func add(
-        _ sequence: UInt64, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPlace
+        _ sequence: UInt64, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
     ) {
         batches.append(
             Batch(sequence: sequence, commands: commands, place: place, bytes: replies.count, isUnknown: false))
@@ -32,7 +33,9 @@ struct HeldReplies {
 
     /// Hands out the batches up to a sequence of the own lane: their commands' numbers, and their replies, nil for an unknown outcome.
     /// - Returns: how many batches there were.
-    mutating func release(upTo sequence: UInt64, _ body: (Range<UInt64>, UnsafeRawBufferPointer?, OrderPlace) -> Void)
+    mutating func release(
+        upTo sequence: UInt64, _ body: (Range<UInt64>, UnsafeRawBufferPointer?, OrderPosition) -> Void
+    )
         -> Int
     {
         var released = 0

@@ -1,5 +1,6 @@
 // The client's end of a port: commands and reads go in with a tag, and each tag comes back once with its outcome. The library's `Client` and the
 // RESP front end are both built on it. The client's thread.
+import TriremeStateMachine
 
 /// The only user of its port. It allocates nothing and takes no lock after it is made.
 ///
@@ -31,8 +32,9 @@ public struct PortClient {
     @inlinable public var isFull: Bool { outstanding == tags.capacity }
     public var hasOutstandingCommands: Bool { tags.count > 0 }
 
-    /// Copies a command that fits into a batch. Returns why it was not taken; else its tag comes back with its outcome.
+    /// Copies a command. One that no batch holds travels in pieces. Returns why it was not taken; else its tag comes back with its outcome.
     public mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
+        guard command.count <= port.batchedBytes else { return submit(command, Envelope(), tag: tag) }
         if let refusal = port.refusal { return refusal }
         guard !isFull, port.append(command) else { return .overloaded }
         tags.append(tag, count: 1)
@@ -44,6 +46,7 @@ public struct PortClient {
     public mutating func submit(
         _ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
+        guard length <= port.batchedBytes else { return submit(commands, each: length, Envelope(), tag: tag) }
         if let refusal = port.refusal { return (0, refusal) }
         let wanted = min(commands.count / length, tags.capacity - outstanding)
         var taken = 0
@@ -57,7 +60,38 @@ public struct PortClient {
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
     }
 
-    /// Copies a read that is no larger than a command. Returns why it was not taken; else its tag comes back with its outcome.
+    /// The same for a command with a session or a deadline.
+    public mutating func submit(
+        _ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64
+    ) -> CommandOutcome.Refusal? {
+        if let refusal = refusalOfEnvelopes { return refusal }
+        guard !isFull, port.append(command, each: command.count, envelope) == 1 else { return .overloaded }
+        tags.append(tag, count: 1)
+        return nil
+    }
+
+    /// The same for commands of one length that share an envelope. Their numbers count up, as far as their session's window reaches.
+    public mutating func submit(
+        _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope, tag: UInt64
+    ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
+        if let refusal = refusalOfEnvelopes { return (0, refusal) }
+        let wanted = min(commands.count / length, tags.capacity - outstanding, envelope.room)
+        var (taken, envelope) = (0, envelope)
+        while taken < wanted {
+            let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
+            let count = port.append(rest, each: length, envelope)
+            guard count > 0 else { break }
+            tags.append(tag &+ UInt64(taken), count: count)
+            taken += count
+            if envelope.session != 0 { envelope.number += UInt64(count) }
+        }
+        return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
+    }
+    private var refusalOfEnvelopes: CommandOutcome.Refusal? {
+        port.refusal ?? (port.envelopes.state == .refused ? .noEnvelopes : nil)
+    }
+
+    /// Copies a read that fits into a batch. Returns why it was not taken; else its tag comes back with its outcome.
     ///
     /// A replica that refuses commands may still answer reads, so the reactor decides about each.
     public mutating func read(
@@ -77,7 +111,7 @@ public struct PortClient {
 
     /// Takes the outcomes that have arrived, and returns how many. `body` must not use this client. Only an executed one has a place.
     @inlinable @inline(__always)
-    public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome, OrderPlace) -> Void) -> Int {
+    public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome, OrderPosition) -> Void) -> Int {
         var reader = port.read(limit: hasGivenUp ? 0 : min(limit, outstanding))
         while let run = reader.next() {
             // Apart, so that the loop for replies to commands is compiled without the other cases.
@@ -92,7 +126,7 @@ public struct PortClient {
                 }
             } else {
                 let outcome = current(run.outcome)
-                tags.remove(from: run.first, count: run.count) { body($0, outcome, OrderPlace(slot: 0, index: 0)) }
+                tags.remove(from: run.first, count: run.count) { body($0, outcome, OrderPosition(slot: 0, index: 0)) }
             }
         }
         return port.finish(&reader)
@@ -104,7 +138,7 @@ public struct PortClient {
 
     /// As `poll`, but once the replica has ended, outstanding commands have an unknown outcome, and outstanding reads are refused.
     @discardableResult @inlinable @inline(__always)
-    public mutating func collect(limit: Int = .max, _ body: (UInt64, CommandOutcome, OrderPlace) -> Void) -> Int {
+    public mutating func collect(limit: Int = .max, _ body: (UInt64, CommandOutcome, OrderPosition) -> Void) -> Int {
         // Asked first, since the last replies come before the end.
         let hasEnded = port.isClosed
         let wanted = max(0, min(limit, outstanding))
@@ -114,7 +148,7 @@ public struct PortClient {
         for _ in count..<wanted {
             let isRead = readTags.count > 0
             let tag = isRead ? readTags.removeFirst() : tags.removeFirst()
-            body(tag, isRead ? .refused(.ended) : .unknown(.ended), OrderPlace(slot: 0, index: 0))
+            body(tag, isRead ? .refused(.ended) : .unknown(.ended), OrderPosition(slot: 0, index: 0))
         }
         return wanted
     }

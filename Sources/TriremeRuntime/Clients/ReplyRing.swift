@@ -12,29 +12,42 @@ import TriremeStateMachine
 /// the one that was answered last, unless a `jump` before it names another. So outcomes may come in any order.
 @usableFromInline struct ReplyRing {
     @inlinable static var firstReadNumber: UInt64 { 1 << 63 }
-    // These stand instead of a length, as do the values of `ReplyFault`, which are just above `empty` and stand alone.
+    // These stand instead of a length, as do the values of `ReplyFault`, which are between `empty` and `position` and stand alone.
     /// So many empty replies in a row: their number follows.
-    static let empty: UInt32 = .max - 8
+    static let empty: UInt32 = .max - 31
+    /// The ``OrderPosition`` of the command that the next entry answers follows: a retry has that of its first copy.
+    static let position: UInt32 = .max - 4
     /// The reply's address and footprint follow.
     fileprivate static let large: UInt32 = .max - 3
-    /// The number and the ``OrderPlace`` of the command that the next entry answers follow.
+    /// The number and the ``OrderPosition`` of the command that the next entry answers follow.
     fileprivate static let jump: UInt32 = .max - 2
     /// So many commands in a row have no reply: their count and their ``CommandOutcome`` follow.
     fileprivate static let failed: UInt32 = .max - 1
     fileprivate static let wrap: UInt32 = .max
     fileprivate static let largeFootprint = 20
     fileprivate static let jumpFootprint = 24
+    fileprivate static let positionFootprint = 16
     fileprivate static var failedFootprint: Int { 8 + MemoryLayout<CommandOutcome>.stride }
 
     static func footprint(_ length: UInt32) -> Int {
         if length < empty { return (Int(length) + 7) & ~3 }
-        return length == empty ? 8 : length == failed ? failedFootprint : length == jump ? jumpFootprint : 4
+        return switch length {
+        case empty: 8
+        case failed: failedFootprint
+        case jump: jumpFootprint
+        case position: positionFootprint
+        default: 4
+        }
     }
 
     /// Lends the entry that says which command is answered next.
-    static func withJump(to number: UInt64, at place: OrderPlace, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void)
-    {
+    static func withJump(
+        to number: UInt64, at place: OrderPosition, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void
+    ) {
         withUnsafeBytes(of: (jump, place.index, number, place.slot)) { body($0.baseAddress!, jumpFootprint) }
+    }
+    static func withPosition(_ place: OrderPosition, _ body: (UnsafeRawBufferPointer) -> Void) {
+        withUnsafeBytes(of: (position, place.index, place.slot), body)
     }
     /// Lends the entry for commands without a reply. The ring never leaves the process, so the outcome is stored as it is.
     static func withFailure(_ outcome: CommandOutcome, count: Int, _ body: (UnsafeRawPointer, _ footprint: Int) -> Void)
@@ -94,8 +107,11 @@ import TriremeStateMachine
         }
         (base + Int(position & (capacity - 1))).copyMemory(from: entry, byteCount: footprint)
         written.pointee = position + UInt64(footprint)
-        // A jump is published with the entry after it, so a ring that is not empty always has an outcome.
-        if entry.loadUnaligned(as: UInt32.self) != Self.jump { trm_store_release_u64(tail, written.pointee) }
+        // A jump or a position is published with the entry after it, so a ring that is not empty always has an outcome.
+        let mark = entry.loadUnaligned(as: UInt32.self)
+        if mark != Self.jump, mark != Self.position || footprint > Self.positionFootprint {
+            trm_store_release_u64(tail, written.pointee)
+        }
         return true
     }
 
@@ -164,8 +180,8 @@ public struct ReplyReader {
     }
 
     /// The place of a command of the last run, if that was executed.
-    @inlinable public func place(of number: UInt64) -> OrderPlace {
-        OrderPlace(slot: slot, index: UInt32(clamping: number &+ indexOffset))
+    @inlinable public func place(of number: UInt64) -> OrderPosition {
+        OrderPosition(slot: slot, index: UInt32(clamping: number &+ indexOffset))
     }
 
     /// A reply's memory is valid until the next call.
@@ -219,10 +235,15 @@ public struct ReplyReader {
             indexOffset = UInt64(entry.load(fromByteOffset: 4, as: UInt32.self)) &- number
             position += UInt64(ReplyRing.jumpFootprint)
             return next()
+        case ReplyRing.position:
+            slot = entry.loadUnaligned(fromByteOffset: 8, as: UInt64.self)
+            indexOffset = UInt64(entry.load(fromByteOffset: 4, as: UInt32.self)) &- number
+            position += UInt64(ReplyRing.positionFootprint)
+            return next()
         default:
             guard let fault = ReplyFault(rawValue: mark) else { preconditionFailure("an entry of no known kind") }
             position += 4
-            return take(fault == .unreadable ? .refused(.unreadable) : .unknown(.faulty(fault)))
+            return take(CommandOutcome(fault))
         }
     }
 

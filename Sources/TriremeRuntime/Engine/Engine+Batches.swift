@@ -30,6 +30,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         turnState.sealIsBlocked = false
         turnState.hasMoreToSeal = false
         tellFullDisk()
+        gateway.tell(EnvelopeSupport(core: core, hearsQuorum: hearsQuorum), now: now)
+        // The agreed time may have run slower than this host's clock.
+        if execution.timers.dueAt <= now { reviewTimers() }
         for _ in 0..<sealsPerTurn {
             if paceHolds { snapshots.pace.writes.hadToWait(now: now) }
             guard maySeal else { return }
@@ -45,11 +48,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         turnState.hasMoreToSeal = maySeal
     }
 
-    var wantsEmptyBatch: Bool { reads.wantsBatch && own.maySealEmpty }
+    var wantsEmptyBatch: Bool { (reads.wantsBatch || execution.timers.dueAt <= now) && own.maySealEmpty }
     private mutating func sealEmptyBatch() {
         guard let buffer = pool.take(.own) else { return }
         pool.hold(buffer, .filling)
         gateway.sealedEmptyBatch()
+        if execution.timers.dueAt <= now { execution.timers.noteSealed(now: now) }
         seal(Submission(buffer: buffer, payloadBytes: 0, count: 0, stride: 0))
     }
 
@@ -84,7 +88,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private mutating func seal(_ submission: Submission) {
         reads.admit(sealed: own.sealed, now: now)
-        reads.noteSealed(isEmpty: submission.count == 0)
+        reads.noteSealed(isEmpty: submission.isEmpty)
         let batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)
         core.note(.sent(sequence: batch.sequence))
         tally.counters.ownBatches += 1

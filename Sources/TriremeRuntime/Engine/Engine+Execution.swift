@@ -35,6 +35,7 @@ struct Execution {
     var handed = HandedBatches()
     /// What is executed as these say.
     var followed = Versions.first
+    var timers = TimerPrompt()
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
@@ -85,7 +86,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return false
         }
         execution.followed = versions
-        application.use(version: versions.machine)
+        application.use(versions)
         reads.noteLevel(versions.level)
         return true
     }
@@ -124,10 +125,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard batches.isStillWhole(cell.pointee.batch, in: buffer, tally: &tally) else { return false }
         let isOwn = execution.cursor.lane == settings.core.me && execution.cursor.generation == settings.generation
         if isOwn, reads.isActive, !serveReads(before: execution.cursor.next) { return false }
-        // An empty batch only has a slot decided.
         let isDone =
-            cell.pointee.batch.count == 0
-            || application.execute(
+            cell.pointee.batch.isEmpty
+            ? application.executeEmpty(
+                cell.pointee.batch, slot: execution.cursor.slot, timestamp: execution.cursor.timestamp)
+            : application.execute(
                 cell.pointee.batch, payload: pool.payload(buffer), slot: execution.cursor.slot,
                 timestamp: execution.cursor.timestamp,
                 isOwn: isOwn)
@@ -146,6 +148,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             cell, buffer, slot: execution.cursor.slot, isDurable: log.device.isDurable, core: &core, network: &network)
         execution.cursor.next += 1
         return true
+    }
+
+    /// Works out when an empty batch is needed for the next timer.
+    mutating func reviewTimers() {
+        let timer = application.nextTimer
+        guard timer < .max, !states.isRefusing, let time = core.clock.time else { return execution.timers.rest() }
+        execution.timers.review(
+            timer: timer, agreedTime: max(time, core.executor.cut.timestamp),
+            deputy: core.sequencer == settings.core.me ? nil : (turnState.executedAt, core.decisionRoundTrip), now: now)
     }
 
     /// Has the reads run whose time has come. Returns whether the own batch that execution has reached, if any, may follow them now.

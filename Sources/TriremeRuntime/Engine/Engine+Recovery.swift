@@ -146,6 +146,11 @@ public struct RecoveredState: ~Copyable {
 }
 
 extension Application {
+    func use(_ versions: Versions) {
+        use(level: versions.level)
+        use(version: versions.machine)
+    }
+
     /// Replaces the state by a snapshot, whose pieces `read` gives in their order.
     ///
     /// - Returns: a warning for the log, if there is one.
@@ -161,7 +166,7 @@ extension Application {
                     .stateMachine, "the snapshot of slot \(snapshot.slot) could not be restored: \(error)")
             }
         }
-        use(version: snapshot.cut.versions.machine)
+        use(snapshot.cut.versions)
         try taken { try beginRestore() }
         try read { (piece, isLast) throws(StorageError) in
             try taken { try restore(piece, isLast: isLast) }

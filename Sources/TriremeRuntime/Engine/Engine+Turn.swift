@@ -82,6 +82,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             serveReads()
             stages.end(.execute, work: 0)
         }
+        reviewTimers()
         timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
         gateway.turnEnded()
@@ -191,6 +192,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if let since = gateway.pendingSince, maySeal, !turnState.sealIsBlocked {
             due = min(due, sealDueAt(pendingSince: since))
         }
+        if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
         return min(due, repair.dueAt(width: core.membership.width))
     }

@@ -16,17 +16,3 @@ public protocol AnswerSink: AnyObject {
     ///   - expiresAt: the earliest agreed time at which one of the answers changes without a command; `UInt64.max` for never.
     func answered(replies: UnsafeRawBufferPointer, expiresAt: UInt64)
 }
-
-/// A command's place in the order: its slot, and how many commands of that slot were executed before it.
-public struct OrderPlace: Equatable, Sendable {
-    public var slot: UInt64
-    public var index: UInt32
-
-    @inlinable public init(slot: UInt64, index: UInt32) {
-        self.slot = slot
-        self.index = index
-    }
-    /// The place of a read: after all commands of a slot.
-    public static func end(of slot: UInt64) -> OrderPlace { OrderPlace(slot: slot, index: .max) }
-    public static var none: OrderPlace { OrderPlace(slot: 0, index: 0) }
-}

@@ -115,8 +115,8 @@ final class Reads: AnswerSink {
     }
     /// A batch was sealed that all waiting reads precede.
     func noteSealed(isEmpty: Bool) {
+        if isEmpty, wantsBatch { tally.emptyBatches += 1 }
         wantsBatch = false
-        if isEmpty { tally.emptyBatches += 1 }
     }
     /// A snapshot has executed the own batches up to this one.
     func noteSkipped(through batch: UInt64) { rules.skippedBatch = batch }

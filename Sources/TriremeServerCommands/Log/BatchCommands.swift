@@ -2,6 +2,7 @@
 import ArgumentParser
 import Trireme
 import TriremeCore
+import TriremeRuntime
 import TriremeStorage
 import TriremeTerminal
 
@@ -32,21 +33,54 @@ enum BatchCommands {
     /// Each command with its number and length, and all its bytes: in hexadecimal digits, and beside them as ASCII.
     static func lines(of record: InspectedRecord, isJSON: Bool) -> [String] {
         let content = record.header.content
-        guard record.isWhole, content.stride == 0 || Int(content.stride) * Int(content.count) == record.payload.count
-        else { return [] }
+        guard record.isWhole, content.isConsistent else { return [] }
+        guard content.form != .piece else { return lines(ofPiece: record.payload, isJSON: isJSON) }
+        var (payload, envelopes) = (record.payload, [Envelope]())
+        if content.form == .enveloped {
+            guard var table = RunTable(payload) else { return [] }
+            payload = table.commands
+            while var run = table.next(), envelopes.count < content.count {
+                for _ in 0..<run.count {
+                    envelopes.append(run.envelope)
+                    run.envelope.number += 1
+                }
+            }
+        }
+        guard content.commandStride == 0 || content.commandStride * Int(content.count) == payload.count else {
+            return []
+        }
         let batch = CommandBatch(
-            payload: record.payload, count: Int(content.count), stride: Int(content.stride), slot: 0, timestamp: 0,
+            payload: payload, count: Int(content.count), stride: content.commandStride, slot: 0, timestamp: 0,
             isOwn: false)
         var all: [[UInt8]] = []
         var commands = batch.commands
         while let command = commands.next() { all.append(command.withUnsafeBytes { Array($0) }) }
         return all.enumerated().flatMap { number, bytes -> [String] in
-            guard !isJSON else {
-                return [JSON.members(["command": .integer(number), "hex": .string(hex(bytes[...]).joined())]).line]
-            }
-            return ["  command \(number), \(bytes.count) bytes"]
-                + stride(from: 0, to: bytes.count, by: rowBytes).map { row(bytes[$0...].prefix(rowBytes)) }
+            let facts = number < envelopes.count ? facts(of: envelopes[number]) : []
+            let title = "command \(number), \(bytes.count) bytes" + facts.map { ", \($0.name) \($0.value)" }.joined()
+            return lines(bytes, title: title, facts: [("command", UInt64(number))] + facts, isJSON: isJSON)
         }
+    }
+    private static func facts(of envelope: Envelope) -> [(name: String, value: UInt64)] {
+        let number = envelope.isControl ? [("control", 1)] : envelope.session == 0 ? [] : [("number", envelope.number)]
+        return [("session", envelope.session), ("deadline", envelope.deadline)].filter { $0.1 != 0 } + number
+    }
+    private static func lines(ofPiece payload: UnsafeRawBufferPointer, isJSON: Bool) -> [String] {
+        let (total, offset) = payload.loadUnaligned(as: (UInt32, UInt32).self)
+        let bytes = Array(payload[BatchForm.pieceHeaderBytes...])
+        return lines(
+            bytes, title: "piece of a large command, \(bytes.count) bytes at offset \(offset) of \(total)",
+            facts: [("offset", UInt64(offset)), ("totalBytes", UInt64(total))], isJSON: isJSON)
+    }
+    private static func lines(_ bytes: [UInt8], title: String, facts: [(name: String, value: UInt64)], isJSON: Bool)
+        -> [String]
+    {
+        guard !isJSON else {
+            let members = facts.map { JSON.Member(name: $0.name, value: .unsigned($0.value)) }
+            return [JSON.object(members + [.init(name: "hex", value: .string(hex(bytes[...]).joined()))]).line]
+        }
+        return ["  " + title]
+            + stride(from: 0, to: bytes.count, by: rowBytes).map { row(bytes[$0...].prefix(rowBytes)) }
     }
 
     private static func hex(_ bytes: ArraySlice<UInt8>) -> [String] {

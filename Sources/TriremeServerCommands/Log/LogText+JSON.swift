@@ -130,7 +130,8 @@ extension LogText {
                 .init(name: "generation", value: json(header.content.generation)),
                 .init(name: "sequence", value: .unsigned(header.content.sequence)),
                 .init(name: "commands", value: .integer(Int(header.content.count))),
-                .init(name: "commandBytes", value: .integer(Int(header.content.stride))),
+                .init(name: "commandBytes", value: .integer(header.content.commandStride)),
+                .init(name: "form", value: header.content.form.map { .string("\($0)") } ?? .null),
                 .init(name: "digest", value: .string(Format.hex(header.content.digest))),
             ]
         } else if header.kind == .items {

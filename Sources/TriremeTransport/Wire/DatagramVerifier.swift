@@ -94,8 +94,7 @@ public struct DatagramVerifier: Sendable {
     }
 
     private func isSound(_ batch: BatchDescriptor) -> Bool {
-        isLane(batch.lane) && batch.sequence > 0
-            && (batch.stride == 0 || UInt64(batch.count) * UInt64(batch.stride) == UInt64(batch.payloadBytes))
+        isLane(batch.lane) && batch.sequence > 0 && batch.isConsistent
     }
 
     private func isSound(_ fragment: FragmentHeader) -> Bool {

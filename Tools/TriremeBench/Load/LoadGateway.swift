@@ -1,6 +1,7 @@
 // The load generator: a gateway that makes its own commands. The reactor's thread; nothing is allocated after start.
 import CTrireme
 import TriremeRuntime
+import TriremeStateMachine
 
 /// How one replica's clients behave.
 package struct LoadPlan: Sendable {
@@ -204,7 +205,7 @@ package final class LoadGateway: Gateway, ReplySink {
     /// Nobody here saw when they were executed: they are not measured.
     package func skipped(batches: Int) { executedBatches &+= batches }
 
-    package func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
+    package func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {
         precondition(executedBatches != sealedBatches, "an own batch was executed that was never sealed")
         let batch = sent[executedBatches & (Self.ring - 1)]
         precondition(batch.count == count, "a batch came back with another number of commands")

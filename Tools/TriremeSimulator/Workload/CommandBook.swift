@@ -1,6 +1,7 @@
 // Every command of a run: who submitted it, whether it was executed, whether its client was answered.
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 package final class CommandBook {
     struct Command {
@@ -164,7 +165,7 @@ package final class CommandBook {
             Reply(command: id, time: clock?.now ?? 0, output: reply.output, slot: reply.slot, number: reply.number))
     }
     /// A position is a slot, and how many commands of that slot came before. So no two commands have the same.
-    func check(_ place: OrderPlace, of id: Int, by replica: ReplicaID, referee: Referee) {
+    func check(_ place: OrderPosition, of id: Int, by replica: ReplicaID, referee: Referee) {
         let number = commands[id].number ?? -1
         let first = number - Int(place.index)
         referee.demand(
@@ -184,7 +185,7 @@ package final class CommandBook {
 
     /// For tests of the checkers: one client was told something else; the first command was submitted after all was answered.
     package func forge() { replies[replies.count / 2].output &+= 1 }
-    package func pretend(_ place: OrderPlace, of id: Int, referee: Referee) {
+    package func pretend(_ place: OrderPosition, of id: Int, referee: Referee) {
         check(place, of: id, by: commands[id].origin, referee: referee)
     }
     package func pretendLate() { commands[0].submittedAt = (replies.last?.time ?? 0) + 1 }

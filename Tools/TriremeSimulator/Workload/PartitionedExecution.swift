@@ -82,12 +82,12 @@ package final class PartitionedExecution: Application {
     private final class Replies: ReplySink {
         struct Batch: Equatable {
             var replies: [UInt8]
-            var place: OrderPlace
+            var place: OrderPosition
         }
         var batches: [Batch] = []
         var skippedBatches = 0
         var wantsReplies: Bool { true }
-        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPlace) {
+        func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {
             batches.append(Batch(replies: Array(replies), place: place))
         }
         func skipped(batches: Int) { skippedBatches += batches }

@@ -1,6 +1,7 @@
 // The state machine of a simulated replica: a hash chained over all that it executes, checked at every step.
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 package final class RecordingApplication: Application {
     package let replica: ReplicaID
@@ -19,9 +20,9 @@ package final class RecordingApplication: Application {
     private var executedCommands = 0
     private var outputs: [UInt64] = []
     /// The place of the next command, if that is in the same slot as the last.
-    private var nextPlace = OrderPlace.none
+    private var nextPlace = OrderPosition.none
     /// The place of the last batch's first command.
-    private(set) var place = OrderPlace.none
+    private(set) var place = OrderPosition.none
     private var isRestoring = false
     /// The reads that were answered since ``takeAnsweredReads()``.
     private var answeredReads: [Int] = []
@@ -57,8 +58,8 @@ package final class RecordingApplication: Application {
     ) {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
         referee.demand(batch.count > 0, "replica \(replica) hands empty batch \(batch.name) to its state machine")
-        place = OrderPlace(slot: slot, index: slot == nextPlace.slot ? nextPlace.index : 0)
-        nextPlace = OrderPlace(slot: slot, index: place.index + batch.count)
+        place = OrderPosition(slot: slot, index: slot == nextPlace.slot ? nextPlace.index : 0)
+        nextPlace = OrderPosition(slot: slot, index: place.index + batch.count)
         chain = mixed(chain, hashed(bytes, seed: batch.digest))
         chain = mixed(chain, slot &* 31 &+ timestamp)
         // What a later version does differently.

@@ -2,6 +2,7 @@
 // The simulator's thread, between two turns of the replica.
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 final class SimulatedClient {
     /// A tag is a number in the ``CommandBook``, or with this bit one in the ``ReadBook``.
@@ -94,7 +95,7 @@ final class SimulatedClient {
             }
         }
     }
-    private func take(_ outcome: CommandOutcome, at place: OrderPlace, ofRead id: Int) {
+    private func take(_ outcome: CommandOutcome, at place: OrderPosition, ofRead id: Int) {
         var seen: Int?
         switch outcome {
         case .executed(let bytes):
@@ -109,7 +110,7 @@ final class SimulatedClient {
         }
         order.finished(read: id, seen: seen) { book.commands[$0].number }
     }
-    private func take(_ outcome: CommandOutcome, at place: OrderPlace, ofCommand id: Int) {
+    private func take(_ outcome: CommandOutcome, at place: OrderPosition, ofCommand id: Int) {
         switch outcome {
         case .executed(let bytes):
             guard let reply = CommandReply(bytes), ledger.items.indices.contains(reply.item) else {

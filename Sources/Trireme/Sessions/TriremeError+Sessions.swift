@@ -1,0 +1,58 @@
+// What a service is told about sessions, deadlines and large commands.
+import TriremeCore
+
+extension TriremeError {
+    /// The cause of an `outcomeUnknown` that a retry would only repeat.
+    struct UselessReply: Error {}
+
+    /// Whether another attempt, here or at another replica, may have another outcome.
+    var isWorthRetrying: Bool {
+        if code == .outcomeUnknown { return !(cause is UselessReply) }
+        // A cluster that has a session has the version for it. This replica does not know that yet.
+        return [.unavailable, .stopped, .diskFull, .damagedLog, .unsupportedVersion].contains(code)
+    }
+
+    static let expired = TriremeError(.expired, "the command was not ordered by its deadline: it was not executed")
+    static let sessionEnded = TriremeError(
+        .sessionEnded, "the session is closed or has expired, so nothing more of it is executed: open a new one")
+    static let tooManySessions = TriremeError(
+        .tooManySessions,
+        "as many sessions are open as Configuration.sessions.maximum allows: close some, wait until idle ones expire, or raise it"
+    )
+    static let replyDropped = TriremeError(
+        .replyDropped,
+        "the command was executed before, and its reply was too large to keep: read the state, and raise Configuration.sessions.replyBytes "
+            + "or keptMebibytes")
+    static let numberRetired = TriremeError(
+        .numberRetired,
+        "the command's number is below an oldestUnanswered that its session has sent, so its outcome is forgotten: give a new command a new number"
+    )
+    static let malformedEnvelope = TriremeError(
+        .internal, "the command was not executed, since its envelope or its pieces were malformed: report this")
+    static let sessionWindowIsFull = TriremeError(
+        .overloaded,
+        "the session's oldest request is \(Limits.sessionWindow) commands back: release prepared requests once they have their outcome"
+    )
+
+    private static let upgrade =
+        "cluster version \(Versions.envelopeLevel): run this release on every member, without the setting \"level\""
+    static let noEnvelopes = TriremeError(
+        .unsupportedVersion, "sessions, deadlines and commands that are larger than a batch need \(upgrade)")
+    static func needsPieces(bytes: Int, batchedBytes: Int) -> TriremeError {
+        TriremeError(
+            .commandTooLarge,
+            "a command of \(bytes) bytes was submitted; one batch holds at most \(batchedBytes), and larger commands need \(upgrade)"
+        )
+    }
+
+    static func foreignSession(_ session: SessionID, here: ClusterID) -> TriremeError {
+        TriremeError(
+            .wrongCluster,
+            "the session is of cluster \(session.cluster), and this is cluster \(here): open a new session here")
+    }
+    static func earlierCopyUnknown(_ cause: TriremeError) -> TriremeError {
+        TriremeError(
+            .outcomeUnknown,
+            "an earlier copy of the command may have been executed, and the retry has failed: \(cause)", cause: cause)
+    }
+}

@@ -1,0 +1,236 @@
+// The replies that sessions keep for retries (PROTOCOL §16). Replicated state. The reactor's thread.
+import Glibc
+import TriremeCore
+import TriremeRuntime
+import TriremeStateMachine
+
+/// Bytes that the reply or the ``ReplyFault`` at an offset takes.
+@inline(__always)
+func replyFootprint(_ replies: UnsafeRawPointer, at offset: Int) -> Int {
+    let length = replies.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
+    return length >= ReplyFault.lowestRawValue ? CommandLayout.headerBytes : commandFootprint(Int(length))
+}
+
+/// Changes when a batch has finished, in the order of the batches ◆. So every replica keeps and drops the same replies.
+final class KeptReplies {
+    /// The replies to numbers in a row follow it, laid out as a ``ReplyWriter`` does.
+    private struct Record {
+        static var bytes: Int { MemoryLayout<Record>.size }
+        var number: UInt64
+        var slot: UInt64
+        var index: UInt32
+        var count: UInt32
+        var replyBytes: UInt32
+
+        var end: UInt64 { number &+ UInt64(count) }
+        var footprint: Int { Self.bytes &+ Int(replyBytes) }
+    }
+    /// One session's records, oldest first.
+    private struct Queue {
+        var memory: UnsafeMutableRawPointer?
+        var capacity = 0
+        var head = 0
+        var tail = 0
+        /// Where the last search ended. Retries come in the order of their first copies, so the next one begins there.
+        var found = 0
+
+        var byteCount: Int { tail &- head }
+        func record(at offset: Int) -> Record {
+            memory.unsafelyUnwrapped.loadUnaligned(fromByteOffset: offset, as: Record.self)
+        }
+        /// Moves the records to the start of so much memory.
+        @inline(never) mutating func resize(to bytes: Int) {
+            let target = bytes == capacity ? memory : malloc(bytes)
+            if let memory { memmove(target!, memory + head, byteCount) }
+            if target != memory { free(memory) }
+            self = Queue(memory: target, capacity: bytes, tail: byteCount)
+        }
+    }
+    private static let smallQueueBytes = 1_024
+
+    /// By the places of their sessions.
+    @exclusivity(unchecked) private var queues = UnsafeMutableBufferPointer<Queue>(start: nil, count: 0)
+    @exclusivity(unchecked) private var limits = SessionLimits(sessions: 0, replyBytes: 0, keptBytes: 0)
+    @exclusivity(unchecked) private(set) var byteCount = 0
+
+    init() {}
+    deinit {
+        for queue in queues { free(queue.memory) }
+        queues.deallocate()
+    }
+
+    func open(_ session: UInt64, _ limits: SessionLimits) {
+        self.limits = limits
+        makeRoom(for: SessionTable.place(of: session) + 1)
+    }
+    private func makeRoom(for places: Int) {
+        guard places > queues.count else { return }
+        let more = UnsafeMutableBufferPointer<Queue>.allocate(capacity: max(places, 2 * queues.count))
+        more[more.moveInitialize(fromContentsOf: queues)...].initialize(repeating: Queue())
+        queues.deallocate()
+        queues = more
+    }
+    @inline(__always)
+    private func queue(of session: UInt64) -> UnsafeMutablePointer<Queue> {
+        let place = SessionTable.place(of: session)
+        precondition(place < queues.count, "replies belong to a session that was never opened")
+        return queues.baseAddress.unsafelyUnwrapped + place
+    }
+    func end(_ session: UInt64) {
+        let queue = queue(of: session)
+        byteCount -= queue.pointee.byteCount
+        free(queue.pointee.memory)
+        queue.pointee = Queue()
+    }
+
+    /// Forgets the oldest records, as long as all their numbers are below the session's floor.
+    @inline(__always)
+    func release(_ session: UInt64, below floor: UInt64) {
+        let queue = queue(of: session)
+        while queue.pointee.head < queue.pointee.tail {
+            let record = queue.pointee.record(at: queue.pointee.head)
+            guard record.end <= floor else { break }
+            queue.pointee.head &+= record.footprint
+            byteCount &-= record.footprint
+        }
+        if queue.pointee.byteCount == 0 { (queue.pointee.head, queue.pointee.tail, queue.pointee.found) = (0, 0, 0) }
+        if queue.pointee.capacity > Self.smallQueueBytes, queue.pointee.byteCount < queue.pointee.capacity / 16 {
+            queue.pointee.resize(to: max(Self.smallQueueBytes, 4 * queue.pointee.byteCount))
+        }
+    }
+
+    /// Keeps the replies to numbers in a row, as far as the limits let it ◆.
+    ///
+    /// - Parameter position: that of the first.
+    /// - Returns: the bytes that the replies take at `replies`, and how many of them are dropped.
+    @inline(__always)
+    func keep(
+        _ replies: UnsafeRawPointer, to numbers: Range<UInt64>, of session: UInt64, at position: OrderPosition
+    ) -> (bytes: Int, dropped: Int) {
+        let queue = queue(of: session)
+        var (offset, dropped, number) = (0, 0, numbers.lowerBound)
+        while number < numbers.upperBound {
+            let (start, first) = (offset, number)
+            let room =
+                min(limits.keptBytes &- byteCount, limits.keptBytes / 4 &- queue.pointee.byteCount) &- Record.bytes
+            while number < numbers.upperBound {
+                let footprint = replyFootprint(replies, at: offset)
+                let length = replies.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
+                guard length <= limits.replyBytes || length >= ReplyFault.lowestRawValue,
+                    offset &+ footprint &- start <= room
+                else { break }
+                offset &+= footprint
+                number &+= 1
+            }
+            guard number > first else {
+                offset &+= replyFootprint(replies, at: offset)
+                (number, dropped) = (number &+ 1, dropped &+ 1)
+                continue
+            }
+            let record = Record(
+                number: first, slot: position.slot,
+                index: position.index &+ UInt32(truncatingIfNeeded: first &- numbers.lowerBound),
+                count: UInt32(truncatingIfNeeded: number &- first), replyBytes: UInt32(offset &- start))
+            append(record, replies + start, to: queue)
+        }
+        return (offset, dropped)
+    }
+    @inline(__always)
+    private func append(_ record: Record, _ replies: UnsafeRawPointer, to queue: UnsafeMutablePointer<Queue>) {
+        let needed = queue.pointee.byteCount &+ record.footprint
+        if queue.pointee.tail &+ record.footprint > queue.pointee.capacity {
+            queue.pointee.resize(to: max(queue.pointee.capacity, 2 * needed))
+        }
+        let target = queue.pointee.memory.unsafelyUnwrapped + queue.pointee.tail
+        target.storeBytes(of: record, as: Record.self)
+        (target + Record.bytes).copyMemory(from: replies, byteCount: Int(record.replyBytes))
+        queue.pointee.tail &+= record.footprint
+        byteCount &+= record.footprint
+    }
+
+    /// Gives the replies and positions of executed numbers again.
+    func repeatReplies(to numbers: Range<UInt64>, of session: UInt64, into output: inout ComposedReplies) {
+        let queue = queue(of: session)
+        var number = numbers.lowerBound
+        while number < numbers.upperBound {
+            let (place, nextKept) = search(queue, for: number)
+            guard let place else {
+                let end = min(nextKept, numbers.upperBound)
+                output.append(.dropped, count: Int(end - number))
+                number = end
+                continue
+            }
+            let record = queue.pointee.record(at: place)
+            let replies = UnsafeRawPointer(queue.pointee.memory! + place + Record.bytes)
+            let last = min(record.end, numbers.upperBound)
+            var start = 0
+            for _ in record.number..<number { start += replyFootprint(replies, at: start) }
+            var end = start
+            for _ in number..<last { end += replyFootprint(replies, at: end) }
+            output.append(
+                UnsafeRawBufferPointer(start: replies + start, count: end - start),
+                at: OrderPosition(slot: record.slot, index: record.index &+ UInt32(number - record.number)))
+            number = last
+        }
+    }
+    /// Returns the offset of the record with this number; or, if there is none, the lowest higher number that is kept.
+    private func search(_ queue: UnsafeMutablePointer<Queue>, for number: UInt64) -> (place: Int?, nextKept: UInt64) {
+        let middle = max(queue.pointee.found, queue.pointee.head)
+        var nextKept = UInt64.max
+        for (start, end) in [(middle, queue.pointee.tail), (queue.pointee.head, middle)] {
+            var offset = start
+            while offset < end {
+                let record = queue.pointee.record(at: offset)
+                if record.number <= number, number < record.end {
+                    queue.pointee.found = offset
+                    return (offset, number)
+                }
+                if record.number > number { nextKept = min(nextKept, record.number) }
+                offset += record.footprint
+            }
+        }
+        return (nil, nextKept)
+    }
+
+    // MARK: Snapshots (docs/DISK_FORMAT.md)
+
+    func write(to writer: inout SnapshotWriter) throws(SnapshotError) {
+        try writer.write(UInt64(limits.replyBytes))
+        try writer.write(UInt64(limits.keptBytes))
+        try writer.write(UInt64(queues.count { $0.byteCount > 0 }))
+        try writer.reserve(byteCount)
+        for (place, queue) in queues.enumerated() where queue.byteCount > 0 {
+            try writer.write(UInt32(place))
+            try writer.write(UInt64(queue.byteCount))
+            try writer.write(UnsafeRawBufferPointer(start: queue.memory! + queue.head, count: queue.byteCount))
+        }
+    }
+
+    /// - Parameter places: how many the table of sessions has.
+    init(from reader: inout SnapshotReader, places: Int) throws(SnapshotError) {
+        limits.replyBytes = Int(clamping: try reader.read(UInt64.self))
+        limits.keptBytes = Int(clamping: try reader.read(UInt64.self))
+        makeRoom(for: places)
+        for _ in 0..<(try reader.read(UInt64.self)) {
+            let place = Int(try reader.read(UInt32.self))
+            let records = try reader.readBytes()
+            guard place < places, records.withUnsafeBytes({ restore($0, to: queues.baseAddress! + place) }) else {
+                throw .malformed("the replies that are kept at place \(place) of \(places) are not whole")
+            }
+        }
+    }
+    private func restore(_ records: UnsafeRawBufferPointer, to queue: UnsafeMutablePointer<Queue>) -> Bool {
+        var offset = 0
+        while offset + Record.bytes <= records.count {
+            let record = records.loadUnaligned(fromByteOffset: offset, as: Record.self)
+            let replies = records.baseAddress! + offset + Record.bytes
+            guard offset + record.footprint <= records.count else { return false }
+            var (end, count): (Int, UInt32) = (0, 0)
+            while end + 4 <= record.replyBytes { (end, count) = (end + replyFootprint(replies, at: end), count + 1) }
+            guard end == record.replyBytes, count == record.count else { return false }
+            append(record, replies, to: queue)
+            offset += record.footprint
+        }
+        return offset == records.count
+    }
+}

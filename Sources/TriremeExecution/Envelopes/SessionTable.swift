@@ -1,0 +1,205 @@
+// Which sessions there are, and which of their numbers are used (PROTOCOL §16). Replicated state. The reactor's thread.
+import TriremeCore
+import TriremeRuntime
+import TriremeStateMachine
+
+/// Changes at each batch's place in the order, before any partition sees the batch. Nothing in it depends on replies ◆.
+final class SessionTable {
+    /// What is known of a number of a session.
+    enum Use {
+        case new
+        case executed
+        case expired
+        /// It is below the session's floor.
+        case retired
+    }
+    private struct Entry {
+        /// 0: the place is free.
+        var session: UInt64 = 0
+        /// The highest number that its client has named as its oldest unanswered one.
+        var floor: UInt64 = 0
+        /// No number from here on is used. Those from the floor up to here were executed, unless ``exceptions`` has them.
+        var end: UInt64 = 0
+        var activeAt: UInt64 = 0
+        var idleMicroseconds: UInt64 = 0
+        var hasExceptions = false
+
+        /// The first agreed time at which it has expired.
+        var expiresAt: UInt64 { min(activeAt, Envelope.numberMaximum) + idleMicroseconds }
+    }
+    private struct Exceptions {
+        var unused = RangeSet<UInt64>()
+        var expired = RangeSet<UInt64>()
+    }
+
+    /// A session's number is the count of openings above its place ◆. So none is given twice, and finding one takes no search.
+    @exclusivity(unchecked) private var openings: UInt64 = 0
+    @exclusivity(unchecked) private var entries: [Entry] = []
+    private var freePlaces: [Int] = []
+    private var exceptions: [Int: Exceptions] = [:]
+    /// For each session, a time before which it cannot expire. Commands do not move it, so it differs between replicas.
+    private var checks = Timers()
+    /// No session expires before this agreed time.
+    @exclusivity(unchecked) private(set) var nextCheckAt = UInt64.max
+
+    var count: Int { checks.count }
+    var places: Int { entries.count }
+    var isUnused: Bool { openings == 0 }
+
+    static func place(of session: UInt64) -> Int { Int(truncatingIfNeeded: session) & (Limits.sessions - 1) }
+
+    // MARK: Beginning and end
+
+    func open(idleMicroseconds: UInt64, at time: UInt64) -> UInt64 {
+        let place = freePlaces.popLast() ?? entries.count
+        precondition(place < Limits.sessions, "more sessions were opened than there are places")
+        if place == entries.count { entries.append(Entry()) }
+        openings += 1
+        let session = openings &* UInt64(Limits.sessions) | UInt64(place)
+        entries[place] = Entry(session: session, activeAt: time, idleMicroseconds: idleMicroseconds)
+        scheduleCheck(of: place)
+        return session
+    }
+    func end(_ session: UInt64) {
+        let place = Self.place(of: session)
+        precondition(entries[place].session == session, "a session ended twice")
+        entries[place] = Entry()
+        exceptions[place] = nil
+        freePlaces.append(place)
+        checks.cancel(session)
+        nextCheckAt = checks.next ?? .max
+        if checks.isEmpty { (entries, freePlaces) = ([], []) }
+    }
+    /// Ends the sessions that have been idle for too long, and returns them. Their order follows from the replicated state alone ◆.
+    func expire(at time: UInt64) -> [UInt64] {
+        var due: [(at: UInt64, session: UInt64)] = []
+        while let session = checks.takeDue(at: time) {
+            let entry = entries[Self.place(of: session)]
+            if entry.expiresAt <= time { due.append((entry.expiresAt, session)) }
+            // Also for one that is due: the table is empty only when the last of them has ended.
+            checks.set(session, at: max(entry.expiresAt, time &+ 1))
+        }
+        nextCheckAt = checks.next ?? .max
+        let sessions = due.sorted(by: <).map(\.session)
+        for session in sessions { end(session) }
+        return sessions
+    }
+    private func scheduleCheck(of place: Int) {
+        checks.set(entries[place].session, at: entries[place].expiresAt)
+        nextCheckAt = checks.next ?? .max
+    }
+
+    // MARK: Numbers
+
+    /// Notes that a session's client is there, and how far it has its answers.
+    ///
+    /// - Returns: the session's floor; `nil` for a session that is not open, which is never opened again ◆.
+    @inline(__always)
+    func touch(_ session: UInt64, oldestUnanswered: UInt64, at time: UInt64) -> UInt64? {
+        let place = Self.place(of: session)
+        guard session != 0, place < entries.count else { return nil }
+        var entry = entries[place]
+        guard entry.session == session else { return nil }
+        entry.activeAt = time
+        entry.floor = max(entry.floor, oldestUnanswered)
+        entry.end = max(entry.end, entry.floor)
+        entries[place] = entry
+        if entry.hasExceptions { change(place) { _ in } }
+        return entry.floor
+    }
+
+    /// The usual case: notes numbers as executed that follow the last used one. Returns false, and changes nothing, for any others.
+    @inline(__always)
+    func useNext(_ numbers: Range<UInt64>, of session: UInt64) -> Bool {
+        let place = Self.place(of: session)
+        guard entries[place].end == numbers.lowerBound else { return false }
+        entries[place].end = numbers.upperBound
+        return true
+    }
+
+    func use(of number: UInt64, in session: UInt64) -> Use {
+        let place = Self.place(of: session)
+        let entry = entries[place]
+        if number < entry.floor { return .retired }
+        if number >= entry.end { return .new }
+        guard entry.hasExceptions, let known = exceptions[place] else { return .executed }
+        return known.unused.contains(number) ? .new : known.expired.contains(number) ? .expired : .executed
+    }
+
+    /// Notes new numbers as used. Those that they skip stay new: another copy of them may still come ◆.
+    func use(_ numbers: Range<UInt64>, of session: UInt64, haveExpired: Bool) {
+        let place = Self.place(of: session)
+        let end = entries[place].end
+        entries[place].end = max(end, numbers.upperBound)
+        change(place) {
+            if numbers.lowerBound > end { $0.unused.insert(contentsOf: end..<numbers.lowerBound) }
+            $0.unused.remove(contentsOf: numbers)
+            if haveExpired { $0.expired.insert(contentsOf: numbers) }
+        }
+    }
+
+    /// Also forgets the exceptions below the floor.
+    @inline(never)
+    private func change(_ place: Int, _ body: (inout Exceptions) -> Void) {
+        var known = exceptions.removeValue(forKey: place) ?? Exceptions()
+        body(&known)
+        known.unused.remove(contentsOf: 0..<entries[place].floor)
+        known.expired.remove(contentsOf: 0..<entries[place].floor)
+        entries[place].hasExceptions = !known.unused.isEmpty || !known.expired.isEmpty
+        if entries[place].hasExceptions { exceptions[place] = known }
+    }
+
+    // MARK: Snapshots (docs/DISK_FORMAT.md)
+
+    init() {}
+
+    func write(to writer: inout SnapshotWriter) throws(SnapshotError) {
+        try writer.write(openings)
+        try writer.write(UInt64(entries.count))
+        for (place, entry) in entries.enumerated() {
+            try writer.write(entry.session)
+            guard entry.session != 0 else { continue }
+            for word in [entry.floor, entry.end, entry.activeAt, entry.idleMicroseconds] { try writer.write(word) }
+            let known = exceptions[place] ?? Exceptions()
+            for set in [known.unused, known.expired] {
+                try writer.write(UInt64(set.ranges.count))
+                for range in set.ranges {
+                    try writer.write(range.lowerBound)
+                    try writer.write(range.upperBound)
+                }
+            }
+        }
+        for place in freePlaces { try writer.write(UInt32(place)) }
+    }
+
+    init(from reader: inout SnapshotReader) throws(SnapshotError) {
+        openings = try reader.read()
+        for place in 0..<min(Int(clamping: try reader.read(UInt64.self)), Limits.sessions) {
+            let session: UInt64 = try reader.read()
+            entries.append(Entry())
+            guard session != 0 else { continue }
+            entries[place] = Entry(
+                session: session, floor: try reader.read(), end: try reader.read(), activeAt: try reader.read(),
+                idleMicroseconds: try reader.read())
+            guard Self.place(of: session) == place, entries[place].idleMicroseconds <= Envelope.numberMaximum else {
+                throw .malformed("session \(session) does not fit place \(place)")
+            }
+            let known = Exceptions(unused: try Self.ranges(&reader), expired: try Self.ranges(&reader))
+            if !known.unused.isEmpty || !known.expired.isEmpty { change(place) { $0 = known } }
+            scheduleCheck(of: place)
+        }
+        for _ in count..<entries.count { freePlaces.append(Int(try reader.read(UInt32.self))) }
+        guard freePlaces.sorted() == entries.indices.filter({ entries[$0].session == 0 }) else {
+            throw .malformed("its free places for sessions are not those without a session")
+        }
+    }
+    private static func ranges(_ reader: inout SnapshotReader) throws(SnapshotError) -> RangeSet<UInt64> {
+        var set = RangeSet<UInt64>()
+        for _ in 0..<(try reader.read(UInt64.self)) {
+            let (lower, upper): (UInt64, UInt64) = (try reader.read(), try reader.read())
+            guard lower < upper else { throw .malformed("a session has the numbers \(lower) up to \(upper)") }
+            set.insert(contentsOf: lower..<upper)
+        }
+        return set
+    }
+}

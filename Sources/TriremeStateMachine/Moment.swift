@@ -1,0 +1,25 @@
+// What a state machine is told when it is called without a command.
+
+/// A place between two batches of the order. It is the same at every replica.
+public struct Moment: Sendable, Equatable {
+    /// The agreed time in microseconds since 1970, as ``CommandBatch/timestamp``.
+    public let timestamp: UInt64
+    public let slot: UInt64
+    /// The version of the state machine that is in force, as ``CommandBatch/version``.
+    public let version: Int
+
+    /// A replica makes its own. This one is for testing a state machine without a cluster.
+    public init(timestamp: UInt64, slot: UInt64 = 1, version: Int = 1) {
+        self.timestamp = timestamp
+        self.slot = slot
+        self.version = version
+    }
+}
+
+/// Why a session has ended.
+public enum SessionEnd: Sendable, Equatable {
+    /// Its client has closed it.
+    case closed
+    /// Nothing came from its client for its idle timeout.
+    case expired
+}
