@@ -76,7 +76,8 @@ struct Serve: ParsableCommand {
         configuration.skipsLostCommands = skipLost
         configuration.onDivergence = .refuse
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
-        if let level = configuration.level, level < 7 { configuration.offeredVersion = 2 }
+        // Those below level 9 lack version 4.
+        if let level = configuration.level, level < 9 { configuration.offeredVersion = level < 7 ? 2 : 3 }
         guard configuration.members.indices.contains(replica) else {
             throw TriremeError(
                 .invalidConfiguration,
@@ -123,7 +124,8 @@ struct Serve: ParsableCommand {
             ]
         }
         let provider = ReplicaClients(
-            clients, commandBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
+            clients, commandBytesMaximum: configuration.maximumCommandBytes,
+            queryBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
         let server = try blocking { [settings, logger, member] in
             do {
                 return try await RespServer(

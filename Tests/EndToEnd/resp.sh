@@ -41,6 +41,21 @@ grep -q summary <(ask command docs getdel) || die "redis-cli has no help"
 [ "$(printf 'SET e 1 PX 300\nGET e\n' | ask | tail -n 1)" = 1 ] && sleep 0.5 && [ -z "$(redis-cli -p $((BASE_PORT + 1)) get e)" ] || die "a key did not expire at another replica"
 say "resp: redis-cli --pipe, --scan, --bigkeys and its help"
 
+head -c 16000000 /dev/urandom >"$WORK/large"
+takes_large_values() { [ "$(ask -x set large <"$WORK/large")" = OK ]; }
+eventually 20 takes_large_values || die "a large SET: $(ask -x set large <"$WORK/large")"
+timeout 20 redis-cli -p $((BASE_PORT + 1)) get large >"$WORK/large.read"
+cmp -s -n 16000000 "$WORK/large" "$WORK/large.read" || die "another replica has another large value"
+grep -q 'exceeds the limit of 16777216 bytes' <(head -c 17000000 /dev/zero | ask -x set large) || die "a value beyond the limit was not refused"
+python3 -c 'print("MULTI\r"); [print(f"HSET wide f{i} {i}\r") for i in range(70000)]; print("EXEC\r")' | ask --pipe >"$WORK/wide"
+[ "$(redis-cli -p $((BASE_PORT + 2)) hlen wide)" = 70000 ] || die "a large transaction: $(tail -n 3 "$WORK/wide")"
+# INFO does not go through the log, so only a timer can remove the key.
+ask flushall >/dev/null
+ask set brief 1 px 200 >/dev/null
+is_empty() { ! grep -q '^db0' <(ask info keyspace); }
+eventually 5 is_empty || die "an idle cluster keeps an expired key"
+say "resp: a value of 16 MB, a transaction of 70,000 commands, and expiry in an idle cluster"
+
 # Made once, and used again by later runs.
 VENV=$ROOT/.build/resp-clients
 has_libraries() { "$VENV/bin/python" -c 'import cachelib, django_redis, flask_caching, redis, valkey' 2>/dev/null; }

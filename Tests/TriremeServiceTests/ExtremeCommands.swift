@@ -6,6 +6,7 @@ enum ExtremeCommands {
     private static var limits: KeyValueLimits {
         var limits = KeyValueLimits()
         (limits.keyBytes, limits.valueBytes, limits.grownValueBytes, limits.replyBytes) = (16, 256, 1_024, 4_096)
+        limits.largeValueBytes = 1_024
         return limits
     }
 
@@ -34,7 +35,7 @@ enum ExtremeCommands {
             let reply = store.run(command, version: version)
             guard reply.utf8.count <= limits.replyBytes else { return "a reply of \(reply.utf8.count) bytes" }
             let stored = Array("a".utf8).withUnsafeBytes { store.memory(of: $0) }?.count ?? 0
-            guard version < 3 || stored <= limits.grownValueBytes else { return "a value of \(stored) bytes" }
+            guard version != 3 || stored <= limits.grownValueBytes else { return "a value of \(stored) bytes" }
         }
         var writer = SnapshotWriter(version: version)
         var restored = KeyValueStore(limits: limits)

@@ -34,7 +34,7 @@ enum FuzzedDecoder: String, CaseIterable {
         case .datagram: takeDatagrams(bytes)
         case .resp: takeRequests(bytes)
         case .commands:
-            if let fault = ExtremeCommands.run(bytes, version: 2 + bytes.count % 2) { preconditionFailure(fault) }
+            if let fault = ExtremeCommands.run(bytes, version: 2 + bytes.count % 3) { preconditionFailure(fault) }
         case .record: takeRecord(bytes)
         case .snapshot: takeSnapshot(bytes)
         case .clusterFile: _ = try? ClusterFile.parse(Data(bytes))

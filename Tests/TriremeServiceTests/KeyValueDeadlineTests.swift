@@ -113,7 +113,7 @@ import TriremeService
 
     /// Whatever a command says, all replicas have the same state after it: also those that nobody waits on, which skip reads.
     /// Commands come from other members, who may send anything.
-    @Test(arguments: [1, 2]) func anyCommandLeavesReplicasAlike(version: Int) {
+    @Test(arguments: [1, 2, 4]) func anyCommandLeavesReplicasAlike(version: Int) {
         var random = Xorshift(state: UInt64(version) | 1 << 44)
         var store = KeyValueStore()
         var other = KeyValueStore()

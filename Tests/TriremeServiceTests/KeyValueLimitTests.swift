@@ -5,7 +5,7 @@ import TriremeService
 @Suite struct KeyValueLimitTests {
     private static let aborted = "-EXECABORT Transaction discarded because of previous errors.\r\n"
 
-    @Test(arguments: [2, 3]) func whatCommandsStoreASnapshotRestores(version: Int) {
+    @Test(arguments: [2, 3, 4]) func whatCommandsStoreASnapshotRestores(version: Int) {
         var random = SeededBytes(state: 0x9E37_79B9)
         for round in 0..<1_500 {
             let fault = ExtremeCommands.run(random.take(200), version: version)

@@ -28,7 +28,10 @@ import TriremeService
         case 3: return encode(.setManyIfAbsent, bytes: [key(), value, key(), value])
         case 4: return encode(.rename, bytes: [key(), key()], flags: random.next() % 2 == 0 ? [] : .ifAbsent)
         case 5: return encode(.fingerprint, bytes: [key(), key()])
-        case 6: return encode(.setFields, bytes: [key(), value, value, [1], value])
+        case 6:
+            // From version 4 on, the long value makes a large hash.
+            let last = random.next() % 4 == 0 ? [UInt8](repeating: 49, count: 17_000) : value
+            return encode(.setFields, bytes: [key(), value, value, [1], last])
         case 7: return encode(.removeFields, bytes: [key(), value])
         case 8: return encode(.allFields, bytes: [key()])
         case 9: return encode(.type, bytes: [key()])
@@ -60,7 +63,7 @@ import TriremeService
         }
     }
 
-    @Test(arguments: [1, 2, 3, 8], [1, 2]) func partitionsAnswerAsOneStore(partitions: Int, version: Int) {
+    @Test(arguments: [1, 2, 3, 8], [1, 2, 4]) func partitionsAnswerAsOneStore(partitions: Int, version: Int) {
         var random = Xorshift(state: UInt64(partitions) | 1 << 41)
         var one = KeyValueStore()
         let sink = Sink()

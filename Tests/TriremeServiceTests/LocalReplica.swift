@@ -19,7 +19,8 @@ final class LocalReplica: @unchecked Sendable {
     init(batchBytes: Int = Limits.batchBytesMaximum, buffers: Int = 32) {
         pool = BufferPool(batchBytes: batchBytes, own: buffers, receive: 0, reserve: 0)
         gateway = ClientGateway(pool: pool, windowBatches: 8) { [wakeUp] in wakeUp.signal() }
-        clients = ReplicaClients(gateway, commandBytesMaximum: batchBytes - Limits.headerBytes - 8, copies: 1...1)
+        let bytes = batchBytes - Limits.headerBytes - 8
+        clients = ReplicaClients(gateway, commandBytesMaximum: bytes, queryBytesMaximum: bytes, copies: 1...1)
         Thread.detachNewThread { self.run() }
     }
 

@@ -11,7 +11,7 @@ import TriremeService
     private let clients: ReplicaClients
     init() {
         gateway = ClientGateway(pool: pool, windowBatches: 4) {}
-        clients = ReplicaClients(gateway, commandBytesMaximum: 1_000, copies: 1...1)
+        clients = ReplicaClients(gateway, commandBytesMaximum: 1_000, queryBytesMaximum: 1_000, copies: 1...1)
     }
 
     @Test func aLoopIsWokenForOutcomesAndNotForFreeBuffers() throws {

@@ -8,13 +8,15 @@ import TriremeService
 
 /// A sink that keeps what is submitted until ``execute(_:)``.
 final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
-    let commandBytesMaximum = 4_096
+    var commandBytesMaximum = 4_096
+    let queryBytesMaximum = 4_096
+    var takesEnvelopes = false
     var room = Int.max
     var isStopped = false
     var diskIsFull = false
     /// The agreed time in milliseconds, and the version of the state machine in force.
     var time: UInt64 = 1_000_000
-    var version = 3
+    var version = 4
     private(set) var pending: [(tag: UInt64, bytes: [UInt8], mode: ReadMode?)] = []
     var readsMayUseLog = true
     private var store: KeyValueStore
@@ -44,12 +46,15 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
         if isStopped { return .ended }
         if diskIsFull { return .diskFull }
+        precondition(command.count <= commandBytesMaximum, "the front end checks the limit")
+        if command.count > queryBytesMaximum, !takesEnvelopes { return .noEnvelopes }
         guard pending.count < room else { return .overloaded }
         pending.append((tag, Array(command), nil))
         return nil
     }
     func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
         if isStopped { return .ended }
+        precondition(query.count <= queryBytesMaximum, "a query fits into a batch")
         guard pending.count < room else { return .overloaded }
         pending.append((tag, Array(query), mode))
         return nil
@@ -158,6 +163,6 @@ func array(_ arguments: [String]) -> String {
     "*\(arguments.count)\r\n" + arguments.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()
 }
 
-/// The reply to a command that no batch of ``HandSink`` holds.
+/// The reply to a command that is too long for ``HandSink``.
 let oversize =
-    "-ERR command exceeds the limit of 4096 bytes, which is what one batch holds: batchBytes in the cluster's file sets that, up to 61440\r\n"
+    "-ERR command exceeds the limit of 4096 bytes: maximumCommandBytes in the cluster file sets that\r\n"

@@ -4,7 +4,7 @@ import TriremeService
 
 /// An encoded command whose arguments are bytes.
 func encode(_ operation: KeyValueOperation, bytes arguments: [[UInt8]], flags: KeyValueFlags = []) -> [UInt8] {
-    var encoder = KeyValueEncoder(bytesMaximum: 1 << 22)
+    var encoder = KeyValueEncoder(bytesMaximum: arguments.reduce(8) { $0 + 4 + $1.count })
     encoder.begin(operation, flags, count: arguments.count)
     for argument in arguments { argument.withUnsafeBytes { encoder.add($0) } }
     return Array(encoder.command)
@@ -16,7 +16,7 @@ func bytes(_ number: Int64) -> [UInt8] { withUnsafeBytes(of: number.littleEndian
 func encode(
     _ operation: KeyValueOperation, _ arguments: [String] = [], flags: KeyValueFlags = [], amount: Int64? = nil
 ) -> [UInt8] {
-    var encoder = KeyValueEncoder(bytesMaximum: 1 << 20)
+    var encoder = KeyValueEncoder(bytesMaximum: arguments.reduce(20) { $0 + 4 + $1.utf8.count })
     encoder.begin(operation, flags, count: arguments.count + (amount == nil ? 0 : 1))
     for argument in arguments { Array(argument.utf8).withUnsafeBytes { encoder.add($0) } }
     if let amount { encoder.add(amount: amount) }
@@ -66,5 +66,37 @@ extension KeyValueStore {
 
     mutating func run(_ command: [UInt8], at time: UInt64 = 0, version: Int = 1) -> String {
         run([command], at: time, version: version)[0]
+    }
+}
+
+extension KeyValueStore {
+    /// The bytes of a snapshot that is written in pieces. `between` runs before each piece.
+    mutating func snapshotInPieces(
+        version: Int = 4, budgetBytes: Int = 1_000, between: (inout KeyValueStore) -> Void = { _ in }
+    ) throws -> [UInt8] {
+        var writer = SnapshotWriter(version: version)
+        var progress = try beginSnapshot(to: &writer)
+        while progress == .unfinished {
+            between(&self)
+            progress = try continueSnapshot(to: &writer, budgetBytes: budgetBytes)
+        }
+        endSnapshot()
+        return writer.bytes
+    }
+
+    /// A store that is restored from pieces of so many bytes.
+    init(restoring bytes: [UInt8], pieceBytes: Int = 777) throws {
+        self.init()
+        try beginRestore()
+        var (start, end) = (0, 0)
+        while end < bytes.count {
+            end = min(bytes.count, end + pieceBytes)
+            try bytes[start..<end].withUnsafeBytes { piece in
+                var reader = SnapshotReader(piece, isLast: end == bytes.count, version: 4)
+                try continueRestore(from: &reader)
+                start = end - reader.leftBytes
+            }
+        }
+        try endRestore()
     }
 }

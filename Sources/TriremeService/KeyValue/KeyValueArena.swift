@@ -5,6 +5,9 @@ import Glibc
 /// 64 bytes). Freed pieces are kept in one list per size and used again for that size; memory goes back to the system with
 /// ``removeChunk()`` only.
 ///
+/// Pieces beyond 2 MiB are the exception: each comes from the system's allocator and goes back at once. A value that grows to 16 MiB would
+/// otherwise leave a piece of every size behind.
+///
 /// Pieces do not move, and are aligned to 16 bytes.
 struct KeyValueArena: ~Copyable {
     /// Pieces of 16, 32, 48, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320 … bytes.
@@ -16,14 +19,19 @@ struct KeyValueArena: ~Copyable {
     private var next: UnsafeMutableRawPointer?
     private var leftBytes = 0
     private var chunks: [(base: UnsafeMutableRawPointer, bytes: Int)] = []
+    /// The pieces beyond the classes, with their bytes.
+    private var large: [UnsafeMutableRawPointer: Int] = [:]
     /// Bytes taken from the system.
     private(set) var reservedBytes = 0
 
     init() {}
 
-    deinit { for chunk in chunks { free(chunk.base) } }
+    deinit {
+        for chunk in chunks { free(chunk.base) }
+        for piece in large.keys { free(piece) }
+    }
 
-    /// The size class of pieces of at least `bytes` bytes, 1 to 2 MiB.
+    /// The size class of pieces of at least `bytes` bytes. Beyond 2 MiB it is ``classes`` or more.
     @inline(__always)
     static func sizeClass(_ bytes: Int) -> Int {
         if bytes <= 128 { return (bytes &- 1) &>> 4 }
@@ -44,6 +52,7 @@ struct KeyValueArena: ~Copyable {
     /// A piece of the class.
     @inline(__always)
     mutating func allocate(_ sizeClass: Int) -> UnsafeMutableRawPointer {
+        guard sizeClass < Self.classes else { return allocateLarge(Self.pieceBytes(sizeClass)) }
         if let piece = freeLists[sizeClass] {
             freeLists[sizeClass] = piece.load(as: UnsafeMutableRawPointer?.self)
             return piece
@@ -54,8 +63,23 @@ struct KeyValueArena: ~Copyable {
     /// Gives a piece back. Its first eight bytes now belong to the arena.
     @inline(__always)
     mutating func deallocate(_ piece: UnsafeMutableRawPointer, _ sizeClass: Int) {
+        guard sizeClass < Self.classes else { return deallocateLarge(piece) }
         piece.storeBytes(of: freeLists[sizeClass], as: UnsafeMutableRawPointer?.self)
         freeLists[sizeClass] = piece
+    }
+
+    @inline(never)
+    private mutating func allocateLarge(_ bytes: Int) -> UnsafeMutableRawPointer {
+        guard let piece = malloc(bytes) else { fatalError("no memory for a value of \(bytes) bytes") }
+        large[piece] = bytes
+        reservedBytes += bytes
+        return piece
+    }
+    @inline(never)
+    private mutating func deallocateLarge(_ piece: UnsafeMutableRawPointer) {
+        guard let bytes = large.removeValue(forKey: piece) else { preconditionFailure("a piece of another arena") }
+        reservedBytes -= bytes
+        free(piece)
     }
 
     private mutating func carve(_ bytes: Int) -> UnsafeMutableRawPointer {
@@ -89,6 +113,10 @@ struct KeyValueArena: ~Copyable {
 
     /// Gives one chunk back, whatever lies in it. Returns whether there was one. Nothing may be allocated afterwards.
     mutating func removeChunk() -> Bool {
+        if let piece = large.keys.first {
+            deallocateLarge(piece)
+            return true
+        }
         guard let chunk = chunks.popLast() else { return false }
         free(chunk.base)
         reservedBytes -= chunk.bytes

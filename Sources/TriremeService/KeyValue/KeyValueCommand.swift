@@ -8,10 +8,15 @@
 ///     +4  n × u32  bytes of each argument
 ///     …   the arguments, one after another
 ///
+/// A command of 65,535 arguments or more has 65,535 at +2, and a u32 with their number in front of the lengths. No batch holds such a
+/// command, so versions 1 to 3 never met one.
+///
 /// Numbers and times are arguments of eight bytes. Every command that reaches a state machine was decoded by ``init(_:)``,
 /// which refuses whatever does not fit.
 struct KeyValueCommand {
     static let headerBytes = 4
+    /// From so many arguments on, their number takes a word of its own.
+    static let longCount = 0xFFFF
 
     let operation: KeyValueOperation
     let flags: KeyValueFlags
@@ -27,10 +32,18 @@ struct KeyValueCommand {
         else { return nil }
         self.operation = operation
         flags = KeyValueFlags(rawValue: base.load(fromByteOffset: 1, as: UInt8.self))
-        count = Int(UInt16(littleEndian: base.loadUnaligned(fromByteOffset: 2, as: UInt16.self)))
-        lengths = base + Self.headerBytes
+        var count = Int(UInt16(littleEndian: base.loadUnaligned(fromByteOffset: 2, as: UInt16.self)))
+        var total = Self.headerBytes
+        if count == Self.longCount {
+            guard command.count >= total &+ 4 else { return nil }
+            count = Int(UInt32(littleEndian: base.loadUnaligned(fromByteOffset: total, as: UInt32.self)))
+            guard count >= Self.longCount else { return nil }
+            total &+= 4
+        }
+        self.count = count
+        lengths = base + total
         bytes = lengths + count &* 4
-        var total = Self.headerBytes &+ count &* 4
+        total &+= count &* 4
         guard total <= command.count else { return nil }
         for index in 0..<count { total &+= length(index) }
         guard total == command.count else { return nil }

@@ -17,7 +17,9 @@ package struct KeyValueEncoder: ~Copyable {
 
     /// Bytes that a command takes with `count` arguments of `bytes` bytes in all.
     @inline(__always)
-    package static func bytes(count: Int, bytes: Int) -> Int { KeyValueCommand.headerBytes &+ count &* 4 &+ bytes }
+    package static func bytes(count: Int, bytes: Int) -> Int {
+        KeyValueCommand.headerBytes &+ (count < KeyValueCommand.longCount ? 0 : 4) &+ count &* 4 &+ bytes
+    }
 
     /// Starts a command of `count` arguments, which must fit.
     @inline(__always)
@@ -25,8 +27,12 @@ package struct KeyValueEncoder: ~Copyable {
         self.operation = operation
         base.storeBytes(of: operation.rawValue, as: UInt8.self)
         base.storeBytes(of: flags.rawValue, toByteOffset: 1, as: UInt8.self)
-        base.storeBytes(of: UInt16(count).littleEndian, toByteOffset: 2, as: UInt16.self)
+        base.storeBytes(of: UInt16(clamping: count).littleEndian, toByteOffset: 2, as: UInt16.self)
         length = KeyValueCommand.headerBytes
+        if count >= KeyValueCommand.longCount {
+            base.storeBytes(of: UInt32(count).littleEndian, toByteOffset: length, as: UInt32.self)
+            length &+= 4
+        }
         next = length &+ count &* 4
     }
 
@@ -49,6 +55,15 @@ package struct KeyValueEncoder: ~Copyable {
     /// Adds two numbers as one argument.
     package mutating func add(numbers first: Int64, _ second: Int64) {
         withUnsafeBytes(of: (first.littleEndian, second.littleEndian)) { add($0) }
+    }
+
+    /// Adds two numbers and the bytes that follow them as one argument.
+    package mutating func add(numbers first: Int64, _ second: Int64, then rest: UnsafeRawBufferPointer) {
+        precondition(16 + rest.count <= bytesMaximum &- next, "an encoded command outgrew its limit")
+        add(numbers: first, second)
+        base.storeBytes(of: UInt32(16 + rest.count).littleEndian, toByteOffset: length &- 4, as: UInt32.self)
+        UnsafeMutableRawBufferPointer(start: base + next, count: rest.count).copyMemory(from: rest)
+        next &+= rest.count
     }
 
     /// What the command does that was begun last.

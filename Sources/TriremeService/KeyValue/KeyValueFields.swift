@@ -5,7 +5,8 @@
 ///     +0  u32  number of fields
 ///     of each: u32 bytes of the name, u32 bytes of the value, name, value
 ///
-/// A field is found by going through those before it: fast for the dozens that most hashes have.
+/// A field is found by going through those before it: fast for the dozens that most hashes have. From version 4 on, a hash beyond
+/// ``isSmall(count:bytes:)`` becomes a ``KeyValueLargeHash``, and stays one.
 struct KeyValueFields {
     static let headerBytes = 4
     static let fieldHeaderBytes = 8
@@ -13,6 +14,10 @@ struct KeyValueFields {
     let bytes: UnsafeRawBufferPointer
 
     init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+
+    /// Whether a hash stays in its record. The numbers are part of version 4, because they decide the order of the fields.
+    static func isSmall(count: Int, bytes: Int) -> Bool { count <= 128 && bytes <= 16_384 }
+    var isSmall: Bool { Self.isSmall(count: count, bytes: bytes.count) }
 
     struct Field {
         /// Where it stands, with its header.

@@ -6,9 +6,10 @@ package struct KeyValueLimits: Sendable, Equatable {
     package var keyBytes = 65_536
     /// Most bytes of a value, also of one that grew by APPEND, while version 1 of the state machine is in force.
     package var valueBytes = 48 * 1_024
-    /// The same from version 2 on: more than a batch takes, so that only what grows meets this limit. All fields of a hash together are one
-    /// value. A command on a value may read all of it, so this bounds what one command costs, too.
+    /// The same in versions 2 and 3, where all fields of a hash together are one value.
     package var grownValueBytes = 1 << 20
+    /// The same from version 4 on, where it bounds each name and each value of a hash, and not their sum.
+    package var largeValueBytes = 16 << 20
     /// Most bytes of memory for keys and values. Beyond it, commands that may need more are refused as Redis refuses them.
     package var memoryBytes = Int.max
     /// Most bytes of one reply. Values are bounded, but one MGET may ask for thousands of them.
@@ -17,7 +18,9 @@ package struct KeyValueLimits: Sendable, Equatable {
     package init() {}
 
     /// Of the state machine (``KeyValueStore/newestVersion``).
-    static let newestVersion = 3
+    static let newestVersion = 4
 
-    func valueBytes(version: Int) -> Int { version < 2 ? valueBytes : max(valueBytes, grownValueBytes) }
+    func valueBytes(version: Int) -> Int {
+        version < 2 ? valueBytes : max(valueBytes, grownValueBytes, version < 4 ? 0 : largeValueBytes)
+    }
 }

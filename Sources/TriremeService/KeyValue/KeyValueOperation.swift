@@ -25,6 +25,7 @@ package enum KeyValueOperation: UInt8, Sendable {
     /// Within a transaction: a reply that the front end has given already.
     case say = 15
     /// Has time go on, and removes what has expired. The reply is the agreed time in milliseconds, and a byte: whether more is to be removed.
+    /// From version 4 on a tenth byte follows: every partition has its timer now.
     case tick = 16
     /// Key, value, time.
     case setUntil = 17
@@ -156,4 +157,6 @@ package struct KeyValueFlags: OptionSet, Sendable {
     package static let namesOnly = Self(rawValue: 1)
     package static let valuesOnly = Self(rawValue: 2)
     package static let asScan = Self(rawValue: 4)
+    /// A cursor and a count precede the pattern. They share its argument, so that an earlier release takes the command for a read, too.
+    package static let hasPage = Self(rawValue: 8)
 }

@@ -5,9 +5,11 @@ struct KeyValueForm: OptionSet {
     let rawValue: UInt32
     /// The value is that of a hash (``KeyValueFields``).
     static let hash = Self(rawValue: 1 << 28)
+    /// Together with `hash`: the value is the address of a ``KeyValueLargeHash``.
+    static let large = Self(rawValue: 1 << 29)
     /// A deadline stands behind the value.
     static let expires = Self(rawValue: 1 << 31)
-    static let all: Self = [.hash, .expires]
+    static let all: Self = [.hash, .large, .expires]
 }
 
 /// A view of a record:
@@ -71,10 +73,26 @@ struct KeyValueRecord {
             headerBytes &+ keyBytes &+ valueBytes &+ (form.contains(.expires) ? deadlineBytes : 0))
     }
 
-    /// Whether there is a record for a key and a value, also with a deadline.
+    /// Whether versions 2 and 3 have a record for a key and a value, also with a deadline.
     static func fits(_ keyBytes: Int, _ valueBytes: Int) -> Bool {
         sizeClass(keyBytes, valueBytes, .expires) < KeyValueArena.classes
     }
+
+    // MARK: Hashes
+
+    static let largeValueBytes = MemoryLayout<UInt>.size
+    @inline(__always) var large: KeyValueLargeHash? {
+        guard form.contains(.large) else { return nil }
+        return Unmanaged.fromOpaque(valueStart.loadUnaligned(as: UnsafeRawPointer.self)).takeUnretainedValue()
+    }
+    func point(to large: KeyValueLargeHash) {
+        valueStart.storeBytes(of: Unmanaged.passUnretained(large).toOpaque(), as: UnsafeMutableRawPointer.self)
+    }
+    /// The value of a field. Only of a hash, small or large.
+    @inline(__always) func field(_ name: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        if let large { large.find(name)?.value } else { KeyValueFields(value).find(name)?.value }
+    }
+    var fieldCount: Int { large?.count ?? KeyValueFields(value).count }
 
     // MARK: Where it expires
 

@@ -5,6 +5,23 @@ extension KeyValueStore {
     /// What has expired is removed bit by bit, so that no command waits long where much expires at once.
     private static var expiredForEachCommand: Int { 16 }
     private static var expiredForEachTick: Int { 4_096 }
+    private static var expiredForEachTimer: Int { 1_024 }
+    /// A running snapshot copies what is removed, so the timer counts bytes, too.
+    private static var bytesForEachTimer: Int { 4 << 20 }
+    /// An expired key is absent at once, and only its memory waits for the timer. So an idle cluster need not write every millisecond.
+    private static var timerStepMilliseconds: UInt64 { 100 }
+
+    /// The first step after the earliest deadline.
+    package var nextTimer: UInt64? {
+        guard hasTimer, deadlines.next < .max / 1_000 - Self.timerStepMilliseconds else { return nil }
+        return (deadlines.next / Self.timerStepMilliseconds + 1) * Self.timerStepMilliseconds * 1_000
+    }
+    package mutating func fire(at time: Moment) {
+        if !waste.isEmpty { waste.release() }
+        moment.begin(timestamp: time.timestamp, version: time.version, limits: limits)
+        removeExpired(Self.expiredForEachTimer, bytes: Self.bytesForEachTimer)
+        tellFigures()
+    }
 
     /// Before each command.
     @inline(__always)
@@ -12,10 +29,11 @@ extension KeyValueStore {
 
     /// Removes up to so many records whose life is over, the earliest first.
     @inline(never)
-    private mutating func removeExpired(_ most: Int) {
-        var left = most
-        while left > 0, deadlines.next < now, let (record, hash) = deadlines.first {
+    private mutating func removeExpired(_ most: Int, bytes: Int = .max) {
+        var (left, leftBytes) = (most, bytes)
+        while left > 0, leftBytes > 0, deadlines.next < now, let (record, hash) = deadlines.first {
             guard let place = table.find(record.key, hash) else { preconditionFailure("a deadline of no record") }
+            leftBytes -= record.valueBytes
             remove(place, hash)
             left -= 1
         }

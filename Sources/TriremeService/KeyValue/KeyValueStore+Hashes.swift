@@ -7,21 +7,27 @@ extension KeyValueStore {
     private mutating func fields(
         _ key: UnsafeRawBufferPointer, _ hash: UInt64, _ replies: inout ReplyWriter
     ) -> KeyValueTable.Place?? {
-        let place = findToChange(key, hash)
-        guard let place, !place.record.form.contains(.hash) else { return .some(place) }
-        replies.append(KeyValueError.wrongType)
-        return nil
+        guard let place = findToChange(key, hash) else { return .some(nil) }
+        guard place.record.form.contains(.hash) else {
+            replies.append(KeyValueError.wrongType)
+            return nil
+        }
+        guard version >= 4, !place.record.form.contains(.large), !KeyValueFields(place.record.value).isSmall else {
+            return place
+        }
+        // An earlier version let it grow in its record.
+        return enlarge(place, hash)
     }
     /// The same for a command that changes nothing.
     private func fieldsToRead(
         _ key: UnsafeRawBufferPointer, _ hash: UInt64, _ replies: inout ReplyWriter
-    ) -> KeyValueFields?? {
+    ) -> KeyValueRecord?? {
         guard let record = find(key, hash)?.record else { return .some(nil) }
         guard record.form.contains(.hash) else {
             replies.append(KeyValueError.wrongType)
             return nil
         }
-        return .some(KeyValueFields(record.value))
+        return record
     }
 
     // MARK: Reads
@@ -32,54 +38,45 @@ extension KeyValueStore {
         _ = names.take()
         if !command.flags.contains(.single) {
             var (all, total) = (names, 0)
-            while let name = all.take() { total += 16 + (fields?.find(name)?.value.count ?? 0) }
+            while let name = all.take() { total += 16 + (fields?.field(name)?.count ?? 0) }
             guard admit(replyBytes: total, &replies) else { return }
             replies.append(array: command.count - 1)
         }
         while let name = names.take() {
-            if let field = fields?.find(name) {
-                replies.appendBulk(field.value)
+            if let value = fields?.field(name) {
+                replies.appendBulk(value)
             } else {
                 replies.appendNull(command.flags)
             }
         }
     }
 
-    /// HGETALL, HKEYS, HVALS, and HSCAN, which has all at once.
+    /// HGETALL, HKEYS, HVALS and HSCAN.
     func allFields(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
-        guard let fields = fieldsToRead(command.first, hash, &replies) else { return }
-        let flags = command.flags
-        let pattern = command.count == 2 ? KeyValuePattern(command.second) : nil
+        guard let record = fieldsToRead(command.first, hash, &replies) else { return }
+        let listing = KeyValueListing(command)
+        if let large = record?.large { return list(large, listing, &replies) }
+        let fields = record.map { KeyValueFields($0.value) }
         var count = fields?.count ?? 0
-        if let pattern {
+        if listing.hasPattern {
             count = 0
-            fields?.visitAll { if pattern.matches($0.name) { count += 1 } }
+            fields?.visitAll { if listing.matches($0.name) { count += 1 } }
         }
-        let isBoth = flags.isDisjoint(with: [.namesOnly, .valuesOnly])
-        if flags.contains(.asScan) { replies.append("*2\r\n$1\r\n0\r\n") }
-        if isBoth, flags.contains(.resp3), !flags.contains(.asScan) {
-            replies.append(map: count)
-        } else {
-            replies.append(array: isBoth ? count * 2 : count)
-        }
-        fields?.visitAll { field in
-            guard pattern?.matches(field.name) ?? true else { return }
-            if !flags.contains(.valuesOnly) { replies.appendBulk(field.name) }
-            if !flags.contains(.namesOnly) { replies.appendBulk(field.value) }
-        }
+        listing.begin(count: count, cursor: 0, &replies)
+        fields?.visitAll { if listing.matches($0.name) { listing.append($0.name, $0.value, &replies) } }
     }
 
     func countFields(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         guard let fields = fieldsToRead(command.first, hash, &replies) else { return }
-        replies.append(integer: Int64(fields?.count ?? 0))
+        replies.append(integer: Int64(fields?.fieldCount ?? 0))
     }
 
     /// HSTRLEN, and HEXISTS.
     func fieldLength(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         guard let fields = fieldsToRead(command.first, hash, &replies) else { return }
-        let field = fields?.find(command.second)
+        let field = fields?.field(command.second)
         replies.append(
-            integer: command.flags.contains(.short) ? (field == nil ? 0 : 1) : Int64(field?.value.count ?? 0))
+            integer: command.flags.contains(.short) ? (field == nil ? 0 : 1) : Int64(field?.count ?? 0))
     }
 
     // MARK: Writes
@@ -87,6 +84,39 @@ extension KeyValueStore {
     mutating func setFields(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         let key = command.first
         guard let place = fields(key, hash, &replies) else { return }
+        guard version >= 4 ? admitEach(command, place, &replies) : admitSum(command, place, &replies) else { return }
+        var added: Int64 = 0
+        var pairs = command.arguments
+        _ = pairs.take()
+        while let name = pairs.take(), let value = pairs.take() { if setField(key, hash, name, value) { added += 1 } }
+        if command.flags.contains(.short) { replies.append("+OK\r\n") } else { replies.append(integer: added) }
+    }
+
+    /// From version 4 on: whether an HSET is executed. If not, this writes the reply.
+    private func admitEach(_ command: KeyValueCommand, _ place: KeyValueTable.Place?, _ replies: inout ReplyWriter)
+        -> Bool
+    {
+        let needsOld = command.flags.contains(.ifAbsent) || limits.memoryBytes != .max
+        var (longest, more) = (0, 0)
+        var pairs = command.arguments
+        _ = pairs.take()
+        while let name = pairs.take(), let value = pairs.take() {
+            let old = needsOld ? place?.record.field(name) : nil
+            if old != nil, command.flags.contains(.ifAbsent) {
+                replies.append(integer: 0)
+                return false
+            }
+            longest = max(longest, name.count, value.count)
+            more += old.map { max(0, value.count - $0.count) } ?? KeyValueField.cost(name.count, value.count)
+        }
+        return admitFields(command.first, longest: longest, moreBytes: more, isNew: place == nil, &replies)
+    }
+
+    /// The same in versions 2 and 3, which limit the whole hash.
+    private func admitSum(_ command: KeyValueCommand, _ place: KeyValueTable.Place?, _ replies: inout ReplyWriter)
+        -> Bool
+    {
+        let key = command.first
         var pairs = command.arguments
         _ = pairs.take()
         var needed = place?.record.valueBytes ?? KeyValueFields.headerBytes
@@ -94,7 +124,10 @@ extension KeyValueStore {
         while let name = pairs.take(), let value = pairs.take() {
             most += KeyValueFields.fieldHeaderBytes + name.count + value.count
             let old = place.flatMap { KeyValueFields($0.record.value).find(name) }
-            if old != nil, command.flags.contains(.ifAbsent) { return replies.append(integer: 0) }
+            if old != nil, command.flags.contains(.ifAbsent) {
+                replies.append(integer: 0)
+                return false
+            }
             needed +=
                 old.map { value.count - $0.value.count } ?? KeyValueFields.fieldHeaderBytes + name.count + value.count
         }
@@ -104,12 +137,7 @@ extension KeyValueStore {
             if version >= 3 { needed = exact.last }
             if !KeyValueRecord.fits(key.count, exact.peak) { needed = exact.peak }
         }
-        guard admit(key, needed, place, &replies) else { return }
-        var added: Int64 = 0
-        pairs = command.arguments
-        _ = pairs.take()
-        while let name = pairs.take(), let value = pairs.take() { if setField(key, hash, name, value) { added += 1 } }
-        if command.flags.contains(.short) { replies.append("+OK\r\n") } else { replies.append(integer: added) }
+        return admit(key, needed, place, &replies)
     }
 
     /// The bytes of a hash after an HSET, and the most that it has on the way.
@@ -131,8 +159,8 @@ extension KeyValueStore {
 
     mutating func addToField(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         guard let place = fields(command.first, hash, &replies) else { return }
-        let field = place.flatMap { KeyValueFields($0.record.value).find(command.second) }
-        guard let old = field.map({ parseInteger($0.value) }) ?? 0 else {
+        let field = place?.record.field(command.second)
+        guard let old = field.map({ parseInteger($0) }) ?? 0 else {
             return replies.append(KeyValueError.fieldNotAnInteger)
         }
         let (new, overflow) = old.addingReportingOverflow(KeyValueCommand.number(command.third))
@@ -144,8 +172,8 @@ extension KeyValueStore {
     mutating func addDecimalToField(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         guard let amount = KeyValueDecimal(command.third) else { return replies.append(KeyValueError.notADecimal) }
         guard let place = fields(command.first, hash, &replies) else { return }
-        let field = place.flatMap { KeyValueFields($0.record.value).find(command.second) }
-        guard let old = field.map({ KeyValueDecimal($0.value) }) ?? KeyValueDecimal.zero else {
+        let field = place?.record.field(command.second)
+        guard let old = field.map({ KeyValueDecimal($0) }) ?? KeyValueDecimal.zero else {
             return replies.append(KeyValueError.fieldNotADecimal)
         }
         guard let digits = old.digits(plus: amount) else { return replies.append(KeyValueError.decimalOverflow) }
@@ -155,15 +183,22 @@ extension KeyValueStore {
     }
     /// Gives the field that a command names second another value, if there is room. If not, that is the reply.
     private mutating func replace(
-        _ command: KeyValueCommand, _ hash: UInt64, _ place: KeyValueTable.Place?, _ field: KeyValueFields.Field?,
+        _ command: KeyValueCommand, _ hash: UInt64, _ place: KeyValueTable.Place?, _ field: UnsafeRawBufferPointer?,
         _ value: UnsafeRawBufferPointer, _ replies: inout ReplyWriter
     ) -> Bool {
-        let more =
-            field.map { value.count - $0.value.count }
-            ?? KeyValueFields.fieldHeaderBytes + command.second.count + value.count
-        let old = place?.record.valueBytes ?? KeyValueFields.headerBytes
-        guard admit(command.first, old + more, place, &replies) else { return false }
-        _ = setField(command.first, hash, command.second, value)
+        let (key, name) = (command.first, command.second)
+        if version >= 4 {
+            let more = field.map { value.count - $0.count } ?? KeyValueField.cost(name.count, value.count)
+            guard admitFields(key, longest: name.count, moreBytes: more, isNew: place == nil, &replies) else {
+                return false
+            }
+        } else {
+            let more =
+                field.map { value.count - $0.count } ?? KeyValueFields.fieldHeaderBytes + name.count + value.count
+            let old = place?.record.valueBytes ?? KeyValueFields.headerBytes
+            guard admit(key, old + more, place, &replies) else { return false }
+        }
+        _ = setField(key, hash, name, value)
         return true
     }
 
@@ -173,6 +208,11 @@ extension KeyValueStore {
         var names = command.arguments
         _ = names.take()
         while place != nil, let name = names.take(), let present = table.find(command.first, hash) {
+            if let large = present.record.large {
+                if removeField(name, of: large, present.record) { removed += 1 }
+                if large.count == 0 { remove(present, hash) }
+                continue
+            }
             let fields = KeyValueFields(present.record.value)
             guard let field = fields.find(name) else { continue }
             removed += 1
@@ -198,8 +238,17 @@ extension KeyValueStore {
             record.digest = 0
             return setField(key, hash, name, value)
         }
+        if let large = place.record.large { return setField(name, value, of: large, place.record) }
+        let fields = KeyValueFields(place.record.value)
+        let old = fields.find(name)
+        let bytes = KeyValueFields.fieldHeaderBytes + name.count + value.count
+        let (count, total) = (fields.count + (old == nil ? 1 : 0), fields.bytes.count + bytes - (old?.place.count ?? 0))
+        if version >= 4, !KeyValueFields.isSmall(count: count, bytes: total) {
+            _ = enlarge(place, hash)
+            return setField(key, hash, name, value)
+        }
         var digest = place.record.digest
-        if let old = KeyValueFields(place.record.value).find(name) {
+        if let old {
             digest &-= old.digest(hash)
             let at = old.valuePlace
             let record = splice(place, hash, at, with: value.count)
@@ -207,12 +256,11 @@ extension KeyValueStore {
             header.storeBytes(of: UInt32(value.count).littleEndian, as: UInt32.self)
             UnsafeMutableRawBufferPointer(start: record.valueStart + at.lowerBound, count: value.count).copyMemory(
                 from: value)
-            digest &+= KeyValueFields(record.value).find(name)!.digest(hash)
+            digest &+= KeyValueFields.Field(place: 0..<0, name: name, value: value).digest(hash)
             finish(record, digest, addedFields: 0)
             return false
         }
         let end = place.record.valueBytes
-        let bytes = KeyValueFields.fieldHeaderBytes + name.count + value.count
         let record = splice(place, hash, end..<end, with: bytes)
         let start = record.valueStart + end
         start.storeBytes(of: UInt32(name.count).littleEndian, as: UInt32.self)

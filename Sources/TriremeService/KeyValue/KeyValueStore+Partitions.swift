@@ -48,7 +48,7 @@ extension KeyValueStore: PartitionedStateMachine {
         _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<KeyValueStore>,
         replies: inout ReplyWriter
     ) {
-        for place in 0..<partitions.count { partitions[place].begin(batch) }
+        for place in 0..<partitions.count { partitions[place].beginChanges(batch) }
         var stores: [UnsafeMutablePointer<KeyValueStore>] = []
         var commands = batch.commands
         while let bytes = commands.next() {

@@ -43,6 +43,22 @@ extension KeyValueStore {
         return false
     }
 
+    /// From version 4 on: whether a hash may get fields that need so much more memory. If not, that is the reply.
+    ///
+    /// - Parameter longest: bytes of the longest name or value.
+    func admitFields(
+        _ key: UnsafeRawBufferPointer, longest: Int, moreBytes: Int, isNew: Bool, _ replies: inout ReplyWriter
+    ) -> Bool {
+        guard key.count <= limits.keyBytes, longest <= valueBytesMaximum else {
+            refuseSize(key.count, &replies)
+            return false
+        }
+        let needed = moreBytes + (isNew ? Self.cost(key.count, KeyValueFields.headerBytes) : 0)
+        if needed <= max(0, limits.memoryBytes - usedBytes) { return true }
+        replies.append(KeyValueError.outOfMemory)
+        return false
+    }
+
     private func refuseSize(_ keyBytes: Int, _ replies: inout ReplyWriter) {
         let isKey = keyBytes > limits.keyBytes
         replies.append(isKey ? "-ERR key exceeds the limit of " : "-ERR value exceeds the limit of ")
@@ -96,6 +112,7 @@ extension KeyValueStore {
         var record = old
         if oldClass != newClass || form != old.form {
             usedBytes += Self.cost(old.keyBytes, valueBytes, form) - Self.cost(old)
+            if !form.contains(.large), let large = old.large { discard(large) }
         }
         if oldClass != newClass {
             record = KeyValueRecord(arena.allocate(newClass))
@@ -115,6 +132,7 @@ extension KeyValueStore {
         sum &-= record.digest
         usedBytes -= Self.cost(record)
         if record.form.contains(.expires) { deadlines.remove(at: record.deadlinePlace) }
+        if let large = record.large { discard(large) }
         table.remove(place, hash)
         arena.deallocate(record.base, record.sizeClass)
     }
@@ -134,7 +152,8 @@ extension KeyValueStore {
         swap(&table, &oldTable)
         swap(&arena, &oldArena)
         swap(&deadlines, &oldDeadlines)
-        let old = FrozenStore(oldTable, oldArena, oldDeadlines)
+        let old = FrozenStore(oldTable, oldArena, oldDeadlines, largeHashes)
+        largeHashes = KeyValueLargeHashes()
         // A snapshot goes on in what is put away; no copy is made.
         if cursor.isActive, cursor.frozen == nil { cursor.freeze(old) } else { waste.add(old) }
         sum = 0
@@ -150,10 +169,11 @@ extension KeyValueStore {
     }
     @inline(__always)
     static func digest(of record: KeyValueRecord, _ hash: UInt64) -> UInt64 {
-        guard !record.form.isEmpty else { return KeyValueHash.hash(record.value, seed: hash) }
+        guard !record.form.isEmpty else { return KeyValueStringDigest.of(record.value, hash) }
         let value =
             record.form.contains(.hash)
-            ? KeyValueFields(record.value).digest(hash) : KeyValueHash.hash(record.value, seed: hash)
+            ? record.large?.digest(hash) ?? KeyValueFields(record.value).digest(hash)
+            : KeyValueStringDigest.of(record.value, hash)
         return value &+ digest(ofDeadline: record.deadlineIfAny, hash)
     }
     /// A deadline's part of its record's digest.

@@ -94,10 +94,7 @@ extension KeyValueStore {
         let length = (place?.record.valueBytes ?? 0) + tail.count
         guard admit(key, length, place, &replies) else { return }
         if let place {
-            let record = resize(place, hash, valueBytes: length, place.record.form)
-            UnsafeMutableRawBufferPointer(start: record.valueStart + (length - tail.count), count: tail.count)
-                .copyMemory(from: tail)
-            seal(record, hash)
+            write(tail, at: length - tail.count, place, hash)
         } else {
             store(key, hash, tail, nil)
         }
@@ -108,12 +105,14 @@ extension KeyValueStore {
     func range(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         let place = find(command.first, hash)
         if let place, place.record.form.contains(.hash) { return replies.append(KeyValueError.wrongType) }
-        let value = place?.record.value ?? UnsafeRawBufferPointer(start: nil, count: 0)
+        replies.appendBulk(Self.range(command, of: place?.record.value ?? UnsafeRawBufferPointer(start: nil, count: 0)))
+    }
+    static func range(_ command: KeyValueCommand, of value: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         let (first, last) = (command.amount, KeyValueCommand.number(command.second, at: 8))
         func within(_ place: Int64) -> Int { Int(place < 0 ? max(0, place + Int64(value.count)) : place) }
         let (from, to) = (within(first), min(within(last), value.count - 1))
         let isEmpty = value.isEmpty || from > to || first < 0 && last < 0 && first > last
-        replies.appendBulk(isEmpty ? UnsafeRawBufferPointer(start: nil, count: 0) : .init(rebasing: value[from...to]))
+        return isEmpty ? UnsafeRawBufferPointer(start: nil, count: 0) : .init(rebasing: value[from...to])
     }
 
     /// SETRANGE: zeros fill what lies between.
@@ -127,18 +126,36 @@ extension KeyValueStore {
         let end = offset.addingReportingOverflow(part.count)
         let length = end.overflow ? .max : max(old, end.partialValue)
         guard admit(key, length, place, &replies) else { return }
-        let record: KeyValueRecord
         if let place {
-            record = resize(place, hash, valueBytes: length, place.record.form)
+            write(part, at: offset, place, hash)
         } else {
-            record = create(key, hash, valueBytes: length, [])
+            let record = create(key, hash, valueBytes: length, [])
+            Self.fill(record, from: 0, part, at: offset)
+            seal(record, hash)
         }
+        replies.append(integer: Int64(length))
+    }
+    /// Writes bytes into a string, which grows as needed.
+    private mutating func write(
+        _ part: UnsafeRawBufferPointer, at offset: Int, _ place: KeyValueTable.Place, _ hash: UInt64
+    ) {
+        let old = place.record.valueBytes
+        let changed = min(old, offset)..<offset + part.count
+        let rest =
+            old > KeyValueStringDigest.wholeBytesMaximum
+            ? place.record.digest &- KeyValueStringDigest.ofBlocks(place.record.value, touching: changed, hash) : nil
+        let record = resize(place, hash, valueBytes: max(old, changed.upperBound), place.record.form)
+        Self.fill(record, from: old, part, at: offset)
+        guard let rest else { return seal(record, hash) }
+        record.digest = rest &+ KeyValueStringDigest.ofBlocks(record.value, touching: changed, hash)
+        sum &+= record.digest
+    }
+    /// Zeros fill the gap between the old end and the offset.
+    private static func fill(_ record: KeyValueRecord, from old: Int, _ part: UnsafeRawBufferPointer, at offset: Int) {
         if offset > old {
             (record.valueStart + old).initializeMemory(as: UInt8.self, repeating: 0, count: offset - old)
         }
-        (record.valueStart + offset).copyMemory(from: part.baseAddress!, byteCount: part.count)
-        seal(record, hash)
-        replies.append(integer: Int64(length))
+        UnsafeMutableRawBufferPointer(start: record.valueStart + offset, count: part.count).copyMemory(from: part)
     }
 
     func type(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {

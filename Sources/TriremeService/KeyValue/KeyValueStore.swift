@@ -7,11 +7,14 @@ import Trireme
 /// short command at ten million keys: about 0.1 µs, for three cache misses that overlap within a group of commands.
 ///
 /// *Time* is the agreed time of the batch. A key whose deadline has passed is as good as absent. Its record is removed by the next command that
-/// would change it, or bit by bit by the commands after it: always by the same ones, so that all replicas have the same records.
+/// would change it, or bit by bit by the timer and the commands after it: always by the same ones, so that all replicas have the same records.
 package struct KeyValueStore: StateMachine, ~Copyable {
     var table = KeyValueTable()
     var arena = KeyValueArena()
     var deadlines = KeyValueDeadlines()
+    var largeHashes = KeyValueLargeHashes()
+    /// Whether this store has executed a command of version 4. It is replicated state: snapshots have it.
+    var hasTimer = false
     let limits: KeyValueLimits
     private let seed: UInt64
     /// The sum of the records' digests: it depends on what is there, not on how it came there.
@@ -48,11 +51,12 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     /// Bytes that the values' memory was given by the system.
     package var reservedBytes: Int { arena.reservedBytes }
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
+    /// Version 4 has the timer, large hashes, and values of 16 MiB.
     package var newestVersion: Int { KeyValueLimits.newestVersion }
 
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         if !waste.isEmpty { waste.release() }
-        begin(batch)
+        beginChanges(batch)
         var commands = batch.commands
         var group = KeyValueGroup()
         repeat {
@@ -63,6 +67,10 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     }
     func tellFigures() { figures?.set(keys: table.count, expiring: deadlines.count, usedBytes: usedBytes) }
 
+    mutating func beginChanges(_ batch: borrowing CommandBatch) {
+        begin(batch)
+        if batch.version >= 4, batch.count > 0 { hasTimer = true }
+    }
     /// What the commands of this batch see.
     func begin(_ batch: borrowing CommandBatch) {
         moment.begin(timestamp: batch.timestamp, version: batch.version, limits: limits)

@@ -47,8 +47,22 @@ extension KeyValueStores {
         }
     }
 
+    /// Bytes of a read of some fields or a range. Versions 2 and 3 count the whole value instead.
+    private func partBytes(_ command: KeyValueCommand) -> Int? {
+        guard command.operation == .getFields || command.operation == .range,
+            let record = self[command.first].pointee.value(of: command.first)
+        else { return nil }
+        guard record.form.contains(.hash) == (command.operation == .getFields) else { return 0 }
+        if command.operation == .range { return KeyValueStore.range(command, of: record.value).count }
+        var (names, total) = (command.arguments, 0)
+        _ = names.take()
+        while let name = names.take() { total += record.field(name)?.count ?? 0 }
+        return total
+    }
+
     /// Bytes of values that a command may reply with.
     private func valueBytes(_ command: KeyValueCommand) -> Int {
+        if self[0].pointee.version >= 4, let bytes = partBytes(command) { return bytes }
         switch command.operation {
         case .get, .take, .getUntil, .range, .getFields, .allFields: break
         case .set, .setUntil, .setIfEqual: guard command.flags.contains(.returnOld) else { return 0 }

@@ -58,6 +58,7 @@ struct KeyValueStores {
             let isMore = (0..<count).reduce(false) { self[$1].pointee.tick() || $0 }
             replies.append(stores[0].pointee.now)
             replies.append(UInt8(isMore ? 1 : 0))
+            if stores[0].pointee.version >= 4 { replies.append(UInt8(1)) }
         default: replies.append(KeyValueError.malformed)
         }
     }
@@ -122,7 +123,15 @@ struct KeyValueStores {
         let isUnlessTaken = command.flags.contains(.ifAbsent)
         guard let record = old.pointee.value(of: from) else { return replies.append(KeyValueError.noSuchKey) }
         if isUnlessTaken, new.pointee.value(of: to) != nil { return replies.append(integer: 0) }
-        if !bytesAreEqual(from, to) {
+        if !bytesAreEqual(from, to), let large = record.large {
+            guard new.pointee.admitFields(to, longest: 0, moreBytes: large.usedBytes, isNew: true, &replies) else {
+                return
+            }
+            let deadline = record.deadlineIfAny
+            let taken = old.pointee.takeLarge(from, leavesStore: old != new)
+            _ = new.pointee.remove(to)
+            _ = new.pointee.create(to, new.pointee.hash(to), taken, deadline: deadline)
+        } else if !bytesAreEqual(from, to) {
             guard new.pointee.admit(to, record.valueBytes, nil, &replies) else { return }
             let (deadline, isHash) = (record.deadlineIfAny, record.form.contains(.hash))
             // The new record may take the old one's place.

@@ -8,6 +8,8 @@ import TriremeRuntime
 package protocol RespClient: AnyObject {
     func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal?
     func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal?
+    /// Whether cluster version 9 is known to be in force: timers fire, and commands may be larger than a batch.
+    var takesEnvelopes: Bool { get }
     /// `body` must not submit.
     func collect(_ body: (UInt64, CommandOutcome) -> Void)
 }
@@ -16,6 +18,8 @@ package protocol RespClient: AnyObject {
 package protocol RespClientProvider: Sendable {
     /// Most bytes of one command.
     var commandBytesMaximum: Int { get }
+    /// Most bytes of a command that one batch holds, and so of a read's query.
+    var queryBytesMaximum: Int { get }
     /// How many members hold a command that is answered: at least, as any decision implies, and at most, if that is waited for.
     var copies: ClosedRange<Int> { get }
 
@@ -34,12 +38,14 @@ package protocol RespClientProvider: Sendable {
 /// The clients of a running replica.
 package struct ReplicaClients: RespClientProvider {
     package let commandBytesMaximum: Int
+    package let queryBytesMaximum: Int
     package let copies: ClosedRange<Int>
     private let gateway: ClientGateway
 
-    package init(_ gateway: ClientGateway, commandBytesMaximum: Int, copies: ClosedRange<Int>) {
+    package init(_ gateway: ClientGateway, commandBytesMaximum: Int, queryBytesMaximum: Int, copies: ClosedRange<Int>) {
         self.gateway = gateway
         self.commandBytesMaximum = commandBytesMaximum
+        self.queryBytesMaximum = queryBytesMaximum
         self.copies = copies
     }
 
@@ -52,13 +58,19 @@ package struct ReplicaClients: RespClientProvider {
         let port = gateway.makePort(
             capacity: capacity, copies: copies, replyBytes: replyBytes, wantsBuffers: false, onReplies: onOutcomes)
         guard let port else { return Portless() }
-        return Owner(PortClient(port: port, capacity: capacity))
+        return Owner(port, capacity: capacity)
     }
 
     private final class Owner: RespClient {
         @exclusivity(unchecked) private var client: PortClient
-        init(_ client: PortClient) { self.client = client }
+        private let port: ClientPort
+        init(_ port: ClientPort, capacity: Int) {
+            self.port = port
+            client = PortClient(port: port, capacity: capacity)
+        }
         deinit { client.leave() }
+
+        var takesEnvelopes: Bool { port.takesEnvelopes }
 
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
             client.submit(command, tag: tag)
@@ -70,6 +82,7 @@ package struct ReplicaClients: RespClientProvider {
     }
     /// The replica had no port left.
     private final class Portless: RespClient {
+        var takesEnvelopes: Bool { false }
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
         func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
         func collect(_ body: (UInt64, CommandOutcome) -> Void) {}

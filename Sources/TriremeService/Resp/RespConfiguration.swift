@@ -18,6 +18,9 @@ package struct RespConfiguration: Sendable {
     package var unreadBytesOfAllMaximum = 512 << 20
     /// How long a client may read nothing while it has so many unread replies, in seconds; then its connection is closed.
     package var unreadSeconds = 5
+    /// Most bytes that the connections of one event loop hold of large commands and transactions that they have not submitted yet. Beyond it,
+    /// those that are larger than a batch are refused.
+    package var largeInputBytesMaximum = 512 << 20
     /// Most bytes of one read from a socket.
     package var readBytes = 65_536
     /// How long a client that has shut its sending side is waited for, in seconds: it may want its last replies, or be gone. A
@@ -26,7 +29,7 @@ package struct RespConfiguration: Sendable {
     package var inputClosedSeconds = 10
     /// After so many seconds without a byte the system asks whether a client is still there.
     package var keepAliveSeconds = 300
-    /// Whether the agreed time is kept going where nobody sends commands, so that keys expire there, too.
+    /// Whether the front end sends ticks until the state machine has timers (``RespClock``).
     package var keepsTime = true
     /// What TIME tells, in microseconds since 1970; `nil`: this host's clock.
     package var agreedTime: @Sendable () -> UInt64? = { nil }

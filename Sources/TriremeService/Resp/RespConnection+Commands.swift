@@ -47,6 +47,11 @@ extension RespConnection {
         case .exec: return endTransaction()
         case .watch: return watch()
         default:
+            // A connection keeps some arguments, such as its name.
+            let bytes = (1..<argumentCount).reduce(0) { $0 + argument($1).count }
+            guard bytes <= 65_536 || found.verb == .ping || found.verb == .echo else {
+                return refuse(RespError.longLocalCommand)
+            }
             answer(found.verb)
             return true
         }
@@ -279,13 +284,16 @@ extension RespConnection {
         return submit()
     }
     private func scanFields() -> Bool {
-        guard UInt64(String(decoding: argument(2), as: UTF8.self)) != nil else {
+        guard let cursor = UInt64(String(decoding: argument(2), as: UTF8.self)) else {
             return refuse(RespError.invalidCursor)
         }
         guard let options = scanOptions(from: 3, mayHaveType: false) else { return true }
-        begin(.allFields, .asScan, count: options.pattern == nil ? 1 : 2)
+        begin(.allFields, [.asScan, .hasPage], count: 2)
         loop.encoder.add(argument(1))
-        if let pattern = options.pattern { loop.encoder.add(pattern) }
+        let everything: StaticString = "*"
+        loop.encoder.add(
+            numbers: Int64(bitPattern: cursor), options.count,
+            then: options.pattern ?? UnsafeRawBufferPointer(start: everything.utf8Start, count: 1))
         return submit()
     }
     private struct ScanOptions {

@@ -32,6 +32,9 @@ extension RespConnection {
         guard transaction.encodedBytes <= loop.commandBytesMaximum else {
             return refuseWhole(Array(RespError.largeTransaction(limitBytes: loop.commandBytesMaximum).utf8))
         }
+        guard transaction.encodedBytes <= loop.queryBytesMaximum || takesLarge else {
+            return refuseWhole(RespError.crowded.withUTF8Buffer { Array($0) })
+        }
         return refuse("+QUEUED\r\n" as StaticString)
     }
     /// Keeps a command instead of submitting it. Behind one that is refused nothing is kept, so that a client cannot have it grow.
@@ -115,6 +118,7 @@ extension RespConnection {
             key.withUnsafeBytes { loop.encoder.add($0) }
             loop.encoder.add(UnsafeRawBufferPointer(rebasing: fingerprints[index * 8..<index * 8 + 8]))
             transaction.addWatched(loop.encoder.command)
+            if transaction.encodedBytes > loop.queryBytesMaximum, !takesLarge { transaction.isRefused = true }
         }
         guard transaction.encodedBytes <= loop.commandBytesMaximum else {
             transaction.isRefused = true

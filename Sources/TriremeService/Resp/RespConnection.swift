@@ -34,6 +34,8 @@ package final class RespConnection: ChannelInboundHandler {
     @exclusivity(unchecked) private var input = ByteBuffer()
     @exclusivity(unchecked) var output: ByteBuffer
     @exclusivity(unchecked) private var skip = RespSkip()
+    @exclusivity(unchecked) private var share = RespLargeInput.Share()
+    @exclusivity(unchecked) private var backoff = RespBackoff()
     @exclusivity(unchecked) private var stop = RespStop.none
     @exclusivity(unchecked) private var isWaitingForRead = false
     /// Whether the socket takes what is written, up to the low-water mark of what waits.
@@ -74,6 +76,8 @@ package final class RespConnection: ChannelInboundHandler {
     /// Whether something has come that was not taken yet.
     var hasInput: Bool { input.readableBytes > 0 }
     var inputBytes: Int { input.readableBytes }
+    /// Whether the loop has memory for a command or a transaction that is larger than a batch.
+    var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
     var outstanding: Int { Int(submitted &- completed) }
 
     init(_ loop: RespLoop, index: Int, id: UInt64) {
@@ -145,6 +149,10 @@ package final class RespConnection: ChannelInboundHandler {
 
     /// Takes commands from the input as long as there is room for what they cause.
     private func process() {
+        guard !backoff.isWaiting(now: loop.eventLoop.now) else {
+            stop = .sink
+            return
+        }
         var consumed = 0
         input.withUnsafeReadableBytes { bytes in
             while consumed < bytes.count, !isEnding, !waiting.isUnderWay {
@@ -153,7 +161,7 @@ package final class RespConnection: ChannelInboundHandler {
                     break
                 }
                 let rest = UnsafeRawBufferPointer(rebasing: bytes[consumed...])
-                switch loop.parser.parse(rest, &skip) {
+                switch loop.parser.parse(rest, &skip, takesLarge: takesLarge) {
                 case .command(let count):
                     guard execute() else {
                         stop = waiting.hasCommandsBefore ? .copies : .sink
@@ -166,7 +174,11 @@ package final class RespConnection: ChannelInboundHandler {
                 case .oversize(let count):
                     consumed += count
                     if skip.isWatch { transaction.isRefused = true } else { noteRefusal() }
-                    reply(RespError.oversize(limitBytes: loop.commandBytesMaximum))
+                    if skip.isCrowded {
+                        reply(RespError.crowded)
+                    } else {
+                        reply(RespError.oversize(limitBytes: loop.commandBytesMaximum))
+                    }
                 case .incomplete: return
                 case .failed(let text):
                     reply(RespError.invalid(text))
@@ -175,7 +187,13 @@ package final class RespConnection: ChannelInboundHandler {
             }
         }
         input.moveReaderIndex(forwardBy: consumed)
-        if input.readableBytes == 0 { input = loop.emptyBuffer }
+        if input.readableBytes == 0 {
+            input = loop.emptyBuffer
+        } else if consumed > 1 << 20, consumed > input.readableBytes {
+            // The storage of a large command goes with it.
+            input = ByteBuffer(bytes: input.readableBytesView)
+        }
+        loop.largeInput.set(&share, toBytes: input.readableBytes &+ transaction.heldBytes)
     }
 
     private var hasRoom: Bool {
@@ -266,6 +284,8 @@ package final class RespConnection: ChannelInboundHandler {
         input = loop.emptyBuffer
         output = loop.emptyBuffer
         held = RespHeldReplies()
+        transaction.forget()
+        loop.largeInput.set(&share, toBytes: 0)
         loop.remove(self)
     }
 
@@ -277,7 +297,14 @@ package final class RespConnection: ChannelInboundHandler {
             gather(loop.encoder.command)
             return true
         }
-        let (tag, isRead) = (UInt64(index) << 32 | UInt64(submitted), loop.encoder.operation.isRead)
+        let bytes = loop.encoder.command.count
+        guard bytes <= loop.commandBytesMaximum else {
+            noteRefusal()
+            return refuse(RespError.oversize(limitBytes: loop.commandBytesMaximum))
+        }
+        // A query has to fit into a batch. A longer one goes as a command.
+        let isLarge = bytes > loop.queryBytesMaximum
+        let (tag, isRead) = (UInt64(index) << 32 | UInt64(submitted), loop.encoder.operation.isRead && !isLarge)
         let way = route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
         waiting.hasCommandsBefore = way == .later
         let refusal: CommandOutcome.Refusal? =
@@ -291,7 +318,10 @@ package final class RespConnection: ChannelInboundHandler {
             route.noteSent(submitted, way, isRead: isRead)
             submitted &+= 1
             return true
-        case .overloaded: return false
+        case .overloaded:
+            if isLarge { backoff.begin(commandBytes: bytes, now: loop.eventLoop.now) }
+            return false
+        case .noEnvelopes: reply(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
         case .diskFull: reply(RespError.diskFull)
         case .damaged: reply(RespError.damaged)
         case .stalled(let reason): reply(RespError.standstill(reason ?? .undecided))
@@ -324,6 +354,7 @@ package final class RespConnection: ChannelInboundHandler {
         case .refused(.damaged): output.writeStaticString(RespError.damaged)
         case .refused(.stalled): output.writeStaticString(RespError.undecided)
         case .refused(.unread(let reason)): output.writeString(RespError.unread(reason))
+        case .refused(.noEnvelopes): output.writeString(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
         case .refused: output.writeStaticString(RespError.refused)
         case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(RespError.unresolved)
         case .unknown(.ended):

@@ -23,7 +23,7 @@ final class RespCopies: @unchecked Sendable {
 
     init(_ eventLoop: any EventLoop, _ provider: any RespClientProvider, copies: Int) {
         self.eventLoop = eventLoop
-        encoder = KeyValueEncoder(bytesMaximum: provider.commandBytesMaximum)
+        encoder = KeyValueEncoder(bytesMaximum: KeyValueEncoder.bytes(count: 0, bytes: 0))
         encoder.begin(.count, count: 0)
         let onOutcomes = wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() }
         client = provider.makeClient(copies: copies, onOutcomes: onOutcomes)

@@ -74,12 +74,19 @@ enum RespError {
     static func invalid(_ text: String) -> String { "-ERR Protocol error: \(text)\r\n" }
 
     static func oversize(limitBytes: Int) -> String {
-        "-ERR command exceeds the limit of \(limitBytes) bytes, which is what one batch holds: \(atMost)\r\n"
+        "-ERR command exceeds the limit of \(limitBytes) bytes: \(setting)\r\n"
     }
     static func largeTransaction(limitBytes: Int) -> String {
-        "-ERR transaction exceeds the limit of \(limitBytes) bytes, since all of it is in one batch: \(atMost)\r\n"
+        "-ERR transaction exceeds the limit of \(limitBytes) bytes: \(setting)\r\n"
     }
-    private static let atMost = "batchBytes in the cluster's file sets that, up to \(Limits.batchBytesMaximum)"
+    private static let setting = "maximumCommandBytes in the cluster file sets that"
+    static func noLargeCommands(limitBytes: Int) -> String {
+        "-ERR not executed: a command or transaction of more than \(limitBytes) bytes needs cluster version 9; 'trireme status' shows which member holds it back\r\n"
+    }
+    static let crowded: StaticString =
+        "-TRYAGAIN the large commands of other clients fill this replica's buffers; the command was not executed\r\n"
+    static let longLocalCommand: StaticString =
+        "-ERR the arguments of this command exceed its limit of 65536 bytes; only commands on keys, PING and ECHO take more\r\n"
 
     static func invalidTime(_ command: String) -> String { "-ERR invalid expire time in '\(command)' command\r\n" }
     static func unsupportedOption(_ option: UnsafeRawBufferPointer) -> [UInt8] {

@@ -1,5 +1,5 @@
-// The agreed time, which goes on with what is ordered: a command of the front end's own has it go on where nobody sends any, so that keys expire
-// in a cluster without load, too.
+// Ticks: commands of the front end that advance the agreed time and remove expired keys in an idle cluster. They are needed only below
+// cluster version 9 or version 4 of the state machine. From there on the store's timer does that.
 import NIOCore
 import TriremeRuntime
 
@@ -24,7 +24,7 @@ extension RespLoop {
     private static var stepMilliseconds: UInt64 { 59_000 }
 
     /// On the loop's thread.
-    func startClock() {
+    package func startClock() {
         clock.isRegular = true
         tick()
     }
@@ -32,6 +32,7 @@ extension RespLoop {
     /// Whether a span that begins now will be as long as it says. After a rest the agreed time first catches up with the clocks: the command is to
     /// be tried again then. Where nothing is taken there is nothing to wait for: the command hears why.
     var isOnTime: Bool {
+        if takesEnvelopes { return true }
         if let at = clock.onTimeAt, eventLoop.now - at < .seconds(Self.restSeconds) { return true }
         return !tick()
     }
@@ -59,18 +60,23 @@ extension RespLoop {
         clock.isPlanned = true
         eventLoop.assumeIsolated().scheduleTask(in: .seconds(seconds)) {
             self.clock.isPlanned = false
-            self.tick()
+            if self.clock.isRegular { self.tick() }
         }
     }
 
-    /// The reply is the agreed time in milliseconds, and a byte: whether more has expired than was removed.
+    /// The reply is the agreed time in milliseconds, and a byte: whether more has expired than was removed. A tenth byte says that the
+    /// tick has given every partition its timer.
     /// - Returns: whether the next tick is due at once.
     func ticked(_ reply: UnsafeRawBufferPointer?) -> Bool {
         clock.isUnderWay = false
-        guard let reply, reply.count == 9 else {
+        guard let reply, reply.count >= 9 else {
             clock.time = nil
             clock.onTimeAt = nil
             planTick(inSeconds: 1)
+            return false
+        }
+        if reply.count > 9, takesEnvelopes {
+            clock.isRegular = false
             return false
         }
         let time = UInt64(littleEndian: reply.loadUnaligned(as: UInt64.self))

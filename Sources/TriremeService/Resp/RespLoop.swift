@@ -11,6 +11,8 @@ package final class RespLoop: @unchecked Sendable {
     let shared: RespShared
     let logger: Logger
     let commandBytesMaximum: Int
+    let queryBytesMaximum: Int
+    @exclusivity(unchecked) var largeInput: RespLargeInput
 
     @exclusivity(unchecked) var parser: RespParser
     @exclusivity(unchecked) var encoder: KeyValueEncoder
@@ -50,9 +52,12 @@ package final class RespLoop: @unchecked Sendable {
         self.shared = shared
         self.logger = logger
         commandBytesMaximum = provider.commandBytesMaximum
-        // INCR's amount is encoded in more bytes than it has in the protocol, where it has none.
-        parser = RespParser(commandBytesMaximum: commandBytesMaximum - 16)
-        encoder = KeyValueEncoder(bytesMaximum: commandBytesMaximum)
+        queryBytesMaximum = min(provider.queryBytesMaximum, commandBytesMaximum)
+        largeInput = RespLargeInput(
+            bytesMaximum: configuration.largeInputBytesMaximum, freeBytes: 2 * configuration.readBytes)
+        // Numbers are encoded in more bytes than they have in the protocol. The few commands that pass the limit by them are refused later.
+        parser = RespParser(commandBytesMaximum: commandBytesMaximum - 16, batchBytes: queryBytesMaximum)
+        encoder = KeyValueEncoder(bytesMaximum: commandBytesMaximum + 64)
         let onOutcomes = wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() }
         client = provider.makeClient(copies: 0, onOutcomes: onOutcomes)
     }
@@ -116,6 +121,7 @@ package final class RespLoop: @unchecked Sendable {
         localReads = new
         return new
     }
+    var takesEnvelopes: Bool { client.takesEnvelopes }
     /// The cluster version only rises.
     var readsMayUseLog: Bool {
         if !hasEmptyBatches { hasEmptyBatches = provider.readsMayUseLog }

@@ -39,12 +39,16 @@ enum RespParse {
     case failed(String)
 }
 
-/// What is still to be passed over of a command that is too large. Belongs to a connection.
+/// What is still to be passed over of a command that is too large, or how far an incomplete one was checked. Belongs to a connection.
 struct RespSkip {
     var arguments = 0
     var bytes = 0
     /// The command is a WATCH.
     var isWatch = false
+    /// The command would be taken if there were room for large ones.
+    var isCrowded = false
+    /// Of a long command that is incomplete: where its next argument begins, how many are missing, and the bytes of those before.
+    var checked: (offset: Int, missing: Int, bytes: Int)?
 }
 
 /// Reads commands. One per event loop; what it remembers of a connection between two reads is its ``RespSkip``.
@@ -59,12 +63,16 @@ struct RespParser: ~Copyable {
     private(set) var arguments: RespArguments
     /// Most bytes of a command: for each argument after the first, four and its length.
     private let commandBytesMaximum: Int
+    /// The same while there is no room for large commands.
+    private let batchBytes: Int
     /// Where the arguments of inline commands stand without their quotes.
     private let inline: UnsafeMutableRawBufferPointer
 
-    init(commandBytesMaximum: Int) {
+    init(commandBytesMaximum: Int, batchBytes: Int) {
+        self.batchBytes = min(batchBytes, commandBytesMaximum)
         self.commandBytesMaximum = commandBytesMaximum
-        arguments = RespArguments(capacity: max(commandBytesMaximum / 4, Self.lineBytesMaximum) + 2)
+        arguments = RespArguments(
+            capacity: max(min(commandBytesMaximum / 4, Self.argumentsMaximum), Self.lineBytesMaximum) + 2)
         inline = .allocate(byteCount: Self.lineBytesMaximum, alignment: 16)
     }
 
@@ -72,10 +80,12 @@ struct RespParser: ~Copyable {
 
     /// Looks at the next command in `bytes`, which are not empty.
     @inline(__always)
-    mutating func parse(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip) -> RespParse {
+    mutating func parse(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip, takesLarge: Bool) -> RespParse {
         arguments.removeAll()
         if skip.arguments > 0 { return pass(bytes, &skip, from: 0) }
-        return bytes[0] == UInt8(ascii: "*") ? array(bytes, &skip) : line(bytes, &skip)
+        let limit = takesLarge ? commandBytesMaximum : batchBytes
+        if skip.checked != nil, isStillIncomplete(bytes, &skip, limit: limit) { return .incomplete }
+        return bytes[0] == UInt8(ascii: "*") ? array(bytes, &skip, limit: limit) : line(bytes, &skip)
     }
 
     private var isWatch: Bool { arguments.count > 0 && arguments[0].elementsEqual("watch".utf8) { $0 | 0x20 == $1 } }
@@ -121,7 +131,7 @@ struct RespParser: ~Copyable {
     }
 
     @inline(__always)
-    private mutating func array(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip) -> RespParse {
+    private mutating func array(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip, limit: Int) -> RespParse {
         var offset: Int
         let count: Int
         switch number(bytes, from: 1) {
@@ -132,24 +142,50 @@ struct RespParser: ~Copyable {
         }
         guard count <= Self.argumentsMaximum else { return .failed("invalid multibulk length") }
         guard count > 0 else { return .nothing(consumed: offset) }
-        var left = commandBytesMaximum
+        var used = 0
         for index in 0..<count {
+            let before = used
+            func incomplete() -> RespParse {
+                if index > 64 { skip.checked = (offset, count - index, before) }
+                return .incomplete
+            }
             let length: Int
             let start: Int
             switch bulkLength(bytes, at: offset) {
             case .success(let bulk): (length, start) = bulk
-            case .failure(let problem): return problem.parse
+            case .failure(let problem):
+                if case .incomplete = problem.parse { return incomplete() }
+                return problem.parse
             }
-            if index > 0 { left &-= 4 &+ length }
-            if left < 0 || index == 0 && length > commandBytesMaximum {
-                skip = RespSkip(arguments: count - index, bytes: 0, isWatch: isWatch)
+            if index > 0 { used &+= 4 &+ length }
+            if max(used, length) > limit {
+                skip = RespSkip(
+                    arguments: count - index, isWatch: isWatch, isCrowded: max(used, length) <= commandBytesMaximum)
                 return pass(bytes, &skip, from: offset)
             }
-            guard bytes.count &- start >= length &+ 2 else { return .incomplete }
+            guard bytes.count &- start >= length &+ 2 else { return incomplete() }
             arguments.append(UnsafeRawBufferPointer(start: bytes.baseAddress! + start, count: length))
             offset = start &+ length &+ 2
         }
         return .command(consumed: offset)
+    }
+
+    /// Checks only the arguments that are new since the last read. Otherwise a command of a million arguments would be parsed hundreds of times.
+    @inline(never)
+    private func isStillIncomplete(_ bytes: UnsafeRawBufferPointer, _ skip: inout RespSkip, limit: Int) -> Bool {
+        while let (offset, missing, used) = skip.checked, missing > 0 {
+            switch bulkLength(bytes, at: offset) {
+            case .success(let (length, start)) where used + 4 + length <= limit:
+                guard bytes.count - start >= length + 2 else { return true }
+                skip.checked = (start + length + 2, missing - 1, used + 4 + length)
+            case .success: skip.checked = nil
+            case .failure(let problem):
+                if case .incomplete = problem.parse { return true }
+                skip.checked = nil
+            }
+        }
+        skip.checked = nil
+        return false
     }
 
     private struct Problem: Error { var parse: RespParse }
@@ -219,7 +255,7 @@ struct RespParser: ~Copyable {
             case .end:
                 guard arguments.count > 0 else { return .nothing(consumed: end + 1) }
                 let fits = max(bytes, arguments[0].count) <= commandBytesMaximum
-                skip.isWatch = !fits && isWatch
+                skip = RespSkip(isWatch: !fits && isWatch)
                 return fits ? .command(consumed: end + 1) : .oversize(consumed: end + 1)
             }
         }

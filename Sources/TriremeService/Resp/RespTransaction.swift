@@ -15,6 +15,8 @@ struct RespTransaction {
 
     /// Bytes of the whole as one command.
     var encodedBytes: Int { KeyValueEncoder.bytes(count: ends.count, bytes: bytes.count) }
+    /// Memory that it holds.
+    var heldBytes: Int { bytes.count + ends.count * 8 }
     /// Commands that were watched or queued.
     var count: Int { ends.count }
     var queued: Int { ends.count - watched }

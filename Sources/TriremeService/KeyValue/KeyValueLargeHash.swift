@@ -1,0 +1,127 @@
+// A hash that has outgrown its record, from version 4 on. The record only points here.
+
+/// Fields with an index: finding, setting or removing one costs the same however many there are.
+///
+/// The fields depend neither on the key nor on the store, so RENAME only hands the object over.
+final class KeyValueLargeHash {
+    private static var seed: UInt64 { 0x4649_454C_4453_5631 }
+
+    /// The hash of its present key.
+    @exclusivity(unchecked) fileprivate(set) var keyHash: UInt64 = 0
+    @exclusivity(unchecked) private var index = KeyValueFieldIndex()
+    /// The sum of the fields' digests.
+    @exclusivity(unchecked) private var sum: UInt64 = 0
+    /// Depends on the fields alone, so that replicas refuse alike.
+    @exclusivity(unchecked) private(set) var usedBytes = 256
+    /// Its place in ``KeyValueLargeHashes``; `nil` once its key is gone.
+    fileprivate(set) var place: Int?
+    /// Its number in the running snapshot, while that has fields of it to write.
+    @exclusivity(unchecked) private(set) var snapshotNumber: UInt64?
+    /// Fields with this mark are in the running snapshot, or came after it began. Each snapshot has another mark.
+    @exclusivity(unchecked) private var mark: UInt16 = 0
+    /// Snapshots that were given up in a row. Some fields still have their marks.
+    private var givenUp = 0
+
+    var count: Int { index.count }
+    /// Its part of the state's digest under a key.
+    func digest(_ keyHash: UInt64) -> UInt64 {
+        withUnsafeBytes(of: sum.littleEndian) { KeyValueHash.hash($0, seed: keyHash &+ 2) }
+    }
+
+    private func hash(_ name: UnsafeRawBufferPointer) -> (seed: UInt64, rank: UInt64) {
+        let seed = KeyValueHash.hash(name, seed: Self.seed)
+        return (seed, seed >> (64 - KeyValueField.rankBits))
+    }
+    func find(_ name: UnsafeRawBufferPointer) -> KeyValueField? { index.find(name, rank: hash(name).rank).field }
+
+    /// Returns whether the field is new.
+    ///
+    /// - Parameter setAside: gets the old field first if the running snapshot lacks it, and the hash's number there.
+    func set(
+        _ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, setAside: (KeyValueField, UInt64) -> Void
+    ) -> Bool {
+        let (seed, rank) = hash(name)
+        let place = index.find(name, rank: rank)
+        if let old = place.field { subtract(old, setAside) }
+        let field: KeyValueField
+        if let old = place.field, old.value.count == value.count {
+            field = old
+        } else {
+            field = KeyValueField(name: name, valueBytes: value.count, rank: rank)
+            index.put(field, at: place)
+        }
+        UnsafeMutableRawBufferPointer(mutating: field.value).copyMemory(from: value)
+        field.mark = mark
+        field.digest = KeyValueHash.hash(value, seed: seed)
+        sum &+= field.digest
+        usedBytes += field.cost
+        return place.field == nil
+    }
+    /// Returns whether the field was there.
+    func remove(_ name: UnsafeRawBufferPointer, setAside: (KeyValueField, UInt64) -> Void) -> Bool {
+        let place = index.find(name, rank: hash(name).rank)
+        guard let old = place.field else { return false }
+        subtract(old, setAside)
+        index.remove(at: place)
+        return true
+    }
+    private func subtract(_ field: KeyValueField, _ setAside: (KeyValueField, UInt64) -> Void) {
+        if let snapshotNumber, field.mark != mark { setAside(field, snapshotNumber) }
+        sum &-= field.digest
+        usedBytes -= field.cost
+    }
+
+    /// From now on the running snapshot lacks all fields.
+    func beginSnapshot(number: UInt64) {
+        if givenUp >= KeyValueCursor.givenUpMaximum {
+            visitAll { $0.mark = mark }
+            givenUp = 0
+        }
+        mark &+= 1
+        snapshotNumber = number
+    }
+    /// Returns whether the snapshot lacked a field. From now on it counts as written.
+    func markWritten(_ field: KeyValueField) -> Bool {
+        defer { field.mark = mark }
+        return field.mark != mark
+    }
+    func endSnapshot(isWhole: Bool) {
+        givenUp = isWhole ? 0 : givenUp + 1
+        snapshotNumber = nil
+    }
+
+    /// Whether a field still has its digest.
+    func isIntact(_ field: KeyValueField) -> Bool {
+        field.digest == KeyValueHash.hash(field.value, seed: hash(field.name).seed)
+    }
+
+    /// As ``KeyValueFieldIndex/visit(from:_:)``.
+    func visit<E>(from rank: UInt64, _ body: (KeyValueField) throws(E) -> Bool) throws(E) -> UInt64? {
+        try index.visit(from: rank, body)
+    }
+    func visitAll<E>(_ body: (KeyValueField) throws(E) -> Void) throws(E) {
+        _ = try index.visit(from: 0) { (field) throws(E) in
+            try body(field)
+            return true
+        }
+    }
+    /// As ``KeyValueFieldIndex/release(_:)``.
+    func release(_ fields: Int) -> Bool { index.release(fields) }
+}
+
+/// Keeps a store's large hashes alive, because a record's pointer does not.
+struct KeyValueLargeHashes {
+    private(set) var all: [KeyValueLargeHash] = []
+
+    mutating func add(_ hash: KeyValueLargeHash, keyHash: UInt64) {
+        hash.keyHash = keyHash
+        hash.place = all.count
+        all.append(hash)
+    }
+    mutating func remove(_ hash: KeyValueLargeHash) {
+        guard let place = hash.place else { preconditionFailure("a large hash was removed twice") }
+        all.swapAt(place, all.count - 1)
+        all[place].place = place
+        all.removeLast().place = nil
+    }
+}

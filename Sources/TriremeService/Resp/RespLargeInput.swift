@@ -1,0 +1,45 @@
+// Commands and transactions that are larger than a batch, before they are submitted. Owned by the event loop's thread.
+import NIOCore
+
+/// Bounds the memory that the connections of one event loop hold for them.
+///
+/// Beyond the bound large commands are refused. They cannot wait instead: each may lack only bytes that would then never be read.
+struct RespLargeInput {
+    private let bytesMaximum: Int
+    /// A connection that holds no more than this is not counted.
+    private let freeBytes: Int
+    private var bytes = 0
+
+    init(bytesMaximum: Int, freeBytes: Int) {
+        self.bytesMaximum = bytesMaximum
+        self.freeBytes = freeBytes
+    }
+
+    /// One connection's part.
+    struct Share {
+        fileprivate var bytes = 0
+    }
+    @inline(__always)
+    mutating func set(_ share: inout Share, toBytes held: Int) {
+        let counted = held > freeBytes ? held : 0
+        bytes &+= counted &- share.bytes
+        share.bytes = counted
+    }
+    /// Whether the other connections leave room for this one.
+    @inline(__always)
+    func hasRoom(for share: Share) -> Bool { bytes &- share.bytes < bytesMaximum }
+}
+
+/// Spaces the attempts to submit a large command while the replica has no room, because each attempt copies the command.
+struct RespBackoff {
+    private var end: NIODeadline?
+
+    /// Two milliseconds for each mebibyte: several times what the copy takes.
+    mutating func begin(commandBytes: Int, now: NIODeadline) { end = now + .nanoseconds(Int64(commandBytes) * 2) }
+    @inline(__always)
+    mutating func isWaiting(now: @autoclosure () -> NIODeadline) -> Bool {
+        guard let end else { return false }
+        if now() >= end { self.end = nil }
+        return self.end != nil
+    }
+}
