@@ -32,7 +32,7 @@ final class SessionTable {
         var expired = RangeSet<UInt64>()
     }
 
-    /// A session's number is the count of openings above its place ◆. So none is given twice, and finding one takes no search.
+    /// A session's number is a count that rises with each opening, above its place ◆. So none is given twice, and finding one takes no search.
     @exclusivity(unchecked) private var openings: UInt64 = 0
     @exclusivity(unchecked) private var entries: [Entry] = []
     private var freePlaces: [Int] = []
@@ -54,7 +54,8 @@ final class SessionTable {
         let place = freePlaces.popLast() ?? entries.count
         precondition(place < Limits.sessions, "more sessions were opened than there are places")
         if place == entries.count { entries.append(Entry()) }
-        openings += 1
+        // With the time in it, a cluster that has lost an opening does not give that number again.
+        openings = max(openings + 1, time / 1_000)
         let session = openings &* UInt64(Limits.sessions) | UInt64(place)
         entries[place] = Entry(session: session, activeAt: time, idleMicroseconds: idleMicroseconds)
         scheduleCheck(of: place)

@@ -129,20 +129,21 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///
     /// Everybody has one, so that an idle client begins at once; more go to those that submit, and to idle ones only as long as
     /// enough are free. Where none is, idle clients give back what they have beyond one.
+    ///
+    /// The last free buffer is never lent. Large commands that wait could hold all the others, and a piece or an empty batch needs one.
     private func tend() {
         for i in ports.indices {
             // Who was served last comes last.
             let index = (turn + i) % ports.count
             guard let port = ports[index] else { continue }
-            if port.hasLeft { dismiss(port) } else if port.lent == 0 { port.lend() }
+            if port.hasLeft { dismiss(port) } else if port.lent == 0, pool.freeCount(.own) > 1 { port.lend() }
         }
         for port in ports {
             guard let port, !port.hasLeft else { continue }
-            // A large command takes its buffers one by one.
-            let kept = port.underWay == 0 ? spare : envelopes.owner == nil ? 0 : 1
+            let kept = port.underWay > 0 ? 1 : max(1, spare)
             while port.lent < ClientPort.buffers, pool.freeCount(.own) > kept { port.lend() }
         }
-        guard pool.freeCount(.own) == 0 else { return }
+        guard pool.freeCount(.own) <= 1 else { return }
         for port in ports { if let port, port.underWay == 0 { port.takeBack(keeping: 1) } }
     }
     private func dismiss(_ port: ClientPort) {
