@@ -15,9 +15,12 @@ import Testing
         try text(page).components(separatedBy: "```swift\n").dropFirst().map { $0.components(separatedBy: "```")[0] }
     }
 
-    @Test(arguments: ["README.md", "docs/EMBEDDING.md", "docs/READS.md"])
-    func everyBlockIsCompiled(page: String) throws {
-        let file = page == "docs/READS.md" ? "ReadingExamples" : "EmbeddingExamples"
+    @Test(arguments: [
+        ("README.md", "EmbeddingExamples"), ("docs/EMBEDDING.md", "EmbeddingExamples"),
+        ("docs/READS.md", "ReadingExamples"),
+        ("docs/SESSIONS.md", "SessionExamples"), ("docs/TIMERS.md", "SessionExamples"),
+    ])
+    func everyBlockIsCompiled(page: String, file: String) throws {
         let source = try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
         let compiled = [4, 8].map { indentation in
             source.map {
