@@ -105,9 +105,10 @@ public struct RunWriter {
         writeHeader(trailer)
     }
 
+    /// A run has one oldest unanswered number, which must not retire its own first command.
     private func continuesLastRun(_ envelope: Envelope) -> Bool {
         envelope.session == last.envelope.session && last.count > 0 && envelope.deadline == last.envelope.deadline
-            && !envelope.isControl && !last.envelope.isControl
+            && !envelope.isControl && !last.envelope.isControl && envelope.oldestUnanswered <= last.envelope.number
             && (envelope.session == 0 || envelope.number == last.envelope.number &+ UInt64(last.count))
             // A run has one floor, which must not retire its own first commands.
             && envelope.oldestUnanswered <= last.envelope.number
