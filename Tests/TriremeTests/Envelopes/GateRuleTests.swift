@@ -1,0 +1,158 @@
+// What a gateway seals, keeps waiting and refuses of envelopes and large commands (PROTOCOL §16).
+import Testing
+import Trireme
+import TriremeCore
+import TriremeRuntime
+
+@Suite struct GateRuleTests {
+    private let cluster = HandCluster([(0, 0)])
+    private var replica: HandReplica { cluster[0] }
+    private var client: HandClient { cluster[0].client }
+    private let one = Scribe.command(1)
+    private let timely = Envelope(deadline: 5_000)
+    private func large(_ key: UInt8) -> [UInt8] { Scribe.command(key, bytes: 20_000) }
+    private func tell(_ support: EnvelopeSupport) { replica.gateway.tell(support, now: replica.now) }
+    /// A deadline on the monotonic clock.
+    private func after(_ microseconds: UInt64) -> Envelope {
+        Envelope(deadline: Envelope.localDeadlineBit | (replica.now / 1_000 + microseconds))
+    }
+
+    @Test func anEnvelopeWaitsForTheClusterVersionAndLaterCommandsWaitBehindIt() {
+        tell(.pending(nil))
+        for key in 1...3 as ClosedRange<UInt8> { client.send(Scribe.command(key), key == 2 ? timely : nil) }
+        #expect(cluster.run().count == 1)
+        replica.now += 1_999_999_999
+        #expect(cluster.run().isEmpty && !replica.gateway.hasWork && replica.gateway.hasWaitingClients)
+        tell(.available(agreedTime: 1_000))
+        #expect(replica.gateway.hasWork)
+        #expect(cluster.run().count == 2 && cluster.keys == [1, 2, 3])
+    }
+
+    @Test(arguments: [8, 20_000]) func aRefusalComesInItsTurnAndSparesPlainCommands(bytes: Int) throws {
+        tell(.pending(nil))
+        client.send(one)
+        client.send(Scribe.command(2, bytes: bytes), timely)
+        client.send(one)
+        let first = replica.sealAll()
+        replica.now += 2_000_000_000
+        #expect(replica.seal() == nil && client.outcomes().isEmpty)
+        cluster.order(first)
+        let outcomes = cluster.run() + cluster.run()
+        #expect(outcomes.map(\.reply) == [[1, 1], nil, [2, 2]] && outcomes.contains(.refused(.noEnvelopes)))
+        // After one wait in vain, nobody waits.
+        tell(.pending(nil))
+        #expect(client.offer(one, timely) == .noEnvelopes)
+        tell(.available(agreedTime: 1_000))
+        #expect(cluster.ask(one, timely)?.reply == [3, 3])
+    }
+
+    @Test func anOlderMemberHasEnvelopesAndLargeCommandsRefusedAtOnce() {
+        client.send(one, timely)
+        tell(.unavailable)
+        #expect(cluster.run() == [.refused(.noEnvelopes)])
+        #expect(client.offer(one, timely) == .noEnvelopes && client.offer(large(1)) == .noEnvelopes)
+        #expect(cluster.ask(one)?.reply == [1, 1])
+    }
+
+    @Test func onlyALocalDeadlineNeedsTheAgreedTime() {
+        tell(.lacksTime(.noQuorum))
+        #expect(cluster.ask(one, timely)?.reply == [1, 1])
+        #expect(cluster.ask(one, after(50)) == nil)
+        replica.now += 2_000_000_000
+        #expect(cluster.run() == [.refused(.stalled(nil))])
+    }
+
+    @Test(arguments: [8, 20_000]) func aLocalDeadlineCountsFromItsSubmission(bytes: Int) {
+        for (time, isExecuted) in [(1_030, true), (1_031, false)] as [(UInt64, Bool)] {
+            client.send(Scribe.command(1, bytes: bytes), after(50))
+            replica.now += 20_000
+            tell(.available(agreedTime: 1_000))
+            cluster.time = time
+            #expect(cluster.run().map { $0 != .ruledOut(.expired) } == [isExecuted])
+        }
+        // One that is over long ago does not become "no deadline".
+        client.send(Scribe.command(1, bytes: bytes), after(0))
+        replica.now += 1_000_000
+        #expect(cluster.run() == [.ruledOut(.expired)])
+    }
+
+    @Test func largeCommandsOfTwoClientsTakeTurnsAndASmallOneOvertakesThem() {
+        let (second, third) = (HandClient(replica.gateway), HandClient(replica.gateway))
+        client.send(large(1))
+        client.send(Scribe.command(4))
+        second.send(large(2))
+        cluster.order([replica.seal()!])
+        third.send(Scribe.command(3))
+        #expect(cluster.run().map(\.reply) == [[1, 1], [1, 1]])
+        #expect(cluster.keys == [3, 1, 4, 2] || cluster.keys == [3, 1, 2, 4])
+        #expect(second.outcomes().map(\.reply) == [[1, 1]])
+    }
+
+    @Test func aStallInTheMiddleOfALargeCommandRefusesItAndFreesTheLane() {
+        let second = HandClient(replica.gateway)
+        client.send(large(1))
+        let begun = [replica.seal()!, replica.seal()!]
+        replica.gateway.tell(standstill: .noQuorum)
+        #expect(client.outcomes() == [.refused(.stalled(.noQuorum))])
+        replica.gateway.tell(standstill: nil)
+        second.send(large(2))
+        cluster.order(begun)
+        #expect(cluster.run().isEmpty && second.outcomes().map(\.reply) == [[1, 1]] && cluster.keys == [2])
+        #expect(!replica.gateway.hasWaitingClients)
+    }
+
+    @Test func aStallAfterTheLastPieceLeavesOneUnknownOutcome() {
+        client.send(large(1))
+        let all = replica.sealAll()
+        replica.gateway.tell(standstill: .noQuorum)
+        replica.gateway.tell(standstill: nil)
+        cluster.order(all)
+        #expect(cluster.run() == [.unknown(.unresolved)] && cluster.keys == [1])
+    }
+
+    @Test func theLargeCommandOfAClientThatLeavesIsFinishedAndItsBuffersComeBack() {
+        cluster.run()
+        let free = replica.pool.freeCount(.own)
+        do {
+            let leaving = HandClient(replica.gateway)
+            leaving.send(large(1))
+            cluster.order([replica.seal()!])
+        }
+        cluster.run()
+        cluster.run()
+        #expect(cluster.keys == [1] && replica.pool.freeCount(.own) == free)
+    }
+
+    /// Each of them holds buffers that only carry a command, and the pieces need one more.
+    @Test(arguments: [0, 30]) func allClientsAtOnceGetTheirLargeCommandsThrough(retained: Int) throws {
+        var settings = EngineSettings(
+            core: CoreConfiguration(quorums: try Quorums.standard(members: 3), me: ReplicaID(0)), retainedBatches: 0)
+        (settings.clients, settings.windowBatches) = (ClientGateway.ports, 8)
+        let replica = HandReplica(lane: 0, (0, 0), buffers: settings.ownBuffers + retained, retained: retained)
+        let clients = [replica.client] + (1..<ClientGateway.ports).map { _ in HandClient(replica.gateway) }
+        var (command, outstanding, slot) = (Scribe.command(1, bytes: 4_100), 0, UInt64(0))
+        command[1] = 0
+        while slot < 40 || outstanding > 0 {
+            for client in clients where slot < 40 { while client.offer(command) == nil { outstanding += 1 } }
+            slot += 1
+            replica.execute(try #require(replica.seal()), slot: slot, time: 1, isOwn: true)
+            if slot <= retained { replica.pool.hold(try #require(replica.pool.take(.own)), .repair) }
+            for client in clients { outstanding -= client.outcomes().count }
+        }
+    }
+
+    @Test(arguments: [1, 7, 8, 9, 10, 71] as [UInt8]) func aStatusTellsALevelAboveEightOnceEightIsInForce(level: UInt8)
+    {
+        for inForce in [1, 7, 8, 9] as [UInt8] {
+            var (status, memory) = (StatusMessage(), [UInt8](repeating: 0, count: 2_000))
+            (status.knows.level, status.usesRing, status.isLast) = (level, inForce >= 8, inForce >= 8)
+            let read = memory.withUnsafeMutableBytes {
+                var writer = WireWriter($0, level: inForce)
+                status.encode(into: &writer, members: 3)
+                return StatusMessage.decode(writer.bytes, members: 3)
+            }
+            #expect(read?.knows.level == (inForce >= 8 ? level : min(level, 8)))
+            #expect(read?.usesRing == status.usesRing && read?.isLast == status.isLast)
+        }
+    }
+}
