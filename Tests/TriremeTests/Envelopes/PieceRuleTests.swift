@@ -8,9 +8,9 @@ import TriremeRuntime
     private let cluster = HandCluster()
     /// Three pieces.
     private func large(_ key: UInt8) -> [UInt8] { Scribe.command(key, bytes: 9_001) }
-    private func pieces(_ key: UInt8) -> [HandBatch] {
+    private func pieces(_ key: UInt8, bytes: Int = 9_001) -> [HandBatch] {
         let origin = HandReplica(lane: 9, (0, 0))
-        origin.client.send(large(key))
+        origin.client.send(Scribe.command(key, bytes: bytes))
         return origin.sealAll()
     }
 
@@ -68,17 +68,23 @@ import TriremeRuntime
         cluster.settle()
     }
 
-    @Test func aCommandWithAMissingOrRepeatedPieceIsNotExecuted() {
-        let all = pieces(1)
-        for order in [[0, 2], [1, 2], [2], [0, 1, 1, 2], [0, 2, 1, 2]] { cluster.order(order.map { all[$0] }) }
-        // The right length, and the last piece in the middle.
-        let middle = all[2].moved()
-        middle.descriptor.count = 0
-        let end = all[1].moved()
-        end.descriptor.count = 1
-        cluster.order([all[0], middle, end])
+    @Test func aCommandWithAMissingRepeatedOrMisplacedPieceIsNotExecuted() {
+        let all = pieces(1, bytes: 13_000)
+        for order in [[0, 1, 3], [1, 2, 3], [3], [0, 1, 1, 3], [0, 2, 1, 3]] { cluster.order(order.map { all[$0] }) }
         cluster.settle()
-        #expect(cluster.keys.isEmpty)
+        #expect(cluster.keys.isEmpty && all.count == 4)
+    }
+
+    @Test func theOriginChecksTheLimitOfItsConfiguration() throws {
+        let port = try #require(cluster[0].gateway.makePort(capacity: 8))
+        cluster[0].gateway.turnEnded()
+        var client = Client(port: port, capacity: 8, largestCommandBytes: 1_000, limits: .init(commandBytes: 9_001))
+        let codes = [9_001, 9_002].map { bytes -> TriremeError.Code? in
+            let command = Scribe.command(1, bytes: bytes)
+            do throws(TriremeError) { try client.submit(command.span.bytes, tag: 0) } catch { return error.code }
+            return nil
+        }
+        #expect(codes == [nil, .commandTooLarge])
     }
 
     @Test func executorsKnowOnlyTheLimitOfTheClusterVersion() throws {
