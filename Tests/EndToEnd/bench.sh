@@ -30,6 +30,10 @@ bench "one lane" --lanes one --durability memory
 bench "key-value" --service kv
 bench "clients in threads" --clients threads --durability memory
 bench "clients in threads, open loop" --clients threads --service kv --rate 5000
+# The bench fails if the cluster has not seen the sessions.
+bench "one session" --sessions 1 --durability memory
+bench "many sessions" --sessions 10000 --durability memory
+bench "sessions, open loop" --sessions 10 --service kv --reads 50 --rate 5000
 reads() {
     bench "$@"
     grep -Eq '"readsPerSecond": [1-9]' "$WORK/result.json" || die "bench $*: no read was answered"

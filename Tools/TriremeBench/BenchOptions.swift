@@ -17,6 +17,8 @@ package struct BenchOptions: Sendable {
     /// How much that is; `nil`: found out before the run.
     package var labour: Labour?
     package var clients = BenchClients.inprocess
+    /// Sessions of the whole cluster, which get the commands in turn; `nil`: commands have none.
+    package var sessions: Int?
     /// The share of operations that are reads.
     package var readPercent = 0
     package var readPath = BenchReadPath.rounds
@@ -91,6 +93,7 @@ package struct BenchOptions: Sendable {
             throw CLIError("--command-cost is of the counter service: leave it out, or --service \(service.name)")
         }
         try validateReads()
+        try validateSessions()
         try fault?.validate(self)
         if sweep {
             guard commandsPerSecond == nil else {
@@ -105,6 +108,20 @@ package struct BenchOptions: Sendable {
 
     /// The share of operations that are sent as reads, and not as commands.
     var unloggedPercent: Int { readPath == .rounds ? readPercent : 0 }
+
+    private func validateSessions() throws(CLIError) {
+        guard let sessions else { return }
+        let most = Configuration.Sessions().maximum
+        guard (1...most).contains(sessions) else {
+            throw CLIError("--sessions is \(sessions); it must be 1 to \(most)")
+        }
+        guard clients == .threads else {
+            throw CLIError("--sessions needs clients in threads: leave --clients \(clients.rawValue) out")
+        }
+        guard unloggedPercent < 100 else {
+            throw CLIError("--sessions is for commands, and --reads 100 sends none: leave one of them out")
+        }
+    }
 
     private func validateReads() throws(CLIError) {
         guard (0...100).contains(readPercent) else {
@@ -130,6 +147,7 @@ package struct BenchOptions: Sendable {
                 windowBatches ?? Configuration.defaultWindowBatches(durability)),
             "service": .string(service), "partitions": .integer(partitions), "execution": .string(execution.rawValue),
             "commandMicroseconds": .number(commandMicroseconds), "clients": .string(clients.rawValue),
+            "sessions": sessions.map(JSON.integer) ?? .null,
             "rate": commandsPerSecond.map(JSON.number) ?? "max", "lanes": .string(oneLane ? "one" : "all"),
             "readPercent": .integer(readPercent), "readPath": .string(readPath.rawValue),
             "quorums": quorums?.json ?? .null,

@@ -64,9 +64,14 @@ struct Bench: ParsableCommand {
     var commandCost = 0.0
     @Option(
         help: ArgumentHelp(
-            "Where the clients are: inprocess, in the replica's own thread, or threads, which use the library as a service does.",
+            "Where the clients are: inprocess (default), in the replica's own thread, or threads, which use the library as a service does.",
             valueName: "where"))
-    var clients: BenchClients = .inprocess
+    var clients: BenchClients?
+    @Option(
+        help: ArgumentHelp(
+            "Send the commands in so many sessions, in turn; each replica with clients has one at least. Implies --clients threads.",
+            valueName: "n"))
+    var sessions: Int?
     @Option(
         parsing: .unconditional,
         help: ArgumentHelp(
@@ -245,7 +250,8 @@ struct Bench: ParsableCommand {
         options.partitions = partitions ?? file?.partitions ?? options.partitions
         options.execution = execution ?? file?.execution ?? options.execution
         options.commandMicroseconds = commandCost
-        options.clients = clients
+        options.clients = clients ?? (sessions == nil ? .inprocess : .threads)
+        options.sessions = sessions
         guard let readPercent = Int(reads) else {
             throw ValidationError("--reads is \"\(reads)\"; it must be a whole number from 0 to 100")
         }

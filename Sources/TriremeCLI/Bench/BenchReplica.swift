@@ -18,6 +18,7 @@ struct BenchReplicaCommand: ParsableCommand {
     @Option var parent: Int32
     @Option var offset = 0.0
     @Option var clients: BenchClients = .inprocess
+    @Option var sessions = 0
     @Option var readPath: BenchReadPath?
     @Option var lanes = 1
     @Option var labour = 0
@@ -37,6 +38,7 @@ struct BenchReplicaCommand: ParsableCommand {
                 service: service, parent: parent, allocations: { trm_allocations() })
             replica.networkNamespace = networkNamespace
             replica.clients = clients
+            replica.sessions = sessions
             replica.readPath = readPath
             replica.lanes = lanes
             replica.isQuiet = quiet

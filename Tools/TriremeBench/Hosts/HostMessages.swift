@@ -67,6 +67,8 @@ package struct ReplicaOrder: Codable, Sendable {
     package var readPath: BenchReadPath?
     /// Replicas with clients.
     package var lanes = 1
+    /// Sessions of this replica's clients; `nil`: the run has none.
+    package var sessions: Int?
 
     func arguments(
         clusterFile: String, data: String, page: String, counters: String, labour: Labour, namespace: String? = nil,
@@ -78,6 +80,7 @@ package struct ReplicaOrder: Codable, Sendable {
             "\(getpid())", "--offset", "\(offset)",
         ]
         if clients != .inprocess { arguments += ["--clients", clients.rawValue] }
+        if let sessions { arguments += ["--sessions", "\(sessions)"] }
         if labour.steps > 0 { arguments += ["--labour", "\(labour.steps)"] }
         if let readPath { arguments += ["--read-path", readPath.rawValue, "--lanes", "\(lanes)"] }
         if isQuiet { arguments.append("--quiet") }

@@ -18,6 +18,7 @@ final class ClientLoad: @unchecked Sendable {
     private let plan: LoadPlan
     private let latencies: LatencyRecorder
     private let reads: ReadLoad?
+    @exclusivity(unchecked) private var sessions: ClientSessions?
 
     // Commands that are written and not submitted yet.
     private let memory = UnsafeMutableRawPointer.allocate(byteCount: 65_536, alignment: 64)
@@ -43,10 +44,13 @@ final class ClientLoad: @unchecked Sendable {
     deinit { memory.deallocate() }
 
     /// Until the measuring process says stop, or the replica has ended. On the thread of the clients.
-    func run(_ host: ReplicaHost) throws(TriremeError) {
+    ///
+    /// - Parameter count: sessions that the commands go to; 0: they have none.
+    func run(_ host: ReplicaHost, sessions count: Int) throws(TriremeError) {
         // A timer that fires late would count as latency.
         _ = trm_set_timer_slack(1)
         var client = try host.client()
+        if count > 0 { sessions = try ClientSessions(count: count, client: &client) { page.phase == .stop } }
         if let reads { return try run(&client, reads, reading: host.client()) }
         while page.phase != .stop, !client.isStopped {
             follow(client.outstanding)
@@ -58,7 +62,7 @@ final class ClientLoad: @unchecked Sendable {
             if client.outstanding > 0 {
                 try client.wait(atMost: .nanoseconds(isSending ? nanosecondsToNext() : 1_000_000))
             } else {
-                if page.phase == .drain { page.drained = load &+ 1 }
+                finishDraining(&client)
                 usleep(isSending && interval > 0 ? UInt32(nanosecondsToNext() / 1_000) + 1 : 200)
             }
         }
@@ -85,10 +89,17 @@ final class ClientLoad: @unchecked Sendable {
             } else if client.outstanding > 0 {
                 try client.wait(atMost: .nanoseconds(pause))
             } else {
-                if page.phase == .drain { page.drained = load &+ 1 }
+                finishDraining(&client)
                 usleep(isSending && (interval > 0 || reads.nextIntended != .max) ? UInt32(pause / 1_000) + 1 : 200)
             }
         }
+    }
+
+    /// Nothing is outstanding.
+    private func finishDraining(_ client: inout Client) {
+        guard page.phase == .drain, page.drained != load &+ 1 else { return }
+        sessions?.retryLastCommands(client: &client)
+        page.drained = load &+ 1
     }
 
     /// A new load begins when everything of the one before has been answered.
@@ -133,6 +144,7 @@ final class ClientLoad: @unchecked Sendable {
     /// Returns how many were taken, and their bytes.
     private func submit(_ count: Int, to client: inout Client, tag: UInt64) throws(TriremeError) -> (Int, Int) {
         let stride = source.stride
+        if sessions != nil { return try submit(count, each: stride, in: &sessions!, to: &client, tag: tag) }
         guard stride == 0 else {
             let commands = UnsafeRawBufferPointer(start: memory + offset, count: count * stride)
             let taken = try client.submit(commands, each: stride, tag: tag)
@@ -152,6 +164,35 @@ final class ClientLoad: @unchecked Sendable {
             }
             taken += 1
             bytes += CommandLayout.footprint(length)
+        }
+        return (taken, bytes)
+    }
+    /// The same in sessions.
+    private func submit(
+        _ count: Int, each stride: Int, in sessions: inout ClientSessions, to client: inout Client, tag: UInt64
+    ) throws(TriremeError) -> (Int, Int) {
+        let start = memory + offset
+        if stride > 0, sessions.isSingle {
+            let commands = UnsafeRawBufferPointer(start: start, count: count * stride)
+            let taken = try client.submit(commands, each: stride, id: sessions.nextID, tag: tag)
+            sessions.noteSubmitted(taken)
+            return (taken, taken * stride)
+        }
+        var (taken, bytes) = (0, 0)
+        while taken < count {
+            let length = stride > 0 ? stride : Int((start + bytes).loadUnaligned(as: UInt32.self).littleEndian)
+            let command = start + bytes + (stride > 0 ? 0 : CommandLayout.headerBytes)
+            do {
+                try client.submit(
+                    UnsafeRawBufferPointer(start: command, count: length), id: sessions.nextID, tag: tag + UInt64(taken)
+                )
+            } catch {
+                guard taken > 0, error.code == .overloaded else { throw error }
+                break
+            }
+            sessions.noteSubmitted(1)
+            taken += 1
+            bytes += stride > 0 ? stride : CommandLayout.footprint(length)
         }
         return (taken, bytes)
     }
@@ -185,6 +226,7 @@ final class ClientLoad: @unchecked Sendable {
         }
         guard taken > 0 else { return 0 }
         answered &+= UInt64(taken)
+        sessions?.noteAnswered(total: answered)
         page.answered = answered
         return taken
     }

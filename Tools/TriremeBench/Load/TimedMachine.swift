@@ -48,6 +48,11 @@ struct TimedMachine<Machine: StateMachine & ~Copyable>: StateMachine, ~Copyable 
         machine.answer(queries: queries, replies: &replies)
     }
 
+    var nextTimer: UInt64? { machine.nextTimer }
+    mutating func fire(at moment: Moment) { machine.fire(at: moment) }
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+        machine.sessionEnded(session, reason: reason, at: moment)
+    }
     func snapshot(to writer: inout SnapshotWriter) throws { try machine.snapshot(to: &writer) }
     mutating func restore(from reader: inout SnapshotReader) throws { try machine.restore(from: &reader) }
     var digest: UInt64 { machine.digest }

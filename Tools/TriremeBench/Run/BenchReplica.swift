@@ -19,6 +19,8 @@ package struct BenchReplica {
     /// Heap allocations of this process so far; `UInt64.max` where they are not counted.
     package var allocations: @Sendable () -> UInt64
     package var clients = BenchClients.inprocess
+    /// Sessions that this replica's commands go to.
+    package var sessions = 0
     /// `nil`: the run has no reads.
     package var readPath: BenchReadPath?
     /// Replicas with clients. They share the keys that are written before the first read.
@@ -120,7 +122,7 @@ package struct BenchReplica {
         let load = ClientLoad(page: page, source: source, plan: plan, reads: reads)
         let worker = Workers.Worker("trireme-client") { [self] in
             do {
-                try load.run(host)
+                try load.run(host, sessions: sessions)
             } catch {
                 complain("its client: \(error)")
             }

@@ -100,6 +100,7 @@ extension BenchRun {
         if let replica = pages.firstIndex(where: \.hasWrongAnswer) {
             throw CLIError("replica \(replica) gave a read a wrong answer, so the figures mean nothing")
         }
+        try verifySessions()
         if let link = options.linkRate, let idle {
             let settled = try datagrams()
             result.network = NetworkFigures(
@@ -109,6 +110,16 @@ extension BenchRun {
                 datagramsReceived: settled.received &- idle.received)
         }
         return result
+    }
+
+    /// After the load, the clients have retried the last command of each session. The cluster must have recognised all of them.
+    private func verifySessions() throws {
+        let used = alive.reduce(0) { $0 + min(UInt64(sessions(of: $1) ?? 0), pages[$1].answered) }
+        let found = alive.map { counters[$0]["sessionRetries"] ?? 0 }.max() ?? 0
+        guard found < used else { return }
+        throw CLIError(
+            "the cluster has recognised \(found) retries from \(used) sessions, so the load did not use them, and the figures "
+                + "mean nothing: run this release on every host")
     }
 
     private func hostResults(_ meter: MachineMeter?) throws -> [BenchResult.Host] {

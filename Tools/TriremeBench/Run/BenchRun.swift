@@ -222,6 +222,7 @@ package final class BenchRun {
     private var introduction: String {
         "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
+            + (options.sessions.map { "\(Format.grouped(max($0, lanes))) sessions, " } ?? "")
             + (options.readPercent > 0
                 ? "\(options.readPercent) % reads\(options.readPath == .log ? " through the log" : ""), " : "")
             + (options.commandsPerSecond.map {
@@ -235,7 +236,10 @@ package final class BenchRun {
             replica: replica, commandBytes: options.commandBytes, service: service.name,
             offset: Double(replica) / Double(lanes), isActive: replica < lanes, clients: options.clients,
             commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet,
-            readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes)
+            readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica))
+    }
+    func sessions(of replica: Int) -> Int? {
+        options.sessions.map { ClientSessions.share(of: $0, lane: replica, lanes: lanes) }
     }
     /// Replicas with clients.
     var lanes: Int { options.oneLane ? 1 : options.replicas }

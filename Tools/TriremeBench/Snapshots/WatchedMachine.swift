@@ -18,6 +18,11 @@ struct WatchedMachine<Machine: StateMachine & ~Copyable>: StateMachine, ~Copyabl
         watch.applied(
             processor: trm_thread_cpu_nanoseconds() &- since, setAsideBytes: machine.snapshotBacklogBytes)
     }
+    var nextTimer: UInt64? { machine.nextTimer }
+    mutating func fire(at moment: Moment) { machine.fire(at: moment) }
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+        machine.sessionEnded(session, reason: reason, at: moment)
+    }
     func snapshot(to writer: inout SnapshotWriter) throws { try machine.snapshot(to: &writer) }
     mutating func restore(from reader: inout SnapshotReader) throws { try machine.restore(from: &reader) }
     var digest: UInt64 { machine.digest }
