@@ -20,7 +20,7 @@ package final class ReplicaHost: Sendable {
     let relay: Relay
     private let ending: ReplicaEnding
     let limits: Client.Limits
-    var cluster: ClusterID {
+    package var cluster: ClusterID {
         ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
     }
     private let hasDroppedTags = Flag()

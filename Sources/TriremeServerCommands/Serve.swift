@@ -116,6 +116,7 @@ struct Serve: ParsableCommand {
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
         var settings = RespConfiguration()
         settings.figures = figures
+        (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
         settings.agreedTime = { host.agreedTime }
         settings.information = { [configuration, replica] in
             [

@@ -18,6 +18,8 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     var time: UInt64 = 1_000_000
     var version = 4
     private(set) var pending: [(tag: UInt64, bytes: [UInt8], mode: ReadMode?)] = []
+    /// Of all commands that had one. Nothing judges them here.
+    private(set) var envelopes: [Envelope] = []
     var readsMayUseLog = true
     private var store: KeyValueStore
     private var finished: [(tag: UInt64, reply: [UInt8], failure: CommandOutcome?)] = []
@@ -52,6 +54,11 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
         pending.append((tag, Array(command), nil))
         return nil
     }
+    func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {
+        let refusal = takesEnvelopes ? submit(command, tag: tag) : .noEnvelopes
+        if refusal == nil { envelopes.append(envelope) }
+        return refusal
+    }
     func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
         if isStopped { return .ended }
         precondition(query.count <= queryBytesMaximum, "a query fits into a batch")
@@ -80,6 +87,12 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
         }
         if !finished.isEmpty { onOutcomes() }
         return taken.count
+    }
+
+    /// Answers the oldest one without executing it.
+    func answer(_ reply: [UInt8]) {
+        finished.append((pending.removeFirst().tag, reply, nil))
+        onOutcomes()
     }
 
     /// Ends the newest one otherwise, before those that were submitted earlier.

@@ -82,7 +82,7 @@ extension Envelope {
 
 extension SessionControl {
     /// - Throws: for an idle timeout out of range.
-    static func open(idle: Duration, _ limits: Configuration.Sessions) throws(TriremeError) -> SessionControl {
+    package static func open(idle: Duration, _ limits: Configuration.Sessions) throws(TriremeError) -> SessionControl {
         guard (Duration.milliseconds(10) ... .seconds(30 * 86_400)).contains(idle) else {
             throw TriremeError(.invalidArgument, "a session's idle timeout is \(idle); it must be 10 ms to 30 days")
         }

@@ -7,6 +7,7 @@ import TriremeRuntime
 /// What the front end uses of a ``PortClient``. A protocol, so that tests can decide what becomes of each command.
 package protocol RespClient: AnyObject {
     func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal?
+    func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal?
     func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal?
     /// Whether cluster version 9 is known to be in force: timers fire, and commands may be larger than a batch.
     var takesEnvelopes: Bool { get }
@@ -75,6 +76,9 @@ package struct ReplicaClients: RespClientProvider {
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
             client.submit(command, tag: tag)
         }
+        func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {
+            client.submit(command, envelope, tag: tag)
+        }
         func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
             client.read(query, mode: mode, tag: tag)
         }
@@ -84,6 +88,9 @@ package struct ReplicaClients: RespClientProvider {
     private final class Portless: RespClient {
         var takesEnvelopes: Bool { false }
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
+        func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {
+            .ended
+        }
         func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
         func collect(_ body: (UInt64, CommandOutcome) -> Void) {}
     }

@@ -1,4 +1,5 @@
 // The bounds of the RESP front end, each with its unit and its reason.
+import Trireme
 
 /// Settings of a ``RespServer``.
 package struct RespConfiguration: Sendable {
@@ -31,6 +32,9 @@ package struct RespConfiguration: Sendable {
     package var keepAliveSeconds = 300
     /// Whether the front end sends ticks until the state machine has timers (``RespClock``).
     package var keepsTime = true
+    /// The cluster that the IDs of sessions name, and the limits that an opening carries.
+    package var cluster = ClusterID(high: 0, low: 0)
+    package var sessions = Configuration.Sessions()
     /// What TIME tells, in microseconds since 1970; `nil`: this host's clock.
     package var agreedTime: @Sendable () -> UInt64? = { nil }
     /// What INFO tells beside the front end's own lines: name and value.

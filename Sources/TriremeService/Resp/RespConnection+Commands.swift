@@ -44,6 +44,9 @@ extension RespConnection {
         case .deleteIf: return deleteIf()
         case .eval: return evaluate(isByHash: found.options.contains(.short))
         case .wait: return wait()
+        case .openSession: return openSession()
+        case .runInSession: return runInSession()
+        case .closeSession: return closeSession()
         case .exec: return endTransaction()
         case .watch: return watch()
         default:

@@ -21,6 +21,7 @@ extension RespConnection {
     func enqueue(_ found: RespCommandTable.Found) -> Bool {
         switch found.verb {
         case .multi, .exec, .discard, .watch, .quit, .reset: return perform(found)
+        case .openSession, .runInSession, .closeSession: return refuseWhole(Array(RespError.sessionInTransaction.utf8))
         default: break
         }
         isGathering = true

@@ -65,7 +65,7 @@ package final class RespConnection: ChannelInboundHandler {
 
     @exclusivity(unchecked) private var early = RespEarlyOutcomes()
     @exclusivity(unchecked) var route = RespRoute()
-
+    @exclusivity(unchecked) var sessions = RespSessions()
     @exclusivity(unchecked) var waiting = RespWaiting()
 
     /// Whether the loop has it on its list of connections that wait for room in the sink.
@@ -79,6 +79,7 @@ package final class RespConnection: ChannelInboundHandler {
     /// Whether the loop has memory for a command or a transaction that is larger than a batch.
     var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
     var outstanding: Int { Int(submitted &- completed) }
+    var nextTag: UInt64 { UInt64(index) << 32 | UInt64(submitted) }
 
     init(_ loop: RespLoop, index: Int, id: UInt64) {
         self.loop = loop
@@ -304,23 +305,28 @@ package final class RespConnection: ChannelInboundHandler {
         }
         // A query has to fit into a batch. A longer one goes as a command.
         let isLarge = bytes > loop.queryBytesMaximum
-        let (tag, isRead) = (UInt64(index) << 32 | UInt64(submitted), loop.encoder.operation.isRead && !isLarge)
+        let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !isLarge && sessions.current == nil)
         let way = route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
         waiting.hasCommandsBefore = way == .later
         let refusal: CommandOutcome.Refusal? =
             switch way {
-            case .log: loop.submit(tag: tag)
+            case .log: loop.submit(loop.encoder.command, sessions.current?.envelope, tag: tag)
             case .read(let mode): loop.read(mode, tag: tag)
             case .later: .overloaded
             }
+        if isLarge, refusal == .overloaded { backoff.begin(commandBytes: bytes, now: loop.eventLoop.now) }
+        return finishSubmitting(refusal, way, isRead: isRead)
+    }
+    @inline(__always)
+    func finishSubmitting(_ refusal: CommandOutcome.Refusal?, _ way: RespRoute.Way, isRead: Bool) -> Bool {
         switch refusal {
         case nil:
+            sessions.noteSent(submitted)
             route.noteSent(submitted, way, isRead: isRead)
             submitted &+= 1
             return true
-        case .overloaded:
-            if isLarge { backoff.begin(commandBytes: bytes, now: loop.eventLoop.now) }
-            return false
+        case .overloaded: return false
+        case .noEnvelopes where sessions.current != nil: reply(RespError.noSessions)
         case .noEnvelopes: reply(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
         case .diskFull: reply(RespError.diskFull)
         case .damaged: reply(RespError.damaged)
@@ -348,18 +354,13 @@ package final class RespConnection: ChannelInboundHandler {
             return held.write(after: completed, to: &output)
         }
         if outcome.reply == nil, transaction.isWatched { noteRefusal() }
-        switch outcome {
-        case .executed(let bytes): output.writeBytes(bytes)
-        case .refused(.diskFull): output.writeStaticString(RespError.diskFull)
-        case .refused(.damaged): output.writeStaticString(RespError.damaged)
-        case .refused(.stalled): output.writeStaticString(RespError.undecided)
-        case .refused(.unread(let reason)): output.writeString(RespError.unread(reason))
-        case .refused(.noEnvelopes): output.writeString(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
-        case .refused: output.writeStaticString(RespError.refused)
-        case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(RespError.unresolved)
-        case .unknown(.ended):
-            output.writeStaticString(RespError.unknown)
-            isEnding = true
+        if !sessions.isEmpty, let text = sessions.complete(number, outcome, in: loop.configuration.cluster) {
+            output.writeString(text)
+        } else if let bytes = outcome.reply {
+            output.writeBytes(bytes)
+        } else {
+            RespError.write(outcome, batchBytes: loop.queryBytesMaximum, to: &output)
+            if case .unknown(.ended) = outcome { isEnding = true }
         }
         held.write(after: completed, to: &output)
     }

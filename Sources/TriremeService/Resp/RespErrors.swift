@@ -65,6 +65,21 @@ enum RespError {
     static let unresolved: StaticString =
         "-UNKNOWN nothing was decided here for too long: the command may have been executed or not\r\n"
 
+    /// For a command that was submitted and has no reply.
+    static func write(_ outcome: CommandOutcome, batchBytes: Int, to output: inout ByteBuffer) {
+        switch outcome {
+        case .executed: preconditionFailure("a reply was taken for an error")
+        case .refused(.diskFull): output.writeStaticString(diskFull)
+        case .refused(.damaged): output.writeStaticString(damaged)
+        case .refused(.stalled): output.writeStaticString(undecided)
+        case .refused(.unread(let reason)): output.writeString(unread(reason))
+        case .refused(.noEnvelopes): output.writeString(noLargeCommands(limitBytes: batchBytes))
+        case .refused: output.writeStaticString(refused)
+        case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(unresolved)
+        case .unknown(.ended): output.writeStaticString(unknown)
+        }
+    }
+
     static func tooManyCopies(others: Int, most: Int) -> String {
         "-ERR WAIT for \(others) other replicas was asked for; this cluster has \(most)\r\n"
     }

@@ -43,7 +43,7 @@ extension RespLoop {
         guard !clock.isUnderWay else { return true }
         guard !isClosed else { return false }
         encoder.begin(.tick, count: 0)
-        switch submit(tag: Self.clockTag) {
+        switch submit(encoder.command, tag: Self.clockTag) {
         case nil:
             clock.isUnderWay = true
             return true

@@ -96,13 +96,16 @@ package final class RespLoop: @unchecked Sendable {
 
     // MARK: To the replica
 
-    /// Submits the command in the encoder. Returns why it was not taken.
-    func submit(tag: UInt64) -> CommandOutcome.Refusal? {
+    /// Returns why the command was not taken.
+    func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope? = nil, tag: UInt64) -> CommandOutcome.Refusal?
+    {
         planCount()
         // Those who wait for room came before.
-        return waiting.mustWait ? .overloaded : client.submit(encoder.command, tag: tag)
+        if waiting.mustWait { return .overloaded }
+        guard let envelope else { return client.submit(command, tag: tag) }
+        return client.submit(command, envelope, tag: tag)
     }
-    /// The same as a read. It passes connections that wait with commands, but not those that wait with reads.
+    /// Submits the command in the encoder as a read. It passes connections that wait with commands, but not those that wait with reads.
     func read(_ mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
         planCount()
         if waiting.isEmpty { hasWaitingReads = false }

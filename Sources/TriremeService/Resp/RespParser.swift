@@ -23,6 +23,10 @@ struct RespArguments: ~Copyable {
     }
 
     @inline(__always) mutating func removeAll() { count = 0 }
+    mutating func removeFirst(_ dropped: Int) {
+        count -= dropped
+        base.update(from: base + dropped, count: count)
+    }
 }
 
 /// What a look at a connection's bytes found.
@@ -67,6 +71,9 @@ struct RespParser: ~Copyable {
     private let batchBytes: Int
     /// Where the arguments of inline commands stand without their quotes.
     private let inline: UnsafeMutableRawBufferPointer
+
+    /// Makes the arguments after the first `count` the command.
+    mutating func dropArguments(_ count: Int) { arguments.removeFirst(count) }
 
     init(commandBytesMaximum: Int, batchBytes: Int) {
         self.batchBytes = min(batchBytes, commandBytesMaximum)

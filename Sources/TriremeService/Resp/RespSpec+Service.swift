@@ -25,6 +25,20 @@ extension RespSpec {
             "Which scripts EVALSHA knows"),
     ]
 
+    /// Redis has none of these.
+    static let sessions: [RespSpec] = [
+        RespSpec(
+            "session.open", .special(.openSession), 2, "write noscript", .none, since: "1.0.0", "idle-milliseconds",
+            "Opens a session, whose commands are executed once"),
+        RespSpec(
+            "session.run", .special(.runInSession), -5, "write noscript", .none, since: "1.0.0",
+            "id number oldest-unanswered command [argument…]",
+            "Executes a command, unless the session has executed that number"),
+        RespSpec(
+            "session.close", .special(.closeSession), 2, "write noscript", .none, since: "1.0.0", "id", "Ends a session"
+        ),
+    ]
+
     static let connections: [RespSpec] = [
         RespSpec("ping", .special(.ping), -1, "fast", .none, since: "1.0.0", "[message]", "Answers"),
         RespSpec("echo", .special(.echo), 2, "fast", .none, since: "1.0.0", "message", "Returns the message"),

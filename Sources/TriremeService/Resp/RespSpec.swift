@@ -10,6 +10,9 @@ enum RespVerb: UInt8 {
     case ping, echo, select, command, config, info, client, hello, quit, reset, auth, script, time, role
     case readOnly, readWrite
     case wait
+    case openSession, runInSession, closeSession
+
+    var isOnKeys: Bool { rawValue <= Self.eval.rawValue }
 }
 
 /// A command in the form in which Redis describes its own (`COMMAND`, `COMMAND DOCS`).
@@ -75,5 +78,5 @@ struct RespSpec {
     }
     static let all =
         group("string", strings) + group("generic", keys) + group("hash", hashes) + group("transactions", transactions)
-        + group("scripting", scripts) + group("connection", connections) + group("server", server)
+        + group("scripting", scripts) + group("connection", connections) + group("server", server + sessions)
 }
