@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Three replicas of an older program are replaced one by one by today's, under load: one of them goes back and comes again, one was away for
 # a while. No acknowledged write may be missing, and the throughput may not stay below 80 % of what it was for longer than a second.
-#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (the first release)
+# Sessions and large values are refused until all members have them, and work afterwards.
+#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (91547c5, the last release; the first is 7623ed7)
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-OLDER=${1:-7623ed7}
+OLDER=${1:-91547c5}
 if [ ! -x "$OLDER" ]; then
     SOURCE=$ROOT/.build_older/$OLDER
     if [ ! -d "$SOURCE" ]; then
@@ -46,6 +47,18 @@ replace() { # replace REPLICA PROGRAM FILE [SECONDS that it is away]
 }
 level() { status_row level | awk '{ print $1 }'; }
 has_risen() { [ "$(level)" = "$NEWEST" ]; }
+cli() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>&1 || true; }
+set_large() { head -c "$2" /dev/zero | tr '\0' x | cli "$1" -x set large; } # set_large REPLICA BYTES
+expect() { [[ $3 == $2 ]] || die "$1 was answered with \"$3\" instead of \"$2\""; } # expect WHAT PATTERN REPLY
+refuses_new_features() { # refuses_new_features REPLICA...
+    [ "$BASE" -lt 9 ] || return 0
+    for i in "$@"; do
+        expect "SESSION.OPEN at replica $i" "ERR not executed: *cluster version 9*" "$(cli "$i" session.open 60000)"
+        expect "a large SET at replica $i" "ERR not executed: *cluster version 9*" "$(set_large "$i" 200000)"
+    done
+    expect "EXISTS of the refused value" 0 "$(cli 2 exists large)"
+    say "sessions and large values are refused at replica $*"
+}
 ask() {
     echo "$1" >&"${WRITES[1]}"
     read -r ANSWER <&"${WRITES[0]}"
@@ -67,13 +80,16 @@ elapsed() { awk -v a="$MARK" -v b="$EPOCHREALTIME" 'BEGIN { printf "%.1f", b - a
 replace 0 "$TRIREME" cluster
 # The highest level that anybody offers.
 NEWEST=$("$TRIREME" status --json "$DIR/0" | grep -o '"level": [0-9]*' | tr -dc '0-9\n' | sort -n | tail -n 1)
+refuses_new_features 0
 replace 0 "$OLDER" cluster
 say "replica 0 runs today's program, then the older one again"
 replace 0 "$TRIREME" cluster
 replace 1 "$TRIREME" cluster 4
 [ "$(level)" = "$BASE" ] || die "the level has risen beside an older program"
+refuses_new_features 0 1
 replace 2 "$TRIREME" held
 [ "$(level)" = "$BASE" ] || die "the level has risen though replica 2 holds it back"
+refuses_new_features 0 1 2
 "$TRIREME" status --ready "$DIR/0"
 replace 2 "$OLDER" cluster
 say "replica 2 holds the level back, and goes back to the older program"
@@ -89,6 +105,15 @@ CHECKED=$(cat <&"${WRITES[0]}") || true
 say "$CHECKED"
 [[ $CHECKED == *"missing 0"* && $CHECKED == *linearizable* && $CHECKED != *"not linearizable"* ]] || die "writes are missing"
 
+SESSION=$(cli 0 session.open 600000)
+expect SESSION.OPEN "$ID:*" "$SESSION"
+for i in 0 1 2; do
+    expect "number 0 of a session at replica $i" 1 "$(cli "$i" session.run "$SESSION" 0 0 incr once)"
+    expect "a large SET at replica $i" OK "$(set_large "$i" $((2000000 + i)))"
+    expect "STRLEN of the large value" $((2000000 + i)) "$(cli $(((i + 1) % 3)) strlen large)"
+done
+say "sessions and large values work at every replica"
+
 [ "$BASE" != "$NEWEST" ] || exit 0
 # There is no way back now, and the older program says so.
 stop 1
@@ -99,3 +124,5 @@ before=$(content)
 say "the older program refuses: $(grep -v '^ *$' "$WORK/refused.log" | tail -n 1)"
 start 1 "$TRIREME" cluster
 eventually 60 ready 1 || die "replica 1 does not start again"
+expect "number 0 of the session after a restart" 1 "$(cli 1 session.run "$SESSION" 0 0 incr once)"
+expect "STRLEN of the large value after a restart" 2000002 "$(cli 1 strlen large)"
