@@ -9,7 +9,7 @@ import TriremeSimulator
     }
 
     @Test func eachMixWithCircumstancesDrawsEach() {
-        for mix in Mix.allCases where ![.partitioned, .returning, .combined, .distant, .discordant].contains(mix) {
+        for mix in [Mix.standard, .wide, .mixed, .announced] {
             let drawn = (1...4_000).compactMap { Circumstance.drawn(seed: $0, in: mix) }
             #expect(Set(drawn).count == (mix == .standard ? 0 : Circumstance.allCases.count))
             #expect((mix == .wide ? 1_200...1_460 : mix == .standard ? 0...0 : 260...410).contains(drawn.count))

@@ -22,7 +22,8 @@ struct Simulate: ParsableCommand {
             are drawn. In the returning mix disks are replaced by empty ones, and their replicas take part again. The combined mix \
             has all of the protocol's mechanisms in each run, and processes that thaw beside a successor. The distant mix has long \
             round trips and slow disks, and demands a failover within a bound that follows from them. The discordant mix has a wrong \
-            clock that jumps, long stops, and a replica whose state changes by itself.
+            clock that jumps, long stops, and a replica whose state changes by itself. In the retrying mix clients with sessions retry \
+            at other replicas, and use deadlines, timers and large commands.
 
             Some runs of the wide, the mixed and the announced mix have a fault profile that lasts: settings that change between starts, a disk that stays full \
             for twenty restarts, another cluster with the same clusterID, and so on. With --circumstance every run has it.
@@ -44,7 +45,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant or discordant (default: standard; --soak: all in turn).",
+            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant or retrying (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(
@@ -85,9 +86,7 @@ struct Simulate: ParsableCommand {
                 "--circumstance is \(circumstance); it is one of "
                     + Circumstance.allCases.map(\.rawValue).joined(separator: ", "))
         }
-        if circumstance != nil,
-            ["standard", "partitioned", "returning", "combined", "distant", "discordant"].contains(mix ?? "standard")
-        {
+        if circumstance != nil, !["wide", "mixed", "announced"].contains(mix ?? "standard") {
             throw ValidationError(
                 "--circumstance needs --mix wide, mixed or announced: the other mixes have none")
         }

@@ -62,7 +62,7 @@ package final class BatchNames {
             sequences[from.index] = batch.sequence
         }
         contents[name] = content
-        if batch.count == 0 { emptyBatches += 1 }
+        if batch.isEmpty { emptyBatches += 1 }
     }
     /// An older release would hand an empty batch to its state machine. It stops before the slot that raises the cluster version.
     ///

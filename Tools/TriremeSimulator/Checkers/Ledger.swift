@@ -16,6 +16,8 @@ package final class Ledger {
     let commands: CommandBook
     /// Told when clients are answered, where the disks are watched.
     var images: DurableImages?
+    /// Some commands belong to the ``SessionBook``.
+    var hasCallers = false
     package private(set) var items: [Item] = []
     private var firstBy: [ReplicaID] = []
     /// The highest slot that some replica had executed whole when it had executed all items: none may be added to it.
@@ -60,7 +62,12 @@ package final class Ledger {
         )
         items.append(item)
         firstBy.append(replica)
+        guard !isOfCallers(batch, payload) else { return }
         commands.executed(payload, batch: batch, slot: slot, by: replica, referee: referee)
+    }
+
+    func isOfCallers(_ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer) -> Bool {
+        hasCallers && SessionBook.owns(batch, payload)
     }
 
     /// `replica` has finished a turn with `slot` executed and `count` batches behind it.

@@ -76,8 +76,14 @@ struct Cells: PartitionedStateMachine {
     }
 }
 
+/// An application whose workers have no threads: they take their steps in the replica's turns.
+package protocol DrivenExecution: Application {
+    /// The workers have something, and no event of the engine would bring it on.
+    var isBusy: Bool { get }
+}
+
 /// Executes each batch three times: as the checkers want it, in order, and by workers that a seed drives.
-package final class PartitionedExecution: Application {
+package final class PartitionedExecution: DrivenExecution {
     /// Replies to own batches, in order.
     private final class Replies: ReplySink {
         struct Batch: Equatable {
@@ -129,7 +135,6 @@ package final class PartitionedExecution: Application {
             StateMachines(partitions: partitions) { _ in Cells() }, sink: found, execution: settings)
     }
 
-    /// Something is under way, and no event of the engine would bring it on.
     package var isBusy: Bool { sideBySide.underWay > 0 }
 
     package func apply(

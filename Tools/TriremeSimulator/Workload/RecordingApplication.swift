@@ -57,9 +57,19 @@ package final class RecordingApplication: Application {
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
     ) {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
-        referee.demand(batch.count > 0, "replica \(replica) hands empty batch \(batch.name) to its state machine")
+        let replies = record(batch, bytes, slot: slot, timestamp: timestamp, isOwn: isOwn)
+        // The gateway traps on a batch that it does not expect, which would hide the checkers' finding.
+        guard referee.violation == nil else { return }
+        replies?.withUnsafeBytes { sink?.executed(count: outputs.count, replies: $0, at: place) }
+    }
+    /// Returns the replies to an own batch of a plain client. A caller's batch goes into the hash, and its commands do not count here.
+    func record(
+        _ batch: BatchDescriptor, _ bytes: UnsafeRawBufferPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
+    ) -> [UInt8]? {
+        referee.demand(!batch.isEmpty, "replica \(replica) hands empty batch \(batch.name) to its state machine")
         place = OrderPosition(slot: slot, index: slot == nextPlace.slot ? nextPlace.index : 0)
-        nextPlace = OrderPosition(slot: slot, index: place.index + batch.count)
+        let isPlain = !ledger.isOfCallers(batch, bytes)
+        nextPlace = OrderPosition(slot: slot, index: place.index + (isPlain ? batch.count : 0))
         chain = mixed(chain, hashed(bytes, seed: batch.digest))
         chain = mixed(chain, slot &* 31 &+ timestamp)
         // What a later version does differently.
@@ -68,6 +78,7 @@ package final class RecordingApplication: Application {
             batch, bytes, slot: slot, timestamp: timestamp, chain: chain, count: count, by: replica)
         count += 1
         if exchange(&changesWithNextBatch, with: false) { isChanged = true }
+        guard isPlain else { return nil }
         outputs.removeAll(keepingCapacity: true)
         _ = CommandBook.forEach(bytes, count: Int(batch.count), stride: Int(batch.stride)) { command in
             guard command.count >= 8 else { return outputs.append(0) }
@@ -77,17 +88,16 @@ package final class RecordingApplication: Application {
         executedCommands += outputs.count
         ledger.commands.checkOwner(
             bytes, batch: batch, isOwn: isOwn, by: replica, incarnation: incarnation, referee: referee)
-        // The gateway traps on a batch that it does not expect, which would hide the checkers' finding.
-        if isOwn, referee.violation == nil { answer(slot: slot, first: first) }
+        return isOwn ? replies(slot: slot, first: first) : nil
     }
-    /// Hands the outputs of the last batch to the gateway. `first` is the number of its first command.
-    private func answer(slot: UInt64, first: Int) {
+    /// The outputs of the last batch, as the gateway takes them. `first` is the number of its first command.
+    private func replies(slot: UInt64, first: Int) -> [UInt8] {
         withUnsafeTemporaryAllocation(byteCount: outputs.count * CommandReply.footprint, alignment: 8) { replies in
             for (i, output) in outputs.enumerated() {
                 CommandReply(output: output, slot: slot, number: first + i, item: count - 1)
                     .write(to: replies.baseAddress! + i * CommandReply.footprint)
             }
-            sink?.executed(count: outputs.count, replies: UnsafeRawBufferPointer(replies), at: place)
+            return Array(replies)
         }
     }
 

@@ -21,6 +21,9 @@ package final class SimulatedClients {
     private var schedule: ReadSchedule?
     private let reads: ReadBook
     private var application: RecordingApplication?
+    /// Where the workload has sessions: the callers, and their ports here. With two, large commands have to take turns.
+    private let callers: Callers?
+    private var callerPorts: [PortClient] = []
     /// The agreed time after the last turn.
     private var clock: UInt64 = 0
     private var issued = 0
@@ -33,8 +36,9 @@ package final class SimulatedClients {
 
     init(
         replica: ReplicaID, incarnation: Int, workload: Workload, ledger: Ledger, reads: ReadBook, referee: Referee,
-        random: CoreRandom, now: UInt64
+        callers: Callers?, random: CoreRandom, now: UInt64
     ) {
+        self.callers = callers
         self.reads = reads
         self.replica = replica
         self.incarnation = incarnation
@@ -49,10 +53,13 @@ package final class SimulatedClients {
             schedule = ReadSchedule(load, book: reads, random: self.random.fork(), now: now)
         }
     }
+    deinit { for port in callerPorts { port.leave() } }
 
-    var count: Int { (workload.copies == nil ? 1 : 2) + (workload.reads == nil ? 0 : 1) }
+    var count: Int { (workload.copies == nil ? 1 : 2) + (workload.reads == nil ? 0 : 1) + (callers == nil ? 0 : 2) }
     /// Commands and reads that have no final outcome yet.
-    var unfinished: Int { clients.reduce(reader?.unfinished ?? 0) { $0 + $1.unfinished } }
+    var unfinished: Int {
+        clients.reduce(reader?.unfinished ?? 0) { $0 + $1.unfinished } + callerPorts.reduce(0) { $0 + $1.outstanding }
+    }
     var batchesAwaitingCopies: Int { gateway?.batchesAwaitingCopies ?? 0 }
     /// Answered batches that wanted more copies than a quorum's.
     var batchesWithCopies: Int { clients.count > 1 ? clients[1].answeredBatches : 0 }
@@ -76,6 +83,10 @@ package final class SimulatedClients {
         }
         clients = copies.map(makeClient)
         if schedule != nil { reader = makeClient(copies: 0) }
+        for _ in 0..<2 where callers != nil {
+            guard let port = gateway.makePort(capacity: 32, replyBytes: 4_096) else { break }
+            callerPorts.append(PortClient(port: port, capacity: 32))
+        }
         self.application = application
         application.sink = gateway
         self.gateway = gateway
@@ -105,6 +116,10 @@ package final class SimulatedClients {
             nextArrival += random.tailed(workload.intervalNanoseconds)
         }
         for client in clients { client.submit() }
+        if let callers {
+            if isOpen, activity == .both { callers.act(agreedTime: clock) }
+            callers.submit(to: &callerPorts[Int(random.below(2))], of: replica, now: now)
+        }
         if !readsFirst { read(isPaused: activity == .idle) }
     }
     private func read(isPaused: Bool) {
@@ -131,8 +146,10 @@ package final class SimulatedClients {
             if isQuick { interleave(client) }
             client.submit()
         }
-        if isOpen { return min(nextArrival, schedule?.nextArrival ?? .max) }
-        return hasReadLast ? .max : schedule?.retryAt ?? .max
+        for place in callerPorts.indices { callers?.collect(from: &callerPorts[place]) }
+        let retryAt = callers?.waitingCount ?? 0 > 0 ? now + 2 * Callers.targetNanoseconds : .max
+        if isOpen { return min(retryAt, nextArrival, schedule?.nextArrival ?? .max) }
+        return min(retryAt, hasReadLast ? .max : schedule?.retryAt ?? .max)
     }
 
     /// Reads that follow commands, and reads that do not, arrive together.

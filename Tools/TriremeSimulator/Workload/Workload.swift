@@ -17,5 +17,7 @@ package struct Workload: Sendable {
     package var isImpatient = false
     /// `nil`: nobody reads.
     package var reads: ReadLoad?
+    /// `nil`: no client has a session.
+    package var sessions: SessionLoad?
     package init() {}
 }

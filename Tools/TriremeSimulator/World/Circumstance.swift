@@ -40,9 +40,7 @@ package enum Circumstance: String, CaseIterable, Sendable {
 
     /// What a seed of a mix is under. The generator is such that the seeds of the corpus have none: they stay the runs that they were.
     package static func drawn(seed: UInt64, in mix: Mix) -> Circumstance? {
-        guard mix != .standard, mix != .partitioned, mix != .distant, mix != .discordant, !mix.changesMembers else {
-            return nil
-        }
+        guard mix == .wide || mix == .mixed || mix == .announced else { return nil }
         let salt: UInt64 = mix == .wide ? 1 : mix == .mixed ? 2 : 3
         var random = CoreRandom(seed: seed &* 0xC3A5_C85C_97CB_3127 &+ 45_400 &+ salt)
         guard random.below(3) == 0 else { return nil }

@@ -7,7 +7,7 @@ final class Node {
     var participant: (any Participant)?
     var endpoint: Endpoint?
     var application: RecordingApplication?
-    var execution: PartitionedExecution?
+    var execution: (any DrivenExecution)?
     var clients: SimulatedClients?
     var incarnation = 0
     var isFormatted = false

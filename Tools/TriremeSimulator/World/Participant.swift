@@ -118,8 +118,8 @@ package struct Birth {
     package let endpoint: Endpoint
     package let image: DiskImage
     package let application: RecordingApplication
-    /// Executes beside it, where the scenario has partitions.
-    package let execution: PartitionedExecution?
+    /// Executes beside it, where the scenario has partitions or sessions.
+    package let execution: (any DrivenExecution)?
     package let clients: SimulatedClients
     /// Whether its disk has never been formatted.
     package let isFounding: Bool

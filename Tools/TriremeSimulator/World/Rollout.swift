@@ -43,7 +43,7 @@ package struct Program: Equatable, Sendable {
 extension Scenario {
     /// What runs at a replica's n-th start while there are faults. Most starts bring a newer program, some an older one.
     func program(_ replica: ReplicaID, incarnation: Int) -> Program {
-        if workload.reads?.startsNewest == true { return .newest }
+        if workload.sessions?.startsNewest ?? workload.reads?.startsNewest == true { return .newest }
         guard isUpgraded else { return .only }
         guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.

@@ -21,6 +21,8 @@ package enum Mix: String, CaseIterable, Sendable {
     case distant
     /// One clock is wrong by years and jumps, all replicas are off for days, and one's state changes by itself.
     case discordant
+    /// Clients with sessions retry at other replicas, and use deadlines, timers and large commands.
+    case retrying
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined }
@@ -50,6 +52,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .combined: .combined(seed: seed)
         case .distant: .distant(seed: seed)
         case .discordant: .discordant(seed: seed)
+        case .retrying: .retrying(seed: seed)
         }
     }
 }

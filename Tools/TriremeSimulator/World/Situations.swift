@@ -31,6 +31,7 @@ package struct Situations: Sendable {
     package var heldAnswers = 0
     package var slots = 0
     package var reads = ReadCounts()
+    package var sessions = SessionCounts()
     package var emptyBatches = 0
     // Of bad disks: sectors that rotted, writes that went astray, crashes that forgot; starts that knew it, starts to which others
     // told it; batches found damaged, and mended.
@@ -151,6 +152,17 @@ package struct Situations: Sendable {
             ("reads skipped by a snapshot", \.reads.skipped), ("reads across an epoch", \.reads.acrossEpochs),
             ("empty batches", \.emptyBatches),
         ]
+    /// Of the retrying mix.
+    package nonisolated(unsafe) static let ofSessions: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
+        ("commands of callers", \.sessions.executed), ("retries elsewhere", \.sessions.retries),
+        ("repeated replies", \.sessions.duplicates), ("dropped replies", \.sessions.droppedReplies),
+        ("retired numbers", \.sessions.retiredNumbers), ("past a deadline", \.sessions.expiredCommands),
+        ("sessions expired", \.sessions.expiredSessions), ("sessions closed", \.sessions.closedSessions),
+        ("told of an ended session", \.sessions.tooLate), ("too many sessions", \.sessions.tooMany),
+        ("envelopes refused", \.sessions.refusedEnvelopes), ("timers", \.sessions.timers),
+        ("large commands", \.sessions.largeCommands), ("restored between pieces", \.sessions.restoredPieces),
+        ("restored with sessions", \.sessions.restoredSessions),
+    ]
     package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("given up", \.retired),
         ("runs with no quorum left", \.hopeless),
@@ -158,7 +170,7 @@ package struct Situations: Sendable {
     ]
 
     package mutating func add(_ other: Situations) {
-        for (_, count) in Self.wanted + Self.ofCircumstances + Self.excuses {
+        for (_, count) in Self.wanted + Self.ofCircumstances + Self.ofSessions + Self.excuses {
             self[keyPath: count] += other[keyPath: count]
         }
         for i in faults.indices { faults[i] += other.faults[i] }
@@ -178,6 +190,7 @@ package struct Situations: Sendable {
             none += Self.ofCircumstances.filter { self[keyPath: $0.count] == 0 }.map(\.name)
             none += Circumstance.allCases.filter { circumstances[$0.index] == 0 }.map { "runs under \($0)" }
         }
+        if mixes.contains(.retrying) { none += Self.ofSessions.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.mixed) {
             none += (fastRounds + systems).filter { $0.count == 0 }.map(\.name)
         }
@@ -195,12 +208,15 @@ package struct Situations: Sendable {
         let counts = Self.wanted.map { "\($0.name) \(self[keyPath: $0.count])" }
         let faults = Fault.allCases.map { "\($0) \(self.faults[$0.rawValue])" }
         let excuses = Self.excuses.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let ofSessions = Self.ofSessions.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let last =
+            Self.wrapped("sessions:", ofSessions) + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
         return Self.wrapped("situations:", counts)
             + Self.wrapped("fast rounds:", fastRounds.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs with:", systems.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs under:", Circumstance.allCases.map { "\($0) \(circumstances[$0.index])" })
             + Self.wrapped("which met:", Self.ofCircumstances.map { "\($0.name) \(self[keyPath: $0.count])" })
-            + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
+            + last
     }
     private static func wrapped(_ head: String, _ parts: [String]) -> [String] {
         var lines = [head]

@@ -20,7 +20,8 @@ extension World {
             for node in nodes { trace.note(queue.now, node.replica.index, node.participant?.account ?? "is down") }
             referee.report(
                 "no progress: \(scenario.progressBoundNanoseconds / 1_000_000) ms after \(asked == .all ? "healing" : "quorum \(healed) healed") "
-                    + nodes.map { "replica \($0.replica) \(standing($0))" }.joined(separator: ", "))
+                    + nodes.map { "replica \($0.replica) \(standing($0))" }.joined(separator: ", ")
+                    + (callers.map { "; \($0.waitingCount) requests and \($0.book.pendingTimers) timers wait" } ?? ""))
             return
         }
         if asked == .quorum {
@@ -153,6 +154,7 @@ extension World {
     private func beginProgress() {
         phase = .progress
         for node in nodes where !isExcused(node) { offerLast(node) }
+        if asked == .all { callers?.beginLast() }
         schedulePhase(after: scenario.progressBoundNanoseconds)
     }
     /// What is asked of a replica in the end; of one that is down, when it has started. What an earlier life was offered may have
@@ -207,7 +209,18 @@ extension World {
             if isHopeful { situations.quorumsAlone += 1 } else { situations.hopelessQuorums += 1 }
             return healAll()
         }
-        endRun()
+        if areCallersServed { endRun() }
+    }
+
+    /// Every request has its outcome. Then, without further commands, every timer has fired and every session has expired everywhere.
+    private var areCallersServed: Bool {
+        guard let callers else { return true }
+        // A member that was given up holds the cluster version back.
+        if nodes.contains(where: isExcused), entries.cut(entries.highest).versions.level < Versions.envelopeLevel {
+            return true
+        }
+        return callers.waitingCount == 0 && callers.book.pendingTimers == 0
+            && nodes.allSatisfy { isExcused($0) || ($0.execution as? SessionExecution)?.isAtRest == true }
     }
 
     /// Asks each healed replica for a linearizable read. The last commands are executed by now, so no batch of theirs serves it.

@@ -32,19 +32,13 @@ extension World {
             paddingBytes: scenario.snapshotPaddingBytes)
         let clients = SimulatedClients(
             replica: node.replica, incarnation: node.incarnation, workload: scenario.workload, ledger: ledger,
-            reads: reads, referee: referee, random: random.fork(), now: node.local(queue.now))
+            reads: reads, referee: referee, callers: callers, random: random.fork(), now: node.local(queue.now))
         clients.isOpen = phase == .faults
         node.program = program(of: node)
         endpoint.newestLevel = node.program.knows.level
         node.endpoint = endpoint
         node.application = application
-        // Drawn apart, so that other mixes stay the stories that they are.
-        node.execution =
-            scenario.partitions == 0
-            ? nil
-            : PartitionedExecution(
-                application, partitions: scenario.partitions, processors: scenario.processors,
-                seed: scenario.seed &+ UInt64(node.incarnation * 16 + node.replica.index), referee: referee)
+        node.execution = execution(beside: application)
         node.clients = clients
         let birth = Birth(
             replica: node.replica, incarnation: node.incarnation, seed: random.next(), scenario: scenario,
@@ -101,6 +95,16 @@ extension World {
             node.image.crash(.power)
             scheduleStart(node, after: random.below(20_000_000))
         }
+    }
+    private func execution(beside application: RecordingApplication) -> (any DrivenExecution)? {
+        // Drawn apart, so that other mixes stay the stories that they are.
+        let seed = scenario.seed &+ UInt64(application.incarnation * 16 + application.replica.index)
+        if let callers, let load = scenario.workload.sessions {
+            return SessionExecution(application, book: callers.book, partitions: load.partitions, seed: seed)
+        }
+        guard scenario.partitions > 0 else { return nil }
+        return PartitionedExecution(
+            application, partitions: scenario.partitions, processors: scenario.processors, seed: seed, referee: referee)
     }
     /// What a life over a real log is watched for besides.
     private func watch(_ node: Node, _ endpoint: Endpoint) {

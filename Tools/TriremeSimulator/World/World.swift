@@ -26,6 +26,7 @@ package final class World {
     let ledger: Ledger
     let entries: DecidedEntries
     package let reads: ReadBook
+    let callers: Callers?
     let time: TimeCheck
     let nodes: [Node]
     /// By member: the process that froze in its place, for as long as it lives (World+Frozen.swift).
@@ -57,6 +58,10 @@ package final class World {
             referee: referee, step: scenario.timing.timestampStepMicroseconds, knowsTruth: scenario.wrongClock != nil)
         entries = DecidedEntries(referee: referee)
         reads = ReadBook(ledger: ledger, entries: entries, referee: referee)
+        callers = scenario.workload.sessions.map { [queue, referee] in
+            Callers($0, scenario: scenario, clock: queue, referee: referee)
+        }
+        ledger.hasCallers = callers != nil
         book.clock = queue
         wire = Wire(
             queue: queue, members: scenario.members, batchBytes: scenario.largestBatchBytes, random: random.fork(),
@@ -296,6 +301,7 @@ package final class World {
         situations.refusedCommands = book.refusedCount
         situations.unknownOutcomes = book.unknownCount
         situations.reads = reads.counts
+        if let callers { situations.sessions = callers.book.counts }
         situations.emptyBatches = wire.names.emptyBatches
         situations.slots = Int(entries.highest)
         situations.raises = entries.raises

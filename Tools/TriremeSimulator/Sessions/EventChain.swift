@@ -1,0 +1,88 @@
+// The state machine of the retrying mix: a hash over its commands, timers and ended sessions. It shows each of them to the checker.
+import TriremeCore
+import TriremeStateMachine
+
+struct EventChain: PartitionedStateMachine {
+    /// The digest's lower bits count the events, so that the sum over all partitions tells how far a replica is.
+    static let countMask: UInt64 = 0xFF_FFFF
+
+    private let book: SessionBook
+    private let replica: ReplicaID
+    private let place: Int
+    private var count = 0
+    private var chain: UInt64 = 0
+    private var timers = Timers()
+
+    init(_ book: SessionBook, replica: ReplicaID, place: Int) {
+        self.book = book
+        self.replica = replica
+        self.place = place
+    }
+
+    /// One of the callers' commands in eight stops all partitions.
+    static func partition(of command: borrowing RawSpan) -> Int? {
+        let id = number(of: command) ?? 0
+        return id % 8 == 7 ? nil : id
+    }
+    private static func number(of command: borrowing RawSpan) -> Int? {
+        command.withUnsafeBytes { SessionBook.number(of: $0) }
+    }
+
+    mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        var (commands, index) = (batch.commands, 0)
+        let timestamp = batch.timestamp
+        while let command = commands.next() {
+            replies.write(execute(command, batch.context(of: index), timestamp))
+            index += 1
+        }
+    }
+    static func apply(
+        _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<EventChain>, replies: inout ReplyWriter
+    ) {
+        var (commands, index) = (batch.commands, 0)
+        let timestamp = batch.timestamp
+        while let command = commands.next() {
+            replies.write(
+                partitions[for: number(of: command) ?? 0].execute(command, batch.context(of: index), timestamp))
+            index += 1
+        }
+    }
+    private mutating func execute(_ bytes: borrowing RawSpan, _ context: CommandContext, _ timestamp: UInt64) -> [UInt8]
+    {
+        book.referee.demand(timers.next ?? .max > timestamp, "replica \(replica) executes a command before a due timer")
+        guard let id = Self.number(of: bytes) else { return [] }
+        guard id < book.commands.count, bytes.withUnsafeBytes({ Array($0) }) == book.commands[id].bytes else {
+            book.referee.report("replica \(replica) executes \(bytes.byteCount) bytes that no caller has submitted")
+            return []
+        }
+        let command = book.commands[id]
+        note(.executed(id, context, timestamp: timestamp), UInt64(id))
+        if command.timerMicroseconds > 0 { timers.set(UInt64(id), at: timestamp + command.timerMicroseconds) }
+        return [UInt64](repeating: chain, count: command.replyWords).withUnsafeBytes { Array($0) }
+    }
+
+    var nextTimer: UInt64? { timers.next }
+    mutating func fire(at moment: Moment) {
+        book.referee.demand(timers.next ?? .max <= moment.timestamp, "replica \(replica) fires a timer early")
+        while let id = timers.takeDue(at: moment.timestamp) { note(.fired(timer: id, moment), id) }
+    }
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+        note(.ended(session: session, reason, moment), session)
+    }
+    private mutating func note(_ event: SessionBook.Event, _ word: UInt64) {
+        chain = mixed(chain &+ 1, word)
+        book.note(event, partition: place, count: count, chain: chain, by: replica)
+        count += 1
+    }
+
+    func snapshot(to writer: inout SnapshotWriter) throws {
+        try writer.write(count)
+        try writer.write(chain)
+        try timers.write(to: &writer)
+    }
+    mutating func restore(from reader: inout SnapshotReader) throws {
+        (count, chain) = (try reader.read(), try reader.read())
+        timers = try Timers(from: &reader)
+    }
+    var digest: UInt64 { (chain &+ timers.digest) & ~Self.countMask | UInt64(count) }
+}
