@@ -105,6 +105,8 @@ package final class RespLoop: @unchecked Sendable {
         guard let envelope else { return client.submit(command, tag: tag) }
         return client.submit(command, envelope, tag: tag)
     }
+    /// Whether a command that comes now has to wait for its turn, whatever room the replica has.
+    var hasEarlierWaiters: Bool { waiting.mustWait }
     /// Submits the command in the encoder as a read. It passes connections that wait with commands, but not those that wait with reads.
     func read(_ mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
         planCount()
