@@ -114,7 +114,8 @@ package final class ReplicaHost: Sendable {
                             gateway: source)
                     }
                     let gateway = ClientGateway(
-                        pool: pool, windowBatches: options.engine.windowBatches, wake: { waker.wake() })
+                        pool: pool, windowBatches: options.engine.windowBatches,
+                        retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
                     made.clients = gateway
                     return Neighbours(
                         application: StateMachineHost(machine, sink: gateway, execution: execution),

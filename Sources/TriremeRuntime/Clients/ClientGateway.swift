@@ -9,6 +9,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     private let pool: BufferPool
     /// Buffers that idle clients leave free for those that submit.
     private let spare: Int
+    /// Buffers that all clients together may hold. Theirs may all wait behind large commands, whose pieces need one more.
+    private let lendable: Int
     private let wake: @Sendable () -> Void
     private let clock: () -> UInt64
     private let arrivals: UnsafeMutablePointer<trm_mpsc>
@@ -54,15 +56,18 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     /// - Parameters:
     ///   - windowBatches: own batches under way at most.
+    ///   - retainedBuffers: own buffers that the engine may keep after their batches are executed.
     ///   - wake: wakes a sleeping reactor; cheap when it is awake.
     ///   - clock: the engine's time, for ``answerTimes``; `nil`: the monotonic clock.
     public init(
-        pool: BufferPool, windowBatches: Int, wake: @escaping @Sendable () -> Void, clock: (() -> UInt64)? = nil
+        pool: BufferPool, windowBatches: Int, retainedBuffers: Int = 0, wake: @escaping @Sendable () -> Void,
+        clock: (() -> UInt64)? = nil
     ) {
         self.clock = clock ?? { trm_monotonic_nanoseconds() }
         self.pool = pool
         self.wake = wake
         spare = windowBatches
+        lendable = pool.freeCount(.own) - retainedBuffers - 1
         envelopes = EnvelopeGate(envelopeSignal)
         order = Array(repeating: Sealed(), count: windowBatches * 2 + 8)
         let ring = MemoryLayout<trm_mpsc>.stride
@@ -129,21 +134,27 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///
     /// Everybody has one, so that an idle client begins at once; more go to those that submit, and to idle ones only as long as
     /// enough are free. Where none is, idle clients give back what they have beyond one.
-    ///
-    /// The last free buffer is never lent. Large commands that wait could hold all the others, and a piece or an empty batch needs one.
     private func tend() {
+        var room = lendable
+        for port in ports { if let port { room -= port.lent + (port.parked == nil ? 0 : 1) } }
+        var free: Int { min(room, pool.freeCount(.own)) }
+        func lend(to port: ClientPort) {
+            port.lend()
+            room -= 1
+        }
         for i in ports.indices {
             // Who was served last comes last.
             let index = (turn + i) % ports.count
             guard let port = ports[index] else { continue }
-            if port.hasLeft { dismiss(port) } else if port.lent == 0, pool.freeCount(.own) > 1 { port.lend() }
+            if port.hasLeft { dismiss(port) } else if port.lent == 0, free > 0 { lend(to: port) }
         }
         for port in ports {
             guard let port, !port.hasLeft else { continue }
-            let kept = port.underWay > 0 ? 1 : max(1, spare)
-            while port.lent < ClientPort.buffers, pool.freeCount(.own) > kept { port.lend() }
+            // A large command takes its buffers one by one.
+            let kept = port.underWay == 0 ? spare : envelopes.owner == nil ? 0 : 1
+            while port.lent < ClientPort.buffers, free > kept { lend(to: port) }
         }
-        guard pool.freeCount(.own) <= 1 else { return }
+        guard free == 0 else { return }
         for port in ports { if let port, port.underWay == 0 { port.takeBack(keeping: 1) } }
     }
     private func dismiss(_ port: ClientPort) {

@@ -84,11 +84,11 @@ public struct EngineSettings: Sendable {
         self.seed = seed
     }
 
-    var retainedOwn: Int { retainedBatches / core.members }
+    package var retainedOwn: Int { retainedBatches / core.members }
     var retainedReceived: Int { retainedBatches - retainedOwn }
     /// Own buffers: a window, what is being filled, what the log or the network still holds of the last window, those retained, one
-    /// for each client, and one that is never lent.
-    public var ownBuffers: Int { windowBatches * 2 + 8 + retainedOwn + clients + handedBuffers + 1 }
+    /// for each client.
+    public var ownBuffers: Int { windowBatches * 2 + 8 + retainedOwn + clients + handedBuffers }
     /// Received batches of one lane that may wait here for execution: what its owner's window allows, and one window more. Each
     /// lane has its share, so that a backlog of one never takes the room of the batch that another one lacks.
     public var laneShare: Int { windowBatches * (Self.stragglerFactor + 1) }

@@ -110,8 +110,6 @@ public struct RunWriter {
         envelope.session == last.envelope.session && last.count > 0 && envelope.deadline == last.envelope.deadline
             && !envelope.isControl && !last.envelope.isControl && envelope.oldestUnanswered <= last.envelope.number
             && (envelope.session == 0 || envelope.number == last.envelope.number &+ UInt64(last.count))
-            // A run has one floor, which must not retire its own first commands.
-            && envelope.oldestUnanswered <= last.envelope.number
     }
     @inline(__always)
     private mutating func begin(_ envelope: Envelope, count: Int, _ trailer: UnsafeMutableRawPointer) {
