@@ -49,6 +49,7 @@ level() { status_row level | awk '{ print $1 }'; }
 has_risen() { [ "$(level)" = "$NEWEST" ]; }
 cli() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>&1 || true; }
 set_large() { head -c "$2" /dev/zero | tr '\0' x | cli "$1" -x set large; } # set_large REPLICA BYTES
+# shellcheck disable=SC2053 # The second argument is a pattern.
 expect() { [[ $3 == $2 ]] || die "$1 was answered with \"$3\" instead of \"$2\""; } # expect WHAT PATTERN REPLY
 refuses_new_features() { # refuses_new_features REPLICA...
     [ "$BASE" -lt 9 ] || return 0
