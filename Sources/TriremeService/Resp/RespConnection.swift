@@ -314,7 +314,9 @@ package final class RespConnection: ChannelInboundHandler {
             case .read(let mode): loop.read(mode, tag: tag)
             case .later: .overloaded
             }
-        if isLarge, refusal == .overloaded, !loop.hasEarlierWaiters { backoff.begin(commandBytes: bytes, now: loop.eventLoop.now) }
+        if isLarge, refusal == .overloaded, !loop.hasEarlierWaiters {
+            backoff.begin(commandBytes: bytes, now: loop.eventLoop.now)
+        }
         return finishSubmitting(refusal, way, isRead: isRead)
     }
     @inline(__always)
