@@ -63,7 +63,7 @@ final class Callers {
     }
     var waitingCount: Int { waiting.count }
 
-    /// Opens one more session. Its only command sets a timer, which is due when the cluster is idle, as is the session's end.
+    /// Opens one more session. Its timer is due, and it expires, when the cluster is idle.
     func beginLast() { open(for: Caller(), idleMicroseconds: 60_000) }
 
     // MARK: New requests
@@ -73,7 +73,9 @@ final class Callers {
         for caller in callers where caller.actsAt <= clock.now && waiting.count < 48 {
             caller.actsAt = clock.now + random.tailed(load.intervalNanoseconds)
             guard let session = caller.session, !session.hasEnded else {
-                if !caller.isOpening { open(for: caller, idleMicroseconds: random.pick([10_000, 60_000, 200_000, 200_000])) }
+                if !caller.isOpening {
+                    open(for: caller, idleMicroseconds: random.pick([10_000, 60_000, 200_000, 200_000]))
+                }
                 continue
             }
             switch random.below(32) {
