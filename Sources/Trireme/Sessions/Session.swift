@@ -15,7 +15,8 @@ import TriremeRuntime
 public final class Session: Sendable {
     public static var defaultIdle: Duration { .seconds(60) }
 
-    /// A command with its number. Each ``Session/submit(_:durability:timeout:)`` of it has the same outcome, as long as this object exists.
+    /// A command with its number. Each ``Session/submit(_:durability:timeout:)`` of it gets the same reply, as long as the
+    /// session lasts and keeps that reply.
     public final class Request: Sendable {
         public let command: [UInt8]
         public let number: UInt64

@@ -21,7 +21,7 @@ extension TriremeError {
     )
     static let replyDropped = TriremeError(
         .replyDropped,
-        "the command was executed before, and its reply was too large to keep: read the state, and raise Configuration.sessions.replyBytes "
+        "the command was executed before, and its reply was beyond what sessions keep: read the state, and raise Configuration.sessions.replyBytes "
             + "or keptMebibytes")
     static let numberRetired = TriremeError(
         .numberRetired,

@@ -37,11 +37,11 @@ extension RespError {
     static let sessionEnded =
         "-NOSESSION the session is closed or has expired, so nothing more of it is executed: open a new one\r\n"
     static let numberRetired =
-        "-ERR the number is below an oldest-unanswered that the session has sent, so its outcome is forgotten: give a new command a new number\r\n"
+        "-ERR the number is below an oldest-unanswered that the session has sent, so its outcome is forgotten: read the keys to learn it\r\n"
     static let tooManySessions =
         "-ERR the cluster has as many sessions as it allows: close some, or wait until idle ones expire\r\n"
     static let replyDropped =
-        "-REPLYDROPPED the command was executed before, and its reply was too large to keep: read the keys instead\r\n"
+        "-REPLYDROPPED the command was executed before, and its reply is not kept: read the keys, and raise oldest-unanswered as replies come\r\n"
     static let sessionInTransaction =
         "-ERR a transaction cannot contain the commands of sessions: send them outside MULTI\r\n"
     static let invalidIdle = "-ERR the idle timeout must be 10 to 2592000000 milliseconds (30 days)\r\n"
