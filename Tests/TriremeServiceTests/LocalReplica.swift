@@ -15,7 +15,7 @@ final class LocalReplica: @unchecked Sendable {
     private let ended = DispatchSemaphore(value: 0)
     private let state = Mutex((isPaused: false, isStopping: false, pendingCommands: 0))
 
-    /// - Parameter buffers: batches that may be filled or wait at a time; beyond them a client has no room.
+    /// - Parameter buffers: batches that may be filled or wait at a time; the gateway keeps one of them.
     init(batchBytes: Int = Limits.batchBytesMaximum, buffers: Int = 32) {
         pool = BufferPool(batchBytes: batchBytes, own: buffers, receive: 0, reserve: 0)
         gateway = ClientGateway(pool: pool, windowBatches: 8) { [wakeUp] in wakeUp.signal() }

@@ -111,7 +111,7 @@ struct LocalServerTests {
         var configuration = RespConfiguration()
         configuration.pipelineMaximum = 7
         configuration.outputBytesMaximum = 2_000
-        try await withServer(configuration, replica: LocalReplica(batchBytes: 4_096, buffers: 1)) {
+        try await withServer(configuration, replica: LocalReplica(batchBytes: 4_096, buffers: 2)) {
             server, _ async throws in
             let arguments = ["-p", "\(server.port)", "-n", "20000", "-c", "20", "-P", "50", "-q"]
             #expect(try run("redis-benchmark", arguments + ["INCR", "n"]).status == 0)

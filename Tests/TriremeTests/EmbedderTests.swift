@@ -48,7 +48,7 @@ private final class Counter: PartitionedStateMachine {
         }
         for tag in 0..<1_000 as Range<UInt64> {
             if isStopped, tag == 50 { replica.stop() }
-            client.send((tag == 700 ? [UInt8](repeating: 0, count: 1 << 20) : command).span.bytes, tag: tag, take)
+            client.send((tag == 700 ? [UInt8](repeating: 0, count: 17 << 20) : command).span.bytes, tag: tag, take)
         }
         client.collectAll(take)
         #expect(tags == Array(0..<1_000))
@@ -114,7 +114,7 @@ private final class Counter: PartitionedStateMachine {
 
         let replica = try await start(format: true, Misbehaving(newestVersion: 2))
         #expect(await refusal { _ = try await start(Counter()) }?.code == .locked)
-        let tooLarge = await refusal { _ = try await replica.submit([UInt8](repeating: 0, count: 1 << 20)) }
+        let tooLarge = await refusal { _ = try await replica.submit([UInt8](repeating: 0, count: 17 << 20)) }
         #expect(tooLarge?.message.contains("batchBytes") == false)
         _ = try await replica.submit(command)
         try await replica.snapshot()

@@ -37,8 +37,8 @@ import TriremeRuntime
         while !isFinished {
             // What is applied now comes after it.
             let batch = BatchDescriptor(
-                lane: ReplicaID(0), generation: .zero, sequence: 1, payloadBytes: 0, payloadChecksum: 0, count: 0,
-                stride: 0, digest: 0)
+                lane: ReplicaID(0), generation: .zero, sequence: 1, payloadBytes: 8, payloadChecksum: 0, count: 1,
+                stride: 8, digest: 0)
             from.apply(batch, payload: memory.baseAddress!, slot: 1, timestamp: 1, isOwn: false)
             let (bytes, last) = try from.continueSnapshot(into: memory)
             all += memory[..<bytes]

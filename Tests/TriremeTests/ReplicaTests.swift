@@ -226,7 +226,7 @@ private func balance(_ reply: [UInt8]) -> Int64 {
                 cluster.configuration, id: 0, dataDirectory: "\(cluster.directory)/0", stateMachine: Ledger())
         }
         let replica = cluster.replicas[0]!
-        await #expect(throws: TriremeError.self) { try await replica.submit([UInt8](repeating: 0, count: 20_000)) }
+        await #expect(throws: TriremeError.self) { try await replica.submit([UInt8](repeating: 0, count: 17 << 20)) }
         cluster.stop(0)
         await #expect(throws: TriremeError.self) { try await cluster.start(0, format: true) }  // Already formatted.
         var foreign = cluster.configuration

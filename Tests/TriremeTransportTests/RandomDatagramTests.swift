@@ -54,7 +54,8 @@ import TriremeTransport
                 case .batch(let batch, let from):
                     taken.batches += 1
                     #expect(batch.lane.index < 3 || batch.lane.index == Limits.snapshotLane)
-                    #expect(batch.stride == 0 || UInt64(batch.stride) * UInt64(batch.count) == UInt64(body))
+                    let packed = batch.commandStride * Int(batch.count)
+                    #expect(batch.form == .plain ? batch.stride == 0 || packed == body : packed < body)
                     advisor.arrived(
                         from: from, bytes: count,
                         sentAt: BatchHeader.sentAt(UnsafeRawBufferPointer(start: base, count: count).bytes),
