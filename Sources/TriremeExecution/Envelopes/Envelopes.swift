@@ -15,6 +15,8 @@ final class Envelopes {
     private var batches: [JudgedBatch] = []
     private var spare: [JudgedBatch] = []
 
+    private static var lookAhead: Int { 8 }
+
     /// No session expires before this agreed time.
     var nextCheckAt: UInt64 { table.nextCheckAt }
     var counts: EnvelopeCounts {
@@ -90,7 +92,9 @@ final class Envelopes {
         for session in judged.expired { kept.end(session) }
         tally.sessionsExpired += UInt64(judged.expired.count)
         var (position, offset, openings) = (job.position, 0, 0)
-        for segment in judged.segments {
+        let segments = judged.segments
+        for (place, segment) in segments.enumerated() {
+            if place + Self.lookAhead < segments.count { kept.prefetch(segments[place + Self.lookAhead].session) }
             let count = Int(segment.count)
             if case .opened = segment.verdict {
                 kept.open(segment.session, judged.limits[openings])

@@ -1,4 +1,5 @@
 // The replies that sessions keep for retries (PROTOCOL §16). Replicated state. The reactor's thread.
+import CTrireme
 import Glibc
 import TriremeCore
 import TriremeRuntime
@@ -81,6 +82,15 @@ final class KeptReplies {
         byteCount -= queue.pointee.byteCount
         free(queue.pointee.memory)
         queue.pointee = Queue()
+    }
+
+    /// With thousands of sessions, their records are not in the cache.
+    @inline(__always)
+    func prefetch(_ session: UInt64) {
+        let place = SessionTable.place(of: session)
+        guard place < queues.count, let memory = queues[place].memory else { return }
+        trm_prefetch_read(memory + queues[place].head)
+        trm_prefetch_write(memory + queues[place].tail)
     }
 
     /// Forgets the oldest records, as long as all their numbers are below the session's floor.
