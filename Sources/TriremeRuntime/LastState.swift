@@ -96,7 +96,8 @@ public struct LastState: ~Copyable {
 
     /// Brings a state machine there, which is in its initial state.
     public mutating func execute(in application: any Application) throws(StorageError) {
-        if let snapshot = directory.superblock.snapshot {
+        // Only the snapshot's header has the versions that say how to read it.
+        if let snapshot = directory.snapshot?.description ?? directory.superblock.snapshot {
             var readBytes: UInt64 = 0
             _ = try application.restore(snapshot, digest: directory.snapshot?.digest, recovered.restoreCheck) {
                 (take) throws(StorageError) in
