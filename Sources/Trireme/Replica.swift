@@ -145,7 +145,7 @@ public final class Replica: Sendable {
     /// - Throws: ``TriremeError`` `overloaded` (with `.fail`, or when a class finds no client left), `commandTooLarge`,
     ///   `unattainableDurability`, `diskFull`, `damagedLog`, `unavailable`, `stopped`; `notSubmitted` when the task was cancelled or the time was
     ///   up before the replica took the command; or `outcomeUnknown` when either happened later, and when the replica ended, or found that
-    ///   it can execute nothing more, with the command under way. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
+    ///   it can execute nothing more, with the command in flight. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
     ///   `sessionEnded`, `replyDropped`, `numberRetired`, `wrongCluster` or `invalidArgument`.
     public func submit(
         _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
