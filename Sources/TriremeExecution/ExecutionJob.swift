@@ -45,21 +45,23 @@ struct ExecutionJob {
             version: version, origins: origins)
     }
 
-    private var moment: Moment { Moment(timestamp: timestamp, slot: slot, version: version) }
+    private var moment: Moment { Moment(timestamp: timestamp, slot: slot, index: origins.firstIndex, version: version) }
     /// What each partition does before a batch, whether or not that has commands for it ◆. Returns whether a timer has fired.
     @inline(__always)
-    func begin(_ machine: AnyStateMachine) -> Bool {
+    func begin(_ machine: AnyStateMachine, events: inout EventWriter) -> Bool {
         let isDue = firesTimers && machine.nextTimer <= timestamp
-        if isDue { machine.fire(at: moment) }
+        events.cause = .beforeBatch
+        if isDue { machine.fire(at: moment, events: &events) }
         guard let judged = judged?.takeUnretainedValue() else { return isDue }
-        for session in judged.expired { machine.sessionEnded(session, reason: .expired, at: moment) }
+        for session in judged.expired { machine.sessionEnded(session, reason: .expired, at: moment, events: &events) }
         return isDue
     }
     /// What each partition does after a batch.
     @inline(__always)
-    func end(_ machine: AnyStateMachine) {
+    func end(_ machine: AnyStateMachine, events: inout EventWriter) {
         guard let judged = judged?.takeUnretainedValue() else { return }
-        for session in judged.closed { machine.sessionEnded(session, reason: .closed, at: moment) }
+        events.cause = .afterBatch
+        for session in judged.closed { machine.sessionEnded(session, reason: .closed, at: moment, events: &events) }
     }
 
     /// As ``footprint(at:)``, where a wrong length may have led to the end of the payload.

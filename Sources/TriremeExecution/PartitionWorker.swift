@@ -105,8 +105,10 @@ final class PartitionWorker {
         switch job.pointee.work {
         case .batch, .reads:
             if !isUnderWay {
-                for partition in partitions where job.pointee.begin(crew.state.machines[partition]) {
-                    account.timersFired += 1
+                for partition in partitions {
+                    let replies = crew.replies(of: next, partition: partition)
+                    let hasFired = job.pointee.begin(crew.state.machines[partition], events: &replies.pointee.events)
+                    if hasFired { account.timersFired += 1 }
                 }
             }
             if job.pointee.count > 0, crew.state.router == nil {
@@ -114,7 +116,10 @@ final class PartitionWorker {
             } else if job.pointee.count > 0, !executeShares(job) {
                 return false
             }
-            for partition in partitions { job.pointee.end(crew.state.machines[partition]) }
+            for partition in partitions {
+                let replies = crew.replies(of: next, partition: partition)
+                job.pointee.end(crew.state.machines[partition], events: &replies.pointee.events)
+            }
             account.batches &+= 1
         case .beginSnapshot:
             for partition in partitions { crew.snapshots[partition].begin(version: job.pointee.version) }
@@ -154,7 +159,11 @@ final class PartitionWorker {
             (index, offset) = (0, 0)
             let batch = job.pointee.commands(
                 job.pointee.payload, count: job.pointee.count, origins: job.pointee.origins)
-            found = crew.state.router!.route(batch, among: crew.state.count, into: routes)
+            let router = crew.state.router!
+            found =
+                job.pointee.isReads
+                ? router.route(queries: batch, among: crew.state.count, into: routes)
+                : router.route(batch, among: crew.state.count, into: routes)
             if number == 0 { crew.note(routed: found, of: next) }
         }
         while true {

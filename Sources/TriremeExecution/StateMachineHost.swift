@@ -147,11 +147,11 @@ package final class StateMachineHost: Application {
         let machine = state.machines[0]
         replies.beginBatch(count: job.count, isWanted: job.isWanted)
         record.enter(job.call)
-        if job.begin(machine) { timed.timersFired += 1 }
+        if job.begin(machine, events: &replies.events) { timed.timersFired += 1 }
         if job.count > 0 {
             machine.apply(job.commands(job.payload, count: job.count, origins: job.origins), replies: &replies)
         }
-        job.end(machine)
+        job.end(machine, events: &replies.events)
         timerAt = machine.nextTimer
         record.leave()
         replies.check(rules, slot: job.slot)

@@ -43,6 +43,9 @@ class PartitionRouter {
     func route(_ batch: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>) -> Int {
         fatalError("abstract")
     }
+    func route(queries: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>) -> Int {
+        fatalError("abstract")
+    }
     /// Executes commands that touch several of the partitions.
     func apply(_ batch: borrowing CommandBatch, to machines: [AnyStateMachine], replies: inout ReplyWriter) {
         fatalError("abstract")
@@ -57,6 +60,11 @@ private final class TypedRouter<Machine: PartitionedStateMachine & ~Copyable>: P
         _ batch: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>
     ) -> Int {
         Machine.route(batch, among: count, into: routes)
+    }
+    override func route(
+        queries: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        Machine.route(queries: queries, among: count, into: routes)
     }
     override func apply(_ batch: borrowing CommandBatch, to machines: [AnyStateMachine], replies: inout ReplyWriter) {
         Machine.apply(batch, to: Partitions(machines), replies: &replies)

@@ -13,8 +13,10 @@ package class AnyStateMachine {
     package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) { fatalError("abstract") }
     /// `UInt64.max` for none.
     package var nextTimer: UInt64 { fatalError("abstract") }
-    package func fire(at moment: Moment) { fatalError("abstract") }
-    package func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) { fatalError("abstract") }
+    package func fire(at moment: Moment, events: inout EventWriter) { fatalError("abstract") }
+    package func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter) {
+        fatalError("abstract")
+    }
     package func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress { fatalError("abstract") }
     package func continueSnapshot(to writer: inout SnapshotWriter, budgetBytes: Int) throws -> SnapshotProgress {
         fatalError("abstract")
@@ -43,9 +45,9 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
         machine.answer(queries: queries, replies: &replies)
     }
     override var nextTimer: UInt64 { machine.nextTimer ?? .max }
-    override func fire(at moment: Moment) { machine.fire(at: moment) }
-    override func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
-        machine.sessionEnded(session, reason: reason, at: moment)
+    override func fire(at moment: Moment, events: inout EventWriter) { machine.fire(at: moment, events: &events) }
+    override func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter) {
+        machine.sessionEnded(session, reason: reason, at: moment, events: &events)
     }
     override func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try machine.beginSnapshot(to: &writer)

@@ -25,6 +25,10 @@ public struct CommandContext: Sendable, Equatable {
     @inlinable package init(firstIndex: UInt32 = 0) { self.firstIndex = firstIndex }
 
     @inlinable package func number(of command: Int) -> Int { numbers.map { Int($0[command]) } ?? command }
+    /// A command's index in its slot.
+    @inlinable package func index(of command: Int) -> UInt32 {
+        firstIndex &+ UInt32(truncatingIfNeeded: number(of: command))
+    }
 
     /// The origins of the commands after the first `count`.
     package func dropFirst(_ count: Int) -> CommandOrigins {
@@ -46,10 +50,9 @@ extension CommandBatch {
     @inlinable @inline(__always)
     public func context(of index: Int) -> CommandContext {
         precondition(index >= 0 && index < count, "no such command in the batch")
-        let number = origins.number(of: index)
-        let session = origins.sessions?[number] ?? 0
+        let session = origins.sessions?[origins.number(of: index)] ?? 0
         return CommandContext(
-            position: OrderPosition(slot: slot, index: origins.firstIndex &+ UInt32(truncatingIfNeeded: number)),
+            position: OrderPosition(slot: slot, index: origins.index(of: index)),
             session: session == 0 ? nil : session)
     }
 

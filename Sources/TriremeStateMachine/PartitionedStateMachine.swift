@@ -50,6 +50,11 @@ public protocol PartitionedStateMachine: StateMachine, ~Copyable {
     static func route(
         _ batch: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
     ) -> Int
+
+    /// The same for the queries of reads. The default routes them as commands.
+    static func route(
+        queries: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int
 }
 
 extension PartitionedStateMachine where Self: ~Copyable {
@@ -57,10 +62,32 @@ extension PartitionedStateMachine where Self: ~Copyable {
     public static func route(
         _ batch: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
     ) -> Int {
+        batch.route(among: partitions, into: routes) { partition(of: $0) }
+    }
+    @inlinable
+    public static func route(
+        queries: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        route(queries, among: partitions, into: routes)
+    }
+    public static func apply(
+        _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
+    ) {}
+    public static func answer(
+        queries: borrowing CommandBatch, from partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
+    ) { replies.refuseReads() }
+}
+
+extension CommandBatch {
+    /// Writes the place of each command's partition, and returns how many commands could be read.
+    @inlinable @inline(__always)
+    package func route(
+        among partitions: Int, into routes: UnsafeMutablePointer<UInt8>, by partition: (RawSpan) -> Int?
+    ) -> Int {
         var found = 0
-        var commands = batch.commands
-        while found < batch.count, let command = commands.next() {
-            if let number = partition(of: command) {
+        var commands = commands
+        while found < count, let command = commands.next() {
+            if let number = partition(command) {
                 routes[found] = UInt8(truncatingIfNeeded: partitionPlace(number, of: partitions))
             } else {
                 routes[found] = .max
@@ -69,12 +96,6 @@ extension PartitionedStateMachine where Self: ~Copyable {
         }
         return found
     }
-    public static func apply(
-        _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
-    ) {}
-    public static func answer(
-        queries: borrowing CommandBatch, from partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
-    ) { replies.refuseReads() }
 }
 
 /// All partitions of a state, while they stand still for a command that touches several.
@@ -109,7 +130,7 @@ public struct Partitions<Partition: StateMachine & ~Copyable>: ~Copyable {
 
 /// Where a command's number leads: its remainder.
 @inlinable @inline(__always)
-func partitionPlace(_ number: Int, of count: Int) -> Int {
+package func partitionPlace(_ number: Int, of count: Int) -> Int {
     let bits = UInt(bitPattern: number)
     let count = UInt(bitPattern: count)
     // A division takes several times as long.

@@ -36,8 +36,15 @@ extension CommandBatch {
     /// The reply to one command of ``CommandBatch/forEach(replies:_:)``. It is empty until something is appended.
     public struct Reply: ~Copyable, ReplyOutput {
         @usableFromInline let writer: UnsafeMutablePointer<ReplyWriter>
+        /// Its command's number in the batch, from which an event gets its position.
+        @usableFromInline let command: Int
+        @usableFromInline let origins: CommandOrigins
 
-        @inlinable init(_ writer: UnsafeMutablePointer<ReplyWriter>) { self.writer = writer }
+        @inlinable init(_ writer: UnsafeMutablePointer<ReplyWriter>, command: Int, origins: CommandOrigins) {
+            self.writer = writer
+            self.command = command
+            self.origins = origins
+        }
 
         @inlinable public var isWanted: Bool { writer.pointee.isWanted }
         @inlinable @inline(__always)
@@ -69,8 +76,11 @@ extension CommandBatch {
     public func forEach(replies: inout ReplyWriter, _ body: (_ command: RawSpan, _ reply: inout Reply) -> Void) {
         withUnsafeMutablePointer(to: &replies) { writer in
             var commands = commands
+            var index = 0
             while let command = commands.next() {
-                var reply = Reply(writer)
+                // Wrong lengths may make more commands of a payload than it says.
+                var reply = Reply(writer, command: min(index, count &- 1), origins: origins)
+                index &+= 1
                 body(command, &reply)
                 writer.pointee.finish()
             }

@@ -46,6 +46,8 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     public internal(set) var isWanted = false
     /// The earliest time that was given to ``expires(at:)``; `UInt64.max` for none.
     @usableFromInline package var expiresAt = UInt64.max
+    /// What the batch's commands have emitted. Whoever takes the events removes them.
+    @usableFromInline package var events = EventWriter()
     /// Bytes of the reply that is not finished yet.
     package var openBytes: Int { end - start - 4 }
 

@@ -63,10 +63,16 @@ public protocol StateMachine: ~Copyable {
     /// leave a part of much work for later.
     mutating func fire(at moment: Moment)
 
+    /// Implement this in place of ``fire(at:)`` to emit events.
+    mutating func fire(at moment: Moment, events: inout EventWriter)
+
     /// Tells that a session has ended. None of its commands is executed after this. Each partition is told, also of sessions that it never saw.
     ///
     /// - Parameter session: as in ``CommandContext/session``.
     mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment)
+
+    /// Implement this in place of ``sessionEnded(_:reason:at:)`` to emit events.
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter)
 
     /// Writes the whole state at once. Called between batches; execution stands still meanwhile, and the bytes are kept in memory
     /// until they are written. A state that is too large for that is written in pieces: ``beginSnapshot(to:)``.
@@ -151,6 +157,10 @@ extension StateMachine where Self: ~Copyable {
     public var nextTimer: UInt64? { nil }
     public mutating func fire(at moment: Moment) {}
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {}
+    public mutating func fire(at moment: Moment, events: inout EventWriter) { fire(at: moment) }
+    public mutating func sessionEnded(
+        _ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter
+    ) { sessionEnded(session, reason: reason, at: moment) }
     public var newestVersion: Int { 1 }
     public mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try snapshot(to: &writer)
