@@ -42,6 +42,7 @@ let package = Package(
         .target(name: "TriremeCore", swiftSettings: settings),
         .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeStateMachine", swiftSettings: settings),
+        .target(name: "TriremeWire", dependencies: ["TriremeStateMachine"], swiftSettings: settings),
         .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(

@@ -17,7 +17,7 @@ public struct Timers: Sendable {
             return word ^ word >> 29
         }
     }
-    private var times: [UInt64: UInt64] = [:]
+    package private(set) var times: [UInt64: UInt64] = [:]
     /// A binary heap. Cancelled entries stay until they reach the top, or outnumber the others.
     private var heap: [Entry] = []
     /// The same for the same timers, whatever led to them.

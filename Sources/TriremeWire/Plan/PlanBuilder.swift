@@ -1,0 +1,211 @@
+// Compiles the plans of a type and of all types inside it, at the type's first use.
+
+struct PlanBuilder {
+    private struct Task {
+        var type: Any.Type
+        var plan: PlanPointer
+        var path: String
+        var depth: Int
+    }
+
+    /// A generic type can contain ever larger instances of itself.
+    static let depthLimit = 100
+
+    private let root: String
+    private var plans: [ObjectIdentifier: PlanPointer] = [:]
+    private var tasks: [Task] = []
+    private var paths: [PlanPointer: String] = [:]
+    /// False while a plan's steps are being compiled.
+    private var isCompiled: [PlanPointer: Bool] = [:]
+
+    static func plan(of type: Any.Type) throws(WireError) -> PlanPointer {
+        var builder = PlanBuilder(root: "\(type)")
+        let plan = builder.plan(of: type, path: builder.root, depth: 0)
+        var described: [PlanPointer] = []
+        while let task = builder.tasks.popLast() {
+            try builder.describe(task)
+            described.append(task.plan)
+        }
+        for plan in described { try builder.compile(plan) }
+        return plan
+    }
+
+    private init(root: String) { self.root = root }
+
+    private mutating func plan(of type: Any.Type, path: String, depth: Int) -> PlanPointer {
+        if let known = plans[ObjectIdentifier(type)] { return known }
+        let plan = PlanPointer.allocate(capacity: 1)
+        plan.initialize(to: Plan(type))
+        plans[ObjectIdentifier(type)] = plan
+        paths[plan] = path
+        tasks.append(Task(type: type, plan: plan, path: path, depth: depth))
+        return plan
+    }
+
+    // MARK: What a type consists of
+
+    private mutating func describe(_ task: Task) throws(WireError) {
+        guard task.depth <= Self.depthLimit else {
+            throw WireError("\(root) cannot be encoded: its types nest more than \(Self.depthLimit) deep; flatten them")
+        }
+        let plan = task.plan
+        var members: [Plan.Member] = []
+        if let shape = Shape.of(task.type) {
+            plan.pointee.kind = shape.kind
+            plan.pointee.adapter = shape.adapter
+            plan.pointee.count = shape.count
+            for part in shape.parts {
+                let inner = self.plan(of: part.type, path: task.path + part.path, depth: task.depth + 1)
+                plan.pointee.names.append(part.path)
+                members.append(Plan.Member(plan: inner, key: 0, code: 0))
+            }
+        } else {
+            plan.pointee.kind = plan.pointee.type.kind == .enumeration ? .enumeration : .structure
+            for member in try self.members(of: task) {
+                let path = "\(task.path).\(member.name)"
+                guard !member.isWeak else {
+                    throw WireError("\(path) cannot be encoded: it is weak or unowned; store an identifier instead")
+                }
+                let inner = self.plan(of: member.type, path: path, depth: task.depth + 1)
+                if member.isIndirect { inner.pointee.boxer = Boxer(member.type) }
+                plan.pointee.names.append(member.name)
+                members.append(
+                    Plan.Member(
+                        plan: inner, offset: member.offset, key: Digester.key(of: member.name),
+                        code: caseCode(member.name), isIndirect: member.isIndirect))
+            }
+        }
+        plan.pointee.members = Self.immortal(members)
+        if plan.pointee.kind == .enumeration { try indexCases(of: plan, path: task.path) }
+    }
+
+    private func members(of task: Task) throws(WireError) -> [RuntimeType.Member] {
+        func refusal(_ what: String, _ fix: String) -> WireError {
+            WireError("\(task.path) cannot be encoded: \(task.type) is \(what); \(fix)")
+        }
+        let conform = "conform it to WireRepresentable"
+        let type = task.plan.pointee.type
+        switch type.kind {
+        case .reference: throw refusal("a class", "use a struct, or \(conform)")
+        case .function: throw refusal("a closure", "use an enum that says what to do")
+        case .existential: throw refusal("an existential", "use an enum with a case for each type")
+        case .other, .optional: throw refusal("not plain data", "use a struct or an enum")
+        case .tuple: break
+        case .structure, .enumeration:
+            let module = type.module
+            if module == "__C" { throw refusal("imported from C", "use a Swift type, or \(conform)") }
+            if ["Swift", "_Concurrency", "Synchronization"].contains(module), !(task.type is any StandardEnum.Type) {
+                throw task.type is any _Pointer.Type || task.type == OpaquePointer.self
+                    ? refusal("a pointer", "store the data itself, or an index")
+                    : refusal(
+                        "a standard type without an encoding", "use one that docs/ENCODING.md lists, or \(conform)")
+            }
+        }
+        guard let members = type.members else {
+            throw refusal(
+                "compiled without reflection metadata",
+                "build its module without -disable-reflection-metadata and -disable-reflection-names, or \(conform)")
+        }
+        return members
+    }
+
+    private func indexCases(of plan: PlanPointer, path: String) throws(WireError) {
+        let cases = plan.pointee.members
+        var slotCount = 1
+        while slotCount < 4 * cases.count { slotCount *= 2 }
+        var tags = [Int32](repeating: -1, count: slotCount)
+        for (tag, member) in cases.enumerated() {
+            var slot = Int(member.code) % slotCount
+            while tags[slot] >= 0 {
+                guard cases[Int(tags[slot])].code != member.code else {
+                    let names = plan.pointee.names
+                    throw WireError(
+                        "\(path) cannot be encoded: the names of its cases \(names[Int(tags[slot])]) and \(names[tag]) "
+                            + "have the same hash; rename the newer one")
+                }
+                slot = (slot + 1) % slotCount
+            }
+            tags[slot] = Int32(tag)
+        }
+        plan.pointee.tags = Self.immortal(tags)
+    }
+
+    // MARK: Steps
+
+    private mutating func compile(_ plan: PlanPointer) throws(WireError) {
+        if let isDone = isCompiled[plan] {
+            if isDone { return }
+            throw WireError(
+                "\(paths[plan]!) cannot be encoded: its representation always contains another one; "
+                    + "put the inner one into an optional, an enum or a collection")
+        }
+        isCompiled[plan] = false
+        var leaves = [Plan.Leaf(path: "", offset: 0, plan: plan)]
+        switch plan.pointee.kind {
+        case .unsigned, .signed, .float, .duration:
+            plan.pointee.leastBytes = plan.pointee.size
+            plan.pointee.isBitwise = true
+        case .bool, .optional: plan.pointee.leastBytes = 1
+        case .string, .character, .array, .set, .dictionary: plan.pointee.leastBytes = 4
+        case .enumeration:
+            plan.pointee.leastBytes = 4
+            plan.pointee.isSimpleEnum = isSimpleEnum(plan)
+        case .represented:
+            try compile(plan.inner)
+            plan.pointee.leastBytes = plan.inner.pointee.leastBytes
+        case .inlineArray:
+            try compile(plan.inner)
+            plan.pointee.leastBytes = plan.inner.pointee.leastBytes * plan.pointee.count
+            plan.pointee.isBitwise = plan.inner.isDense && plan.pointee.count > 0
+        case .structure:
+            leaves = []
+            for (name, field) in zip(plan.pointee.names, plan.pointee.members) {
+                try compile(field.plan)
+                plan.pointee.leastBytes += field.plan.pointee.leastBytes
+                leaves += field.plan.pointee.leaves.map {
+                    Plan.Leaf(path: ".\(name)\($0.path)", offset: field.offset + $0.offset, plan: $0.plan)
+                }
+            }
+        }
+        let steps = Self.steps(for: leaves)
+        plan.pointee.leaves = leaves
+        plan.pointee.steps = Self.immortal(steps)
+        plan.pointee.isBitwise = steps.count == 1 && steps[0].action == .copy && steps[0].byteCount == plan.pointee.size
+        isCompiled[plan] = true
+    }
+
+    private func isSimpleEnum(_ plan: PlanPointer) -> Bool {
+        let void = plans[ObjectIdentifier(Void.self)]
+        return plan.pointee.size == 1
+            && plan.pointee.members.enumerated().allSatisfy { tag, member in
+                guard member.plan == void, !member.isIndirect else { return false }
+                var byte: UInt8 = 0
+                plan.pointee.type.add(tag: tag, to: &byte)
+                return byte == tag
+            }
+    }
+
+    private static func steps(for leaves: [Plan.Leaf]) -> [Plan.Step] {
+        var steps: [Plan.Step] = []
+        for (index, leaf) in leaves.enumerated() {
+            let plan = leaf.plan.pointee
+            if plan.isBitwise, let last = steps.last, last.action == .copy, last.offset + last.byteCount == leaf.offset
+            {
+                steps[steps.count - 1].byteCount += plan.size
+                continue
+            }
+            let action: Plan.Step.Action =
+                plan.isBitwise ? .copy : plan.kind == .bool ? .bool : plan.isSimpleEnum ? .simpleCase : .other
+            steps.append(
+                Plan.Step(action: action, offset: leaf.offset, byteCount: plan.leastBytes, plan: leaf.plan, leaf: index)
+            )
+        }
+        return steps
+    }
+
+    private static func immortal<Element>(_ elements: [Element]) -> UnsafeBufferPointer<Element> {
+        let memory = UnsafeMutableBufferPointer<Element>.allocate(capacity: elements.count)
+        _ = memory.initialize(from: elements)
+        return UnsafeBufferPointer(memory)
+    }
+}

@@ -1,0 +1,142 @@
+// From a value's memory to its bytes (docs/ENCODING.md).
+
+import Glibc
+
+/// Every function returns false if the value has no encoding.
+struct ValueEncoder {
+    private let buffer: UnsafeMutablePointer<WireBuffer>
+    private var levelsLeft: Int
+    private let sorts: Bool
+    private(set) var isTooDeep = false
+
+    init(into buffer: UnsafeMutablePointer<WireBuffer>, levels: Int, sorts: Bool) {
+        self.buffer = buffer
+        levelsLeft = levels
+        self.sorts = sorts
+    }
+
+    /// Encodes a whole value, an element or a key, which all take at least one byte.
+    @inline(__always)
+    mutating func encodeItem(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        if plan.pointee.leastBytes == 0 { buffer.pointee.append(UInt8(0)) }
+        return encode(value, plan)
+    }
+
+    @inline(__always)
+    private mutating func encode(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        let steps = plan.pointee.steps
+        var index = 0
+        while index < steps.count {
+            let step = steps[index]
+            let field = value + step.offset
+            switch step.action {
+            case .copy: buffer.pointee.append(field, count: step.byteCount)
+            case .bool: buffer.pointee.append(field.load(as: UInt8.self) & 1)
+            case .simpleCase: buffer.pointee.append(step.plan.pointee.members[Int(field.load(as: UInt8.self))].code)
+            case .other: guard encodeOther(field, step.plan) else { return false }
+            }
+            index &+= 1
+        }
+        return true
+    }
+
+    private mutating func encodeOther(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        let kind = plan.pointee.kind
+        if kind == .string || kind == .character { return encodeText(value, isCharacter: kind == .character) }
+        guard levelsLeft > 0 else {
+            isTooDeep = true
+            return false
+        }
+        levelsLeft &-= 1
+        defer { levelsLeft &+= 1 }
+        switch kind {
+        case .enumeration:
+            let tag = plan.pointee.type.tag(of: value)
+            let member = plan.pointee.members[tag]
+            buffer.pointee.append(member.code)
+            return member.plan.pointee.steps.isEmpty
+                || plan.withPayload(of: value, tag: tag) { encode($0, member.plan) }
+        case .optional:
+            let isSome = plan.pointee.type.tag(of: value) == RuntimeType.someTag
+            buffer.pointee.append(isSome ? UInt8(1) : 0)
+            return !isSome || encodeInner(value, plan.inner)
+        case .array: return encodeArray(value, plan)
+        case .inlineArray: return encodeInlineArray(value, plan)
+        case .set, .dictionary: return encodeTable(value, plan)
+        default: return encodeRepresentation(value, plan)
+        }
+    }
+
+    @inline(never)
+    private mutating func encodeInner(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool { encode(value, plan) }
+
+    private func encode(count: Int) -> Bool {
+        buffer.pointee.append(UInt32(truncatingIfNeeded: count))
+        return count <= UInt32.max
+    }
+
+    @inline(never)
+    private func encodeText(_ value: UnsafeRawPointer, isCharacter: Bool) -> Bool {
+        var text = isCharacter ? String(value.load(as: Character.self)) : value.load(as: String.self)
+        return text.withUTF8 { bytes in
+            guard encode(count: bytes.count) else { return false }
+            buffer.pointee.append(bytes.baseAddress, count: bytes.count)
+            return true
+        }
+    }
+
+    @inline(never)
+    private mutating func encodeArray(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        let (start, count) = plan.pointee.adapter!.elements(of: value)
+        guard encode(count: count) else { return false }
+        guard let start else { return true }
+        let element = plan.inner
+        if element.isDense {
+            buffer.pointee.append(start, count: count * element.pointee.stride)
+            return true
+        }
+        for index in 0..<count where !encodeItem(start + index * element.pointee.stride, element) { return false }
+        return true
+    }
+
+    @inline(never)
+    private mutating func encodeInlineArray(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        let element = plan.inner
+        for index in 0..<plan.pointee.count where !encode(value + index * element.pointee.stride, element) {
+            return false
+        }
+        return true
+    }
+
+    @inline(never)
+    private mutating func encodeRepresentation(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        plan.pointee.adapter!.visit(value) { representation, _ in encode(representation, plan.inner) }
+    }
+
+    @inline(never)
+    private mutating func encodeTable(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> Bool {
+        let adapter = plan.pointee.adapter!
+        let count = adapter.count(of: value)
+        guard encode(count: count) else { return false }
+        let needsSorting = sorts && count > 1
+        var entries: [Range<Int>] = []
+        if needsSorting { entries.reserveCapacity(count) }
+        let isEncoded = adapter.visit(value) { key, value in
+            let start = buffer.pointee.count
+            guard encodeItem(key, plan.inner), plan.pointee.kind == .set || encode(value, plan.pointee.members[1].plan)
+            else { return false }
+            if needsSorting { entries.append(start..<buffer.pointee.count) }
+            return true
+        }
+        if isEncoded, needsSorting { sort(&entries) }
+        return isEncoded
+    }
+
+    /// Sorts the entries at the buffer's end. No key's encoding is a prefix of another's, so this sorts them by key.
+    private func sort(_ entries: inout [Range<Int>]) {
+        let start = entries[0].lowerBound
+        let base = buffer.pointee.base
+        entries.sort { memcmp(base + $0.lowerBound, base + $1.lowerBound, min($0.count, $1.count)) < 0 }
+        buffer.pointee.arrange(entries[...], from: start)
+    }
+}

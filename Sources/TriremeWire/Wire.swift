@@ -1,0 +1,122 @@
+// The encoding of commands, replies, queries, answers and events (docs/ENCODING.md).
+
+#if _endian(big) || _pointerBitWidth(_32)
+    #error("TriremeWire copies integers as they are in memory, so it needs a little-endian 64-bit CPU.")
+#endif
+
+/// Encodes, decodes and digests the values of one type. The type needs no conformance and no code.
+///
+/// ```swift
+/// enum Command { case deposit(account: UInt64, cents: Int64), close(account: UInt64) }
+/// let wire = try Wire<Command>()
+/// let command = try wire.decode(wire.encode(.close(account: 7)))
+/// ```
+///
+/// docs/ENCODING.md lists the supported types, gives the bytes, and says how a type may change.
+public struct Wire<Value>: @unchecked Sendable {
+    @usableFromInline let plan: PlanPointer
+
+    /// The first call for a type reads its metadata. Later calls take no lock and allocate nothing.
+    ///
+    /// - Throws: an error that names the field, if the type contains something that has no encoding, such as a class.
+    public init(_ type: Value.Type = Value.self) throws(WireError) { plan = try PlanCache.plan(of: type) }
+
+    /// Returns the value's bytes, which are the same in every process.
+    ///
+    /// There is at least one byte, unless the value nests more than 64 levels deep or has a count above `UInt32.max`. Such a
+    /// value has no encoding, and gives no bytes.
+    public func encode(_ value: Value) -> [UInt8] {
+        var buffer = WireBuffer()
+        encode(value, into: &buffer)
+        return buffer.withBytes { Array($0) }
+    }
+
+    /// Replaces the buffer's bytes by those that ``encode(_:)`` returns.
+    ///
+    /// It allocates only to grow the buffer, to sort a set or a dictionary, and to copy an enum of more than 1 KiB.
+    @inlinable @inline(__always)
+    public func encode(_ value: Value, into buffer: inout WireBuffer) {
+        buffer.count = 0
+        withUnsafePointer(to: value) { value in
+            if _isPOD(Value.self), plan.pointee.isBitwise {
+                buffer.extend(by: MemoryLayout<Value>.size).copyMemory(from: value, byteCount: MemoryLayout<Value>.size)
+            } else {
+                Plan.encode(value, plan, into: &buffer)
+            }
+        }
+    }
+
+    /// Returns the value that has exactly these bytes.
+    ///
+    /// - Throws: an error that names the field, the byte and the reason.
+    public func decode(_ bytes: [UInt8]) throws(WireError) -> Value {
+        var fault = DecodingFault()
+        if let value = bytes.withUnsafeBytes({
+            value(from: $0, levels: Nesting.limit, isSnapshot: false, fault: &fault)
+        }) {
+            return value
+        }
+        throw WireError(
+            "\(fault.place(in: "\(Value.self)")) does not decode at byte \(bytes.count - fault.leftBytes) of "
+                + "\(bytes.count): \(fault.explanation)")
+    }
+
+    /// Returns the value that has exactly these bytes, or `nil` if there is none. The bytes need no alignment.
+    ///
+    /// It allocates only what the value itself holds, and a temporary copy of a value of more than 1 KiB.
+    @inlinable @inline(__always)
+    public func value(from bytes: UnsafeRawBufferPointer) -> Value? {
+        if _isPOD(Value.self), plan.pointee.isBitwise {
+            guard bytes.count == MemoryLayout<Value>.size else { return nil }
+            return .some(bytes.baseAddress.unsafelyUnwrapped.loadUnaligned(as: Value.self))
+        }
+        return withUnsafeTemporaryAllocation(of: Value.self, capacity: 1) { memory in
+            let target = memory.baseAddress.unsafelyUnwrapped
+            return Plan.decode(bytes, plan, into: target) ? .some(target.move()) : nil
+        }
+    }
+
+    /// Returns a hash of the whole value, for comparing replicas. It is not cryptographic.
+    ///
+    /// It is the same in every process. It does not depend on the order of fields, sets or dictionaries, nor on fields that are
+    /// zero. It is 0 for a value that nests too deep for ``write(_:to:)``.
+    public func digest(of value: Value) -> UInt64 {
+        withUnsafePointer(to: value) { value in
+            var digest: UInt64 = 0
+            try? Nesting.deepen { levels in
+                var digester = Digester(levels: levels)
+                let word = digester.digestAll(value, plan)
+                if !digester.isTooDeep { digest = word }
+                return !digester.isTooDeep
+            }
+            return digest
+        }
+    }
+
+    func value(
+        from bytes: UnsafeRawBufferPointer, levels: Int, isSnapshot: Bool, fault: UnsafeMutablePointer<DecodingFault>
+    ) -> Value? {
+        withUnsafeTemporaryAllocation(of: Value.self, capacity: 1) { memory in
+            let target = memory.baseAddress.unsafelyUnwrapped
+            var decoder = ValueDecoder(bytes, levels: levels, isSnapshot: isSnapshot, fault: fault)
+            return decoder.decodeAll(target, plan) ? .some(target.move()) : nil
+        }
+    }
+}
+
+// What the inlined functions call.
+extension Plan {
+    @usableFromInline
+    static func encode(_ value: UnsafeRawPointer, _ plan: PlanPointer, into buffer: UnsafeMutablePointer<WireBuffer>) {
+        var encoder = ValueEncoder(into: buffer, levels: Nesting.limit, sorts: true)
+        if !encoder.encodeItem(value, plan) { buffer.pointee.count = 0 }
+    }
+
+    @usableFromInline
+    static func decode(_ bytes: UnsafeRawBufferPointer, _ plan: PlanPointer, into target: UnsafeMutableRawPointer)
+        -> Bool
+    {
+        var decoder = ValueDecoder(bytes)
+        return decoder.decodeAll(target, plan)
+    }
+}
