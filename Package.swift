@@ -43,6 +43,7 @@ let package = Package(
         .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeStateMachine", swiftSettings: settings),
         .target(name: "TriremeWire", dependencies: ["TriremeStateMachine"], swiftSettings: settings),
+        .target(name: "TriremeTyped", dependencies: ["TriremeStateMachine", "TriremeWire"], swiftSettings: settings),
         .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(
@@ -62,7 +63,7 @@ let package = Package(
             dependencies: [
                 "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
                 "TriremeRuntime",
-                "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+                "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(

@@ -96,6 +96,11 @@ extension ReplyWriter {
         events.cause = .command(batch.context(of: index).position.index)
         events.emit(event)
     }
+    /// Where a writer's events go. A stored property has the same address for as long as its writer has.
+    @inlinable @inline(__always)
+    package static func events(of writer: UnsafeMutablePointer<ReplyWriter>) -> UnsafeMutablePointer<EventWriter> {
+        withUnsafeMutablePointer(to: &writer.pointee.events) { $0 }
+    }
     /// A copy of the events that the batch's commands have emitted, for a state machine's tests.
     public var allEvents: [[UInt8]] { events.all }
 }

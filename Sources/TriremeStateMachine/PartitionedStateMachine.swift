@@ -100,7 +100,7 @@ extension CommandBatch {
 
 /// All partitions of a state, while they stand still for a command that touches several.
 public struct Partitions<Partition: StateMachine & ~Copyable>: ~Copyable {
-    private let machines: [AnyStateMachine]
+    package let machines: [AnyStateMachine]
 
     package init(_ machines: [AnyStateMachine]) { self.machines = machines }
 

@@ -1,0 +1,92 @@
+// The fast client with values instead of bytes. The client's thread.
+
+/// Submits commands to one replica and takes the replies, for one thread at a time. It works as a ``Client`` does.
+///
+/// It uses no lock. Commands and replies without strings and collections cost no allocation.
+public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked Sendable {
+    /// What became of a command.
+    public enum Outcome {
+        /// It was executed.
+        case reply(Service.Reply)
+        /// It was not executed. The error says why.
+        case refused(TriremeError)
+        /// It may have been executed, and there is no reply.
+        case unknown(TriremeError)
+    }
+
+    @usableFromInline var base: Client
+    @usableFromInline let coder: ServiceCoder<Service>
+    @usableFromInline var buffer = WireBuffer()
+
+    init(_ base: consuming Client, coder: ServiceCoder<Service>) {
+        self.base = base
+        self.coder = coder
+    }
+
+    /// Commands that were submitted and not answered yet.
+    public var outstanding: Int { base.outstanding }
+
+    /// Submits one command, and never waits. Its tag comes back exactly once, unless this throws.
+    ///
+    /// - Parameter id: for a command of a session; ``SessionNumbers`` gives them.
+    /// - Throws: `overloaded` while there is no room: collect, and try again. Otherwise as the raw client does.
+    @inlinable public mutating func submit(
+        _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil, tag: UInt64
+    ) throws(TriremeError) {
+        coder.wires.command.encode(command, into: &buffer)
+        guard case (nil, nil) = (id, deadline) else {
+            return try base.submit(buffer.bytes, id: id, deadline: deadline, tag: tag)
+        }
+        try base.submit(buffer.bytes, tag: tag)
+    }
+
+    /// Submits one command, and sleeps while the replica has no room. Its tag comes back exactly once.
+    ///
+    /// - Parameter body: takes the outcomes that arrive meanwhile.
+    @inlinable public mutating func send(
+        _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil, tag: UInt64,
+        _ body: (UInt64, Outcome) -> Void
+    ) {
+        let coder = coder
+        coder.wires.command.encode(command, into: &buffer)
+        guard case (nil, nil) = (id, deadline) else {
+            return base.send(buffer.bytes, id: id, deadline: deadline, tag: tag) { body($0, coder.outcome($1)) }
+        }
+        base.send(buffer.bytes, tag: tag) { body($0, coder.outcome($1)) }
+    }
+
+    /// Takes the outcomes that have arrived, in the order of submission, and returns how many there were.
+    ///
+    /// - Parameter timeout: how long the thread sleeps if something is outstanding and nothing has arrived.
+    @discardableResult @inlinable
+    public mutating func collect(
+        limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome) -> Void
+    ) -> Int {
+        collectWithPositions(limit: limit, waitingAtMost: timeout) { tag, outcome, _ in body(tag, outcome) }
+    }
+
+    /// As ``collect(limit:waitingAtMost:_:)``, and with the position of each command that was ordered.
+    @discardableResult @inlinable @inline(__always)
+    public mutating func collectWithPositions(
+        limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome, CommandPosition?) -> Void
+    ) -> Int {
+        let coder = coder
+        return base.collectWithPositions(limit: limit, waitingAtMost: timeout) { body($0, coder.outcome($1), $2) }
+    }
+
+    /// Sleeps and takes outcomes until nothing is outstanding.
+    @inlinable public mutating func collectAll(_ body: (UInt64, Outcome) -> Void) {
+        while outstanding > 0 { collect(waitingAtMost: .seconds(1), body) }
+    }
+}
+
+extension ServiceCoder {
+    @inlinable @inline(__always)
+    func outcome(_ raw: Client.Outcome) -> ServiceClient<Service>.Outcome {
+        switch raw {
+        case .reply(let bytes): wires.reply.value(from: bytes).map { .reply($0) } ?? outcome(ofUndecoded: bytes)
+        case .refused(let error): .refused(error)
+        case .unknown(let error): .unknown(error)
+        }
+    }
+}

@@ -1,0 +1,120 @@
+// What a typed service embeds: a replica that takes and gives values instead of bytes.
+import Logging
+
+/// One replica of a `ReplicatedService`.
+///
+/// ```swift
+/// let replica = try await ServiceReplica(configuration, id: 0, dataDirectory: "/var/lib/ledger/0", service: Ledger())
+/// let balance = try await replica.submit(.deposit(account: 7, amount: 100))
+/// ```
+///
+/// It runs as a ``Replica`` does, and each call throws what its namesake there throws. ``raw`` has all that needs no types: status, members,
+/// snapshots, backups and holds.
+public struct ServiceReplica<Service: ReplicatedService>: Sendable {
+    /// The same replica in the raw layer.
+    public let raw: Replica
+    let coder: ServiceCoder<Service>
+
+    /// Opens the data directory, recovers from it, and joins the others. The parameters are those of ``Replica``.
+    ///
+    /// - Parameter service: in its initial state, the same at every replica; restored from the snapshot where there is one.
+    /// - Throws: also `invalidArgument` when one of the service's types has no encoding.
+    public init(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        service: consuming sending Service, logger: Logger = Logger(label: "trireme"),
+        onFailure: (@Sendable (TriremeError) async -> Void)? = nil
+    ) async throws(TriremeError) {
+        coder = try ServiceCoder()
+        guard configuration.partitions == 1 else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "partitions is \(configuration.partitions), and the replica was given one service: pass `partition:` with a "
+                    + "PartitionedService, or leave partitions out")
+        }
+        raw = try await Replica(
+            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
+            stateMachine: ServiceMachine(service, wires: coder.wires), logger: logger, onFailure: onFailure)
+    }
+
+    /// The same with a state in parts that execute side by side.
+    ///
+    /// - Parameter partition: makes one in its initial state, given its place; called `Configuration.partitions` times.
+    public init(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        partition: (Int) -> sending Service, logger: Logger = Logger(label: "trireme"),
+        onFailure: (@Sendable (TriremeError) async -> Void)? = nil
+    ) async throws(TriremeError) where Service: PartitionedService {
+        let coder = try ServiceCoder<Service>()
+        self.coder = coder
+        raw = try await Replica(
+            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
+            partition: { ServiceMachine(partition($0), wires: coder.wires) }, logger: logger, onFailure: onFailure)
+    }
+
+    // MARK: Commands
+
+    /// Submits one command and waits for its reply. To retry safely after `outcomeUnknown`, use a session.
+    ///
+    /// - Throws: also `unsupportedVersion` while the command's version is not in force, and `invalidArgument` when the service has refused it
+    ///   for another reason. It was not executed then.
+    @discardableResult public func submit(
+        _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
+        durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Reply {
+        try await submitWithPosition(
+            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout
+        ).reply
+    }
+
+    /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.
+    public func submitWithPosition(
+        _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
+        durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
+        let bytes = coder.wires.command.encode(command)
+        let (reply, position) = try await raw.submitWithPosition(
+            bytes, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+        return (try coder.reply(reply, to: bytes), position)
+    }
+
+    /// Opens a session, whose commands are executed once however often they are sent.
+    public func openSession(
+        idle: Duration = Session.defaultIdle, keepsAlive: Bool = false, timeout: Duration? = nil
+    ) async throws(TriremeError) -> ServiceSession<Service> {
+        ServiceSession(
+            raw: try await raw.openSession(idle: idle, keepsAlive: keepsAlive, timeout: timeout), coder: coder)
+    }
+
+    /// A client for one thread that submits many commands.
+    public func client(
+        outstanding: Int = 16_384, durability: ReplyDurability = .quorum
+    ) throws(TriremeError) -> ServiceClient<Service> {
+        ServiceClient(try raw.client(outstanding: outstanding, durability: durability), coder: coder)
+    }
+
+    // MARK: Queries
+
+    /// Asks the state at this replica. Nothing is logged, and a query that throws may be repeated at any replica.
+    public func query(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Answer {
+        try await queryWithPosition(query, strength, timeout: timeout).answer
+    }
+
+    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered. The events after it are those that the answer lacks.
+    public func queryWithPosition(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
+        let bytes = coder.wires.query.encode(query)
+        let (answer, position) = try await raw.readWithPosition(bytes, strength, timeout: timeout)
+        return (try coder.answer(answer, to: bytes), position)
+    }
+
+    // MARK: The end
+
+    /// Ends the replica at once. Commands in flight get `outcomeUnknown`.
+    public func stop() { raw.stop() }
+
+    /// Hands the order to another member, answers the commands in flight, and ends; after the timeout as with ``stop()``.
+    public func stop(within timeout: Duration) async { await raw.stop(within: timeout) }
+}

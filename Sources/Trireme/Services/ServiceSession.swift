@@ -1,0 +1,56 @@
+// A session that takes and gives values instead of bytes. For tasks.
+
+/// Sends each command again until it has a final outcome, and the cluster executes it once. Any number of tasks may share it.
+///
+/// It works as a ``Session`` does, and each call throws what its namesake there throws.
+public struct ServiceSession<Service: ReplicatedService>: Sendable {
+    /// A command with its number. Each submission of it gets the same reply.
+    public struct Request: Sendable {
+        fileprivate let raw: Session.Request
+    }
+
+    /// The same session in the raw layer.
+    public let raw: Session
+    let coder: ServiceCoder<Service>
+
+    /// The service sees its ``SessionID/number`` in the context.
+    public var id: SessionID { raw.id }
+
+    /// Names the replicas that get this session's commands, from the first on. When one fails, the next one takes over.
+    public func use(_ replicas: [ServiceReplica<Service>]) throws(TriremeError) { try raw.use(replicas.map(\.raw)) }
+
+    /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
+    @discardableResult public func submit(
+        _ command: Service.Command, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
+        timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Reply {
+        try await submitWithPosition(command, deadline: deadline, durability: durability, timeout: timeout).reply
+    }
+
+    /// As ``submit(_:deadline:durability:timeout:)``, and with the position at which the command was executed.
+    public func submitWithPosition(
+        _ command: Service.Command, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
+        timeout: Duration? = nil
+    ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
+        let bytes = coder.wires.command.encode(command)
+        let (reply, position) = try await raw.submitWithPosition(
+            bytes, deadline: deadline, durability: durability, timeout: timeout)
+        return (try coder.reply(reply, to: bytes), position)
+    }
+
+    /// Gives a command its number, and does not send it yet. After a timeout you can submit the request again.
+    public func prepare(_ command: Service.Command, deadline: Deadline? = nil) throws(TriremeError) -> Request {
+        Request(raw: try raw.prepare(coder.wires.command.encode(command), deadline: deadline))
+    }
+
+    /// Submits a prepared command, for the first time or again.
+    @discardableResult public func submit(
+        prepared request: Request, durability: ReplyDurability = .quorum, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Reply {
+        try coder.reply(
+            try await raw.submit(request.raw, durability: durability, timeout: timeout), to: request.raw.command)
+    }
+
+    /// Ends the session. The service hears of it, and later commands are refused.
+    public func close(timeout: Duration? = nil) async throws(TriremeError) { try await raw.close(timeout: timeout) }
+}

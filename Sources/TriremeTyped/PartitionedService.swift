@@ -1,0 +1,136 @@
+// A typed service in parts that execute side by side.
+import TriremeStateMachine
+import TriremeWire
+
+/// One part of a service whose commands mostly touch one part each. Parts execute on several threads, and the order stays one.
+///
+/// A cluster has `Configuration.partitions` values of this type. Each sees only its own commands.
+public protocol PartitionedService: ReplicatedService {
+    /// Says which partition a command touches: any number, such as an account's. Equal numbers meet in one partition. `nil` sends the command
+    /// to ``execute(_:across:)``.
+    ///
+    /// It must give the same answer in every process and version, so do not use `hashValue`.
+    static func partition(of command: Command) -> Int?
+
+    /// The same for a query. `nil` sends it to ``answer(_:across:)``.
+    static func partition(ofQuery query: Query) -> Int?
+
+    /// Executes a command that touches several partitions. All threads wait meanwhile, so this is for rare commands.
+    ///
+    /// - Returns: `nil` to refuse the command, as the default does.
+    static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply?
+
+    /// Answers a query that looks at several partitions.
+    ///
+    /// - Returns: `nil` to refuse the query, as the default does.
+    static func answer(_ query: Query, across partitions: [Self]) -> Answer?
+
+    /// Finds the partitions of a batch's commands or queries. Leave it to the default, which is compiled into your module with your types.
+    @_documentation(visibility: internal)
+    static func route(
+        _ batch: borrowing CommandBatch, ofQueries: Bool, among partitions: Int,
+        into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int
+}
+
+extension PartitionedService {
+    /// Refuses the command.
+    public static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply? { nil }
+    /// Refuses the query.
+    public static func answer(_ query: Query, across partitions: [Self]) -> Answer? { nil }
+
+    /// Sends bytes that do not decode to the first partition, which refuses them.
+    @_documentation(visibility: internal) @inlinable
+    public static func route(
+        _ batch: borrowing CommandBatch, ofQueries: Bool, among partitions: Int,
+        into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        if ofQueries {
+            let wire = try? Wire<Query>()
+            return batch.route(among: partitions, into: routes) { bytes in
+                guard let query = bytes.withUnsafeBytes({ wire?.value(from: $0) }) else { return 0 }
+                return partition(ofQuery: query)
+            }
+        }
+        let (wire, inForce) = (try? Wire<Command>(), batch.version)
+        return batch.route(among: partitions, into: routes) { bytes in
+            guard let command = bytes.withUnsafeBytes({ wire?.value(from: $0) }), version(of: command) <= inForce
+            else { return 0 }
+            return partition(of: command)
+        }
+    }
+}
+
+extension PartitionedService where Query == Never {
+    /// There is no query to place.
+    public static func partition(ofQuery query: Never) -> Int? {}
+}
+
+/// All partitions of a service, while they wait for a command that touches several.
+public struct ServicePartitions<Service: PartitionedService>: ~Copyable {
+    private let machines: Partitions<ServiceMachine<Service>>
+    private var context: ServiceContext<Service>
+
+    fileprivate init(
+        _ machines: borrowing Partitions<ServiceMachine<Service>>, _ context: borrowing ServiceContext<Service>
+    ) {
+        self.machines = Partitions(machines.machines)
+        self.context = ServiceContext(
+            position: context.position, now: context.now, session: context.session, version: context.version,
+            runtime: context.runtime.takeUnretainedValue(), events: context.events, cause: context.cause)
+    }
+
+    /// How many partitions there are. The numbers from 0 to below this name each one once.
+    public var count: Int { machines.count }
+
+    /// The partition of the commands for which ``PartitionedService/partition(of:)`` gives this number, to look at.
+    public subscript(number: Int) -> Service { machines[for: number].service }
+
+    /// Changes that partition. The context is the command's, with that partition's timers.
+    public mutating func update<Result>(
+        _ number: Int, _ body: (inout Service, inout ServiceContext<Service>) -> Result
+    ) -> Result {
+        context.runtime = .passUnretained(machines[for: number].runtime)
+        return body(&machines[for: number].service, &context)
+    }
+}
+
+extension ServiceMachine: PartitionedStateMachine where Service: PartitionedService {
+    /// The partition of a command's bytes.
+    public static func partition(of command: borrowing RawSpan) -> Int? {
+        guard let command = command.withUnsafeBytes({ (try? Wire<Service.Command>())?.value(from: $0) }) else {
+            return 0
+        }
+        return Service.partition(of: command)
+    }
+    /// Finds the partitions of a batch's commands.
+    public static func route(
+        _ batch: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        Service.route(batch, ofQueries: false, among: partitions, into: routes)
+    }
+    /// Finds the partitions of a batch's queries.
+    public static func route(
+        queries: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        Service.route(queries, ofQueries: true, among: partitions, into: routes)
+    }
+
+    /// Executes commands that touch several partitions.
+    public static func apply(
+        _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
+    ) {
+        let runtime = partitions[0].runtime
+        runtime.execute(batch, replies: &replies) { command, context in
+            var all = ServicePartitions(partitions, context)
+            return Service.execute(command, across: &all)
+        }
+    }
+    /// Answers queries that look at several partitions.
+    public static func answer(
+        queries: borrowing CommandBatch, from partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
+    ) {
+        let services = (0..<partitions.count).map { partitions[$0].service }
+        partitions[0].runtime.answer(queries, replies: &replies) { Service.answer($0, across: services) }
+    }
+}

@@ -1,0 +1,105 @@
+// What a typed service implements. ServiceMachine turns it into a StateMachine.
+import TriremeStateMachine
+import TriremeWire
+
+/// A replicated service: types for what goes in and out, and one function that executes one command.
+///
+/// ```swift
+/// struct Counter: ReplicatedService {
+///     var total = 0
+///
+///     mutating func execute(_ amount: Int, in context: inout Context) -> Int {
+///         total &+= amount
+///         return total
+///     }
+/// }
+/// ```
+///
+/// The stored properties are the state. Trireme encodes them for snapshots, and it encodes commands, replies, queries and events. `Wire` says
+/// which types need no code for that.
+///
+/// Every replica executes the same commands in the same order, and must come to the same state, replies and events. So look at nothing but the
+/// state, the command and the context: no clock, no system randomness, no I/O, and not the order of a `Dictionary` or `Set`.
+public protocol ReplicatedService: SendableMetatype {
+    /// What clients ask the service to do. Bytes that are no such value are refused, and the service never sees them.
+    associatedtype Command: Sendable
+    /// What the client of a command gets.
+    associatedtype Reply: Sendable
+    /// What clients ask about the state. A service without queries leaves it out.
+    associatedtype Query: Sendable = Never
+    /// What the client of a query gets.
+    associatedtype Answer: Sendable = Never
+    /// What the service tells its consumers. A service without events leaves it out.
+    associatedtype Event: Sendable = Never
+    /// Gives position, time, session, version and random numbers, and takes events and timers.
+    typealias Context = ServiceContext<Self>
+
+    /// Executes one command. Its values come from clients: a trap, such as an overflow, ends every replica.
+    mutating func execute(_ command: Command, in context: inout Context) -> Reply
+
+    /// Answers a query from the state as it is. Only the replica that was asked calls this, and nothing is logged.
+    func answer(_ query: Query) -> Answer
+
+    /// Tells that a timer of ``ServiceContext/schedule(_:at:)`` is due. Timers fire before the first command of their time or later.
+    mutating func fire(_ timer: UInt64, in context: inout Context)
+
+    /// Tells that a session has ended. None of its commands follows. Every partition hears of every session.
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context)
+
+    /// The newest version of its behaviour that this program has; 1 unless you say otherwise.
+    ///
+    /// Raise it with each change after which the same commands would lead to another state, other replies or other events. Behave as before
+    /// until ``ServiceContext/version`` has reached it.
+    static var newestVersion: Int { get }
+
+    /// The version that brought this command; 1 unless you say otherwise. Until that version is in force the command is refused, as an older
+    /// program refuses it.
+    static func version(of command: Command) -> Int
+
+    /// A number that replicas compare to see that their states agree.
+    ///
+    /// The default goes through the whole state, and execution waits meanwhile. A large state can keep a digest of its own up to date instead.
+    var digest: UInt64 { get }
+
+    /// Executes a batch. Leave it to the default, which is compiled into your module with your types, so that a command costs no call.
+    @_documentation(visibility: internal)
+    mutating func apply(_ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter)
+
+    /// Answers a batch of queries. Leave it to the default, too.
+    @_documentation(visibility: internal)
+    func answer(_ queries: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter)
+}
+
+extension ReplicatedService {
+    /// Ignores the timer.
+    public mutating func fire(_ timer: UInt64, in context: inout Context) {}
+    /// Ignores the end of the session.
+    public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {}
+    /// The first version.
+    public static var newestVersion: Int { 1 }
+    /// Every command belongs to the first version.
+    @inlinable public static func version(of command: Command) -> Int { 1 }
+    /// Goes through all stored properties. A replica does not start with a state that cannot be encoded; its digest is 0.
+    public var digest: UInt64 { (try? Wire<Self>())?.digest(of: self) ?? 0 }
+
+    /// Decodes each command, executes it, and encodes its reply where somebody waits for that.
+    @_documentation(visibility: internal) @inlinable
+    public mutating func apply(
+        _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
+    ) {
+        runtime.execute(batch, replies: &replies) { command, context in execute(command, in: &context) }
+    }
+
+    /// Decodes each query, answers it, and encodes the answer.
+    @_documentation(visibility: internal) @inlinable
+    public func answer(
+        _ queries: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
+    ) {
+        runtime.answer(queries, replies: &replies) { answer($0) }
+    }
+}
+
+extension ReplicatedService where Query == Never {
+    /// There is no query to answer.
+    public func answer(_ query: Never) -> Answer {}
+}

@@ -1,0 +1,68 @@
+// A typed service as the raw layer sees it.
+import TriremeStateMachine
+import TriremeWire
+
+/// The `StateMachine` of a ``ReplicatedService``. A `ServiceReplica` makes its own; you need one for calls of the raw layer, such as
+/// `Replica.recover`.
+///
+/// Its commands, replies, queries, answers and events are the bytes of `Wire`. An empty reply means that the command was refused. Its snapshot
+/// is the service's stored properties, and then its timers.
+public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyable {
+    /// The state as it is now.
+    public internal(set) var service: Service
+    let runtime: ServiceRuntime<Service>
+
+    /// Takes a service in its initial state.
+    ///
+    /// - Throws: when one of its types has no encoding. The message names the property.
+    public init(_ service: Service) throws(WireError) { self.init(service, wires: try ServiceWires()) }
+
+    package init(_ service: Service, wires: ServiceWires<Service>) {
+        runtime = ServiceRuntime(wires)
+        self.service = service
+    }
+
+    /// Executes the commands that decode, and refuses the others.
+    public mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        service.apply(batch, with: runtime, replies: &replies)
+    }
+    /// Answers the queries that decode, and refuses the others.
+    public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        service.answer(queries, with: runtime, replies: &replies)
+    }
+
+    /// The earliest timer that the service has set.
+    public var nextTimer: UInt64? { runtime.timers.next }
+    /// Fires every timer that is due.
+    public mutating func fire(at moment: Moment, events: inout EventWriter) {
+        let runtime = runtime
+        while let timer = runtime.timers.takeDue(at: moment.timestamp) {
+            runtime.between(moment, number: timer, session: nil, events: &events) { service.fire(timer, in: &$0) }
+        }
+    }
+    /// Tells the service.
+    public mutating func sessionEnded(
+        _ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter
+    ) {
+        let runtime = runtime
+        runtime.between(moment, number: session, session: session, events: &events) {
+            service.sessionEnded(session, reason: reason, in: &$0)
+        }
+    }
+
+    /// Writes the whole state at once.
+    public func snapshot(to writer: inout SnapshotWriter) throws {
+        try runtime.wires.state.write(service, to: &writer)
+        try runtime.timers.write(to: &writer)
+    }
+    /// Replaces the whole state.
+    public mutating func restore(from reader: inout SnapshotReader) throws {
+        service = try runtime.wires.state.read(from: &reader)
+        runtime.timers = try Timers(from: &reader)
+    }
+
+    /// The service's.
+    public var newestVersion: Int { Service.newestVersion }
+    /// Covers the service and its timers.
+    public var digest: UInt64 { service.digest &+ runtime.timers.digest }
+}
