@@ -136,9 +136,9 @@ extension ReplicaHost {
             }
             guard acceptsLoss(SurvivingState(last)) else { return nil }
             try Backup.checkNew(path)
-            let host = StateMachineHost(
-                machine, sink: Nobody(),
-                execution: ExecutionSettings(ExecutionChoice(.fused, partitions: machine.count, processors: 1)))
+            var execution = ExecutionSettings(ExecutionChoice(.fused, partitions: machine.count, processors: 1))
+            execution.feeds = FeedSettings(configuration.feeds, cluster: configuration.clusterID)
+            let host = StateMachineHost(machine, sink: Nobody(), execution: execution)
             defer { host.end() }
             try last.execute(in: host)
             return try last.write(host, to: path)

@@ -189,9 +189,12 @@ public final class Replica: Sendable {
     func submit(_ control: SessionControl, for id: CommandID?, timeout: Duration?) async throws(TriremeError)
         -> Submission.Reply
     {
+        try await submit(control: control.withBytes { Array($0) }, for: id, timeout: timeout)
+    }
+    func submit(control: [UInt8], for id: CommandID?, timeout: Duration?) async throws(TriremeError) -> Submission.Reply
+    {
         try await submitter.submit(
-            control.withBytes { Array($0) }, Envelope(controlling: id, in: host.cluster), whenFull: .wait,
-            timeout: timeout)
+            control, Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout)
     }
 
     /// The time that a command would see now, in microseconds since 1970; `nil` while this replica does not know it.

@@ -18,6 +18,7 @@ package final class ReplicaHost: Sendable {
     private let log: ReplicaLog
     /// Resumes the embedder's tasks.
     let relay: Relay
+    let feeds: FeedHub
     private let ending: ReplicaEnding
     let limits: Client.Limits
     package var cluster: ClusterID {
@@ -29,8 +30,9 @@ package final class ReplicaHost: Sendable {
 
     private init(
         reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
-        limits: Client.Limits
+        limits: Client.Limits, feeds: FeedHub
     ) {
+        self.feeds = feeds
         self.limits = limits
         self.reactor = reactor
         self.clients = clients
@@ -88,11 +90,13 @@ package final class ReplicaHost: Sendable {
             log.close()
             throw error
         }
+        let feeds = FeedHub(configuration)
         do {
             let reactor = try Reactor(
                 options, observer: ReplicaNarrator(members: options.engine.core.members, tell: log.tell),
                 onEnd: {
                     made.clients?.shut()
+                    relay.post { feeds.close() }
                     calls.close()
                     if let failure = $0 { life.ended(failure) }
                     relay.close()
@@ -104,6 +108,7 @@ package final class ReplicaHost: Sendable {
                     execution.idle = ExecutionIdle(options.placement.idle)
                     execution.wake = { waker.wake() }
                     execution.calls = calls
+                    execution.feeds = feeds.settings(relay: relay, tell: log.tell)
                     execution.replies = ReplyRules(
                         maximumBytes: configuration.maximumReplyBytes, isStrict: configuration.strictReplies,
                         tell: log.tell)
@@ -129,7 +134,7 @@ package final class ReplicaHost: Sendable {
             let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
-                limits: Client.Limits(configuration))
+                limits: Client.Limits(configuration), feeds: feeds)
         } catch {
             relay.close()
             log.close()
@@ -264,6 +269,7 @@ package final class ReplicaHost: Sendable {
     func stop(by deadline: UInt64) {
         for chore in chores { chore.cancel() }
         ending.stop(by: deadline)
+        feeds.close()
     }
 }
 

@@ -42,6 +42,9 @@ extension Configuration {
         try Self.check("sessions.maximum", sessions.maximum, 0...Limits.sessions)
         try Self.check("sessions.replyBytes", sessions.replyBytes, 0...Limits.commandBytesMaximum)
         try Self.check("sessions.keptMebibytes", sessions.keptMebibytes, 1...1_024)
+        try Self.check("feeds.eventBytes", feeds.eventBytes, 0...1 << 40)
+        try Self.check("feeds.commandBytes", feeds.commandBytes, 0...1 << 40)
+        try Self.check("feeds.holdBytes", feeds.holdBytes, 0...1 << 40)
         if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }

@@ -204,6 +204,8 @@ public struct Configuration: Sendable, Equatable {
     /// Most bytes of one command, up to 64 MiB. A command that no batch holds travels in pieces. Replicas of one cluster may differ.
     public var maximumCommandBytes: Int = Configuration.defaultMaximumCommandBytes
     public var sessions = Sessions()
+    /// How many events and commands this replica keeps for consumers.
+    public var feeds = Feeds()
     /// How many members a sequencer names, in its round and durably, that alone decide in it; 0: nobody is named, any `Q2` decides
     /// (PROTOCOL §14; Flexible Paxos, section 7). A later sequencer then needs no `Q1`, but a majority with a member of every `Q2` among those. Needs
     /// `Q1` of more than half the members, and classic rounds; a fast round names nobody.

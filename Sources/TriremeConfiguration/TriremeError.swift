@@ -58,6 +58,8 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let replyDropped = Code("replyDropped")
         /// The session's client has said that it no longer waits for this number. This copy was not executed; an earlier one may have been.
         public static let numberRetired = Code("numberRetired")
+        /// Entries that follow a position of a feed are no longer kept. The cause is a `TrimmedFeed`, which names the position to go on from.
+        public static let trimmed = Code("trimmed")
         /// A mistake in Trireme itself.
         public static let `internal` = Code("internal")
     }

@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, and the version of the state machine. Four bytes; both only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 9
+    public static let newestLevel: UInt8 = 10
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -25,6 +25,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let emptyBatchLevel: UInt8 = 8
     /// From this level on batches may have envelopes and pieces, timers fire, and a snapshot begins with the sessions (PROTOCOL §16).
     public static let envelopeLevel: UInt8 = 9
+    /// From this level on the order has holds, and a snapshot has them and the journals of the feeds (PROTOCOL §17).
+    public static let feedLevel: UInt8 = 10
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

@@ -42,7 +42,7 @@ final class ExecutionCrew: @unchecked Sendable {
     private var crossed: UnsafeMutablePointer<UInt64> { words + Self.line }
     private var ending: UnsafeMutablePointer<UInt64> { words + 2 * Self.line }
     private var ahead: UnsafeMutablePointer<UInt64> { ending + 1 }
-    /// Workers that are not done with a job; after it 1 once all are, how many of the job's commands were routed, and a digest and its time.
+    /// Workers that are not done with a job; after it 1 once all are, how many of the job's commands were routed, a digest and its time, and 1 if it has events.
     private func left(_ job: UInt64) -> UnsafeMutablePointer<UInt64> {
         words + (3 + Int(job % UInt64(Self.places))) * Self.line
     }
@@ -105,6 +105,7 @@ final class ExecutionCrew: @unchecked Sendable {
         jobs[Int(given % UInt64(Self.places))] = job
         trm_store_relaxed_u64(left(given), UInt64(workers.count))
         trm_store_relaxed_u64(left(given) + 1, 0)
+        trm_store_relaxed_u64(left(given) + 5, 0)
         if job.isDigest { (left(given)[3], left(given)[4]) = (0, 0) }
         given += 1
         trm_store_release_u64(published, given)
@@ -116,13 +117,20 @@ final class ExecutionCrew: @unchecked Sendable {
     }
 
     /// Takes the oldest job back, which is finished, and shows it with its replies: as `ReplySink/executed(count:replies:at:)` wants them, and
-    /// with the time at which the first of them expires.
-    func take(_ body: (ExecutionJob, UnsafeRawBufferPointer, _ expiresAt: UInt64) -> Void) {
+    /// with the time at which the first of them expires. If the job has events, `events` has the writers of all partitions.
+    func take(
+        _ body: (
+            ExecutionJob, UnsafeRawBufferPointer, _ expiresAt: UInt64, _ events: UnsafeMutableBufferPointer<ReplyWriter>
+        ) -> Void
+    ) {
         precondition(hasFinished, "a job is taken back while it is in flight")
         let place = Int(taken % UInt64(Self.places))
         let answer = replies + place * repliesPerJob + (state.router == nil ? 0 : merged)
         let expiresAt = answer.pointee.expiresAt
-        answer.pointee.withBytes { body(jobs[place], $0, expiresAt) }
+        let events = UnsafeMutableBufferPointer(
+            start: replies + place * repliesPerJob, count: trm_load_relaxed_u64(left(taken) + 5) == 0 ? 0 : several + 1)
+        answer.pointee.withBytes { body(jobs[place], $0, expiresAt, events) }
+        for writer in events.indices { events[writer].events.removeAll() }
         answer.pointee.removeAll(freesLarge: true)
         taken += 1
     }
@@ -167,6 +175,7 @@ final class ExecutionCrew: @unchecked Sendable {
     }
 
     func note(routed count: Int, of job: UInt64) { trm_store_relaxed_u64(left(job) + 2, UInt64(count)) }
+    func noteEvents(of job: UInt64) { trm_store_relaxed_u64(left(job) + 5, 1) }
     func add(_ digest: TimedDigest, to job: UInt64) {
         _ = trm_fetch_add_u64(left(job) + 3, digest.value)
         _ = trm_fetch_add_u64(left(job) + 4, digest.nanoseconds)

@@ -29,6 +29,8 @@ struct ExecutionJob {
     var isWanted = false
     /// Whether the cluster version has timers.
     var firesTimers = false
+    /// Whether the cluster version has holds.
+    var takesHolds = false
     /// `nil` for a plain batch with which no session ends.
     var judged: Unmanaged<JudgedBatch>?
 

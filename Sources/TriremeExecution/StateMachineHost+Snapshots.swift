@@ -7,7 +7,12 @@ extension StateMachineHost {
     package func beginSnapshot() throws {
         turn = 0
         section.begin(hasEnvelopes ? envelopes : nil)
+        feedWriter.begin(isThere: hasHolds)
         step(.beginSnapshot)
+    }
+    func batchesBeforeSnapshotFinished() {
+        section.batchesFinished(envelopes)
+        feedWriter.batchesFinished(feeds)
     }
     /// Has the crew do it at this place in the order, or does it at once.
     private func step(_ work: ExecutionJob.Work) {
@@ -21,7 +26,7 @@ extension StateMachineHost {
         switch work {
         case .batch, .reads, .digest: preconditionFailure("that is not a step of a snapshot")
         case .beginSnapshot:
-            section.batchesFinished(envelopes)
+            batchesBeforeSnapshotFinished()
             for snapshot in snapshots { snapshot.begin(version: version) }
         case .continueSnapshot(let partition, let budget): snapshots[partition].fill(budgetBytes: budget)
         case .endSnapshot: for snapshot in snapshots { snapshot.end() }
@@ -37,7 +42,7 @@ extension StateMachineHost {
         into memory: UnsafeMutableRawBufferPointer
     ) throws -> (bytes: Int, isFinished: Bool) {
         guard !awaitsSnapshot else { return (0, false) }
-        if let bytes = try section.take(into: memory) { return (bytes, false) }
+        if let bytes = try section.take(into: memory) ?? feedWriter.take(into: memory) { return (bytes, false) }
         if snapshots[turn].isTaken, let next = nextTurn {
             turn = next
             if snapshots[turn].isTaken {
@@ -47,7 +52,9 @@ extension StateMachineHost {
         }
         for snapshot in snapshots { if let error = snapshot.error { throw error } }
         let bytes = snapshots[turn].take(into: memory)
-        return (bytes, snapshots.allSatisfy(\.isOver))
+        let isFinished = snapshots.allSatisfy(\.isOver)
+        if isFinished { feedWriter.noteWritten() }
+        return (bytes, isFinished)
     }
     /// The next partition that has more to give.
     private var nextTurn: Int? {
@@ -59,6 +66,7 @@ extension StateMachineHost {
     }
     package func endSnapshot() {
         section.end()
+        feedWriter.end()
         step(.endSnapshot)
     }
     package var longestSnapshotPause: UInt64 {
@@ -70,15 +78,23 @@ extension StateMachineHost {
         return Int(crew.account.snapshotBacklogBytes)
     }
 
-    package func beginRestore() throws {
+    package var snapshotGrowthBytes: Int { hasHolds ? max(0, feeds.keptBytes - feedWriter.formerBytes) : 0 }
+
+    /// For a snapshot of this cluster that has the journals. With any other the feeds need the slot.
+    package func beginRestore() throws { try beginRestore(slot: 0) }
+    package func beginRestore(slot: UInt64) throws {
         drain()
+        feedReader.begin(feeds, slot: slot, isThere: hasHolds)
         sorter = SnapshotSorter()
         nextPlace = .none
         try section.beginRestore(envelopes, isThere: hasEnvelopes)
         try record.during(.restore) { for snapshot in snapshots { try snapshot.beginRestore() } }
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
-        guard let piece = try section.restore(piece, isLast: isLast, into: envelopes) else { return }
+        guard let piece = try section.restore(piece, isLast: isLast, into: envelopes),
+            let piece = try feedReader.restore(piece, isLast: isLast, into: feeds)
+        else { return }
+        if isLast { feedWriter.noteRestored(feeds) }
         record.enter(MachineCall(.restore))
         defer { record.leave() }
         if state.count == 1 {

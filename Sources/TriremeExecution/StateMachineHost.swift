@@ -19,6 +19,7 @@ package struct ExecutionSettings {
     package var isDriven = false
     package var replies = ReplyRules()
     package var calls = CallNotes()
+    package var feeds = FeedSettings()
     package init(_ choice: ExecutionChoice) { self.choice = choice }
 }
 
@@ -42,6 +43,9 @@ package final class StateMachineHost: Application {
     /// Whether the cluster version has sessions and timers.
     @exclusivity(unchecked) private(set) var hasEnvelopes = false
     let envelopes = Envelopes()
+    /// Whether the cluster version has holds, and journals in snapshots.
+    @exclusivity(unchecked) private(set) var hasHolds = false
+    let feeds: Feeds
     /// The earliest timer of all partitions after the last batch that has finished, and the batches that have not.
     @exclusivity(unchecked) var timerAt: UInt64
     @exclusivity(unchecked) private var handedBatches = 0
@@ -69,6 +73,8 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) var snapshotSteps = 0
     @exclusivity(unchecked) var sorter = SnapshotSorter()
     @exclusivity(unchecked) var section = EnvelopeSection()
+    @exclusivity(unchecked) var feedWriter = FeedSectionWriter()
+    @exclusivity(unchecked) var feedReader = FeedSectionReader()
 
     /// What was timed here, and what crews that are gone had told.
     @exclusivity(unchecked) private var timed = WorkerAccount()
@@ -82,6 +88,7 @@ package final class StateMachineHost: Application {
         self.settings = settings
         choice = settings.choice
         rules = settings.replies
+        feeds = Feeds(settings.feeds)
         timerAt = state.nextTimer
         replies = ReplyWriter(maximumBytes: rules.maximumBytes)
         record = settings.calls.record(ofThread: 0)
@@ -128,7 +135,7 @@ package final class StateMachineHost: Application {
             payload: payload, count: Int(batch.count), stride: batch.commandStride,
             call: MachineCall(applying: batch, slot: slot), timestamp: timestamp,
             origins: CommandOrigins(firstIndex: index), version: version, isOwn: isOwn,
-            isWanted: isOwn && sink.wantsReplies, firesTimers: hasEnvelopes)
+            isWanted: isOwn && sink.wantsReplies, firesTimers: hasEnvelopes, takesHolds: hasHolds)
         if !hasEnvelopes, timestamp >= timerAt { hasLateTimer = true }
         envelopes.judge(&job, batch)
         guard let crew else {
@@ -158,6 +165,9 @@ package final class StateMachineHost: Application {
         if job.judged != nil { replies.finishAll() }
         let range = replies.endBatch()
         if since > 0 { account(commands: job.count, since: since) }
+        let hasEvents = !replies.events.isEmpty
+        withUnsafeMutablePointer(to: &replies) { feeds.finish(job, events: .init(start: $0, count: hasEvents ? 1 : 0)) }
+        if hasEvents { replies.events.removeAll() }
         replies.withBytes { finish(job, replies: UnsafeRawBufferPointer(rebasing: $0[range])) }
         replies.removeAll()
     }
@@ -193,6 +203,7 @@ package final class StateMachineHost: Application {
         record.leave()
         replies.check(rules, slot: reads.slot)
         _ = replies.endBatch()
+        replies.events.removeAll()
         if since > 0 { account(commands: reads.count, since: since) }
         let expiresAt = replies.expiresAt
         replies.withBytes { answers.answered(replies: $0, expiresAt: expiresAt) }
@@ -214,14 +225,14 @@ package final class StateMachineHost: Application {
     func collect() {
         guard let crew else { return }
         while crew.hasFinished {
-            crew.take { job, replies, expiresAt in
+            crew.take { job, replies, expiresAt, events in
                 if job.isReads {
                     readJobs -= 1
                     answers?.answered(replies: replies, expiresAt: expiresAt)
                     return
                 }
                 guard case .batch = job.work else {
-                    if case .beginSnapshot = job.work { section.batchesFinished(envelopes) }
+                    if case .beginSnapshot = job.work { batchesBeforeSnapshotFinished() }
                     if job.isDigest { digests.append(crew.digest) } else { snapshotSteps -= 1 }
                     return
                 }
@@ -230,6 +241,7 @@ package final class StateMachineHost: Application {
                 state.afterBatch?()
                 handedBatches -= 1
                 if handedBatches == 0 { timerAt = crew.account.nextTimer }
+                feeds.finish(job, events: events)
                 finish(job, replies: replies)
             }
         }
@@ -274,7 +286,9 @@ package final class StateMachineHost: Application {
         return digests.removeFirst()
     }
     package func use(version: UInt16) { self.version = Int(version) }
-    package func use(level: UInt8) { hasEnvelopes = level >= Versions.envelopeLevel }
+    package func use(level: UInt8) {
+        (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
+    }
     package var nextTimer: UInt64 {
         hasEnvelopes && handedBatches == 0 && !section.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max
     }
@@ -283,6 +297,13 @@ package final class StateMachineHost: Application {
         drain()
         sink.skipped(batches: count)
     }
+    package func skipLost(in slot: UInt64) {
+        drain()
+        feeds.noteLoss(in: slot)
+    }
+    /// Where the events and commands of the batches that have finished are read.
+    package var feedBoard: FeedBoard { feeds.board }
+    package func executionTurnEnded() { feeds.turnEnded() }
     package func end() {
         crew?.end()
         crew = nil
@@ -310,6 +331,7 @@ package final class StateMachineHost: Application {
         report.timedCommands = account.commands
         report.timersFired = account.timersFired
         report.envelopes = envelopes.counts
+        report.feeds = feeds.counts
         return report
     }
 
@@ -318,6 +340,7 @@ package final class StateMachineHost: Application {
             trimAt = now + Self.trimNanoseconds
             replies.trim()
             crew?.trimReplies()
+            feeds.reclaim()
         }
         if hasLateTimer, !exchange(&isLateTimerTold, with: true) {
             return

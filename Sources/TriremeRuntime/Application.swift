@@ -21,17 +21,25 @@ public protocol Application: AnyObject {
     func endSnapshot()
     /// Bytes that execution has set aside for the snapshot and that ``continueSnapshot(into:)`` gives first.
     var snapshotBacklogBytes: Int { get }
+    /// Bytes by which the feeds' journals have grown since the last snapshot. The log's length says nothing of them.
+    var snapshotGrowthBytes: Int { get }
     /// The longest that execution has waited for one of these calls, in nanoseconds; 0 where nobody measures.
     var longestSnapshotPause: UInt64 { get }
 
     /// Begins to replace the state by a snapshot, perhaps another replica's.
     func beginRestore() throws
+    /// The same with the snapshot's slot, which the feeds need. The engine calls this one.
+    func beginRestore(slot: UInt64) throws
     /// The next bytes of it, in order; the state is whole after the last.
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws
 
     /// The next `count` own batches, in the order of sealing, were executed by others and came with a snapshot: nobody here has
     /// their replies.
     func skipOwn(batches count: Int)
+    /// A batch of this slot is lost, and execution passes over it on the operator's word.
+    func skipLost(in slot: UInt64)
+    /// A turn has ended: consumers of the feeds that have news are woken, once.
+    func executionTurnEnded()
 
     /// Answers reads from the state after every batch that was handed over. `sink` gets the answers in this call, or in a later one if other
     /// threads execute.
@@ -94,6 +102,17 @@ public struct ExecutionReport: Sendable, Equatable {
     /// Calls of the state machine's `fire(at:)`, over all partitions.
     public var timersFired: UInt64 = 0
     public var envelopes = EnvelopeCounts()
+    public var feeds = FeedCounts()
+    public init() {}
+}
+
+/// What the feeds have at this replica.
+public struct FeedCounts: Sendable, Equatable {
+    /// Emitted since its start.
+    public var events: UInt64 = 0
+    public var eventBytes: UInt64 = 0
+    public var commandBytes: UInt64 = 0
+    public var holds: UInt64 = 0
     public init() {}
 }
 
@@ -115,6 +134,10 @@ public struct EnvelopeCounts: Sendable, Equatable {
 extension Application {
     public func use(version: UInt16) {}
     public func use(level: UInt8) {}
+    public var snapshotGrowthBytes: Int { 0 }
+    public func beginRestore(slot: UInt64) throws { try beginRestore() }
+    public func skipLost(in slot: UInt64) {}
+    public func executionTurnEnded() {}
     public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
     public var nextTimer: UInt64 { .max }
     public var longestSnapshotPause: UInt64 { 0 }

@@ -7,7 +7,7 @@ struct EnvelopeJudge {
     private let table: SessionTable
     private let batch: JudgedBatch
     private let job: ExecutionJob
-    /// A command of the batch, and its offset. Only commands for the table of sessions are looked at.
+    /// A command of the batch, and its offset. Only controls are looked at.
     private var cursor = (command: 0, offset: 0)
 
     /// - Parameter job: its payload is the commands alone.
@@ -69,7 +69,13 @@ struct EnvelopeJudge {
 
     @inline(never)
     private mutating func control(_ envelope: Envelope) {
-        guard let control = SessionControl(command(batch.judged)) else { return give(.refuse(.malformed), to: 1) }
+        let bytes = command(batch.judged)
+        guard let control = SessionControl(bytes) else {
+            // Below the cluster version of holds, every release refuses one alike ◆.
+            guard job.takesHolds, let control = HoldControl(bytes) else { return give(.refuse(.malformed), to: 1) }
+            batch.holdControls.append(control)
+            return give(.hold, to: 1)
+        }
         if case .open(let idle, let limits) = control {
             guard table.count < limits.sessions else { return give(.refuse(.tooManySessions), to: 1) }
             batch.limits.append(limits)

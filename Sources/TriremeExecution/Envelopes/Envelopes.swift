@@ -91,7 +91,7 @@ final class Envelopes {
         let kept = kept
         for session in judged.expired { kept.end(session) }
         tally.sessionsExpired += UInt64(judged.expired.count)
-        var (position, offset, openings) = (job.position, 0, 0)
+        var (position, offset, openings, holds) = (job.position, 0, 0, 0)
         let segments = judged.segments
         for (place, segment) in segments.enumerated() {
             if place + Self.lookAhead < segments.count { kept.prefetch(segments[place + Self.lookAhead].session) }
@@ -122,6 +122,9 @@ final class Envelopes {
             case .opened, .closed, .keptAlive:
                 if segment.verdict == .closed { kept.end(segment.session) }
                 if composes { composed.append(segment.session, at: position) }
+            case .hold:
+                if composes { judged.holdReplies[holds].withBytes { composed.append($0, at: position) } }
+                holds += 1
             }
             position.index &+= UInt32(truncatingIfNeeded: count)
         }

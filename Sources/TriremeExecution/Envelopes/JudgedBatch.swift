@@ -12,6 +12,8 @@ final class JudgedBatch {
         case repeatReply
         case refuse(ReplyFault)
         case opened, closed, keptAlive
+        /// The next of ``holdControls``.
+        case hold
     }
     /// Commands in a row with one verdict.
     struct Segment {
@@ -43,6 +45,9 @@ final class JudgedBatch {
     @exclusivity(unchecked) var closed: [UInt64] = []
     /// What each opening has brought.
     @exclusivity(unchecked) var limits: [SessionLimits] = []
+    /// These take effect when the batch has finished, and get their replies then.
+    @exclusivity(unchecked) var holdControls: [HoldControl] = []
+    @exclusivity(unchecked) var holdReplies: [HoldControl.Reply] = []
     /// Holds the bytes of a large command.
     @exclusivity(unchecked) var assembly: Assembly?
 
@@ -58,6 +63,7 @@ final class JudgedBatch {
     func removeAll() {
         (segmentCount, judged, executed, keepsReplies, assembly) = (0, 0, 0, false, nil)
         if !expired.isEmpty || !closed.isEmpty || !limits.isEmpty { (expired, closed, limits) = ([], [], []) }
+        if !holdControls.isEmpty { (holdControls, holdReplies) = ([], []) }
     }
 
     @inline(__always)

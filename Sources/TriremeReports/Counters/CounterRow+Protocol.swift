@@ -68,6 +68,16 @@ extension CounterRow {
         CounterRow("timersFired", "Times that the state machine's timer fired, summed over all partitions.") {
             $0.execution.timersFired
         },
+        CounterRow("events", "Events that the state machine has emitted.") { $0.execution.feeds.events },
+        CounterRow("keptEventBytes", "Bytes of the events that are kept for consumers.", .gauge) {
+            $0.execution.feeds.eventBytes
+        },
+        CounterRow("keptCommandBytes", "Bytes of the executed commands that are kept for consumers.", .gauge) {
+            $0.execution.feeds.commandBytes
+        },
+        CounterRow("feedHolds", "Holds that keep events or commands for a consumer.", .gauge) {
+            $0.execution.feeds.holds
+        },
         CounterRow("sessions", "Sessions that are open in the cluster.", .gauge) { $0.execution.envelopes.sessions },
         CounterRow("sessionReplyBytes", "Bytes of the replies that sessions keep for retries.", .gauge) {
             $0.execution.envelopes.keptReplyBytes

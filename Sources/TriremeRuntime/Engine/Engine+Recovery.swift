@@ -167,7 +167,7 @@ extension Application {
             }
         }
         use(snapshot.cut.versions)
-        try taken { try beginRestore() }
+        try taken { try beginRestore(slot: snapshot.slot) }
         try read { (piece, isLast) throws(StorageError) in
             try taken { try restore(piece, isLast: isLast) }
         }

@@ -86,6 +86,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
         gateway.turnEnded()
+        application.executionTurnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
         turnState.dueAt = nextDue()

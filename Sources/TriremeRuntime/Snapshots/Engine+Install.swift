@@ -30,7 +30,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         transfer.fetcher.beginRestore()
         guard follow(cut.versions) else { return }
         do throws(EngineFailure) {
-            try transfer.fetcher.taking { try application.beginRestore() }
+            try transfer.fetcher.taking { try application.beginRestore(slot: slot) }
         } catch {
             failure = error
         }

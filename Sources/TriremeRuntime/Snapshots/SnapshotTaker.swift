@@ -144,14 +144,17 @@ package struct SnapshotTaker {
         now: UInt64, log: borrowing Log<Device>, tally: inout Tally
     ) -> Bool {
         guard now >= refused?.until ?? 0 else { return false }
-        let former = log.snapshotDescription?.lengthBytes ?? 0
-        let bytes = max(refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: former))
+        let bytes = max(refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: knownBytes(log)))
         guard let refusal = log.snapshotRefusal(lengthBytes: bytes) else {
             refused = nil
             return true
         }
         refuse(bytes, refusal, now: now, tally: &tally)
         return false
+    }
+    /// The last snapshot's length, and what the feeds have added since.
+    private func knownBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
+        (log.snapshotDescription?.lengthBytes ?? 0) + UInt64(application.snapshotGrowthBytes)
     }
     /// The disk has no room for so many bytes, of an own snapshot or of a fetched one. The operator is told once.
     package mutating func refuse(_ bytes: UInt64, _ refusal: StorageError, now: UInt64, tally: inout Tally) {
@@ -190,7 +193,7 @@ package struct SnapshotTaker {
         resumeAt = now
         times = BlockTimes()
         schedule = SnapshotSchedule(
-            now: now, room: roomLeft(core, store, log), formerBytes: log.snapshotDescription?.lengthBytes ?? 0)
+            now: now, room: roomLeft(core, store, log), formerBytes: knownBytes(log))
         return true
     }
 
@@ -320,7 +323,7 @@ package struct SnapshotTaker {
         let former = log.snapshotDescription?.lengthBytes ?? 0
         let (end, taken) = inFlight == nil ? (log.endOffset, 0) : (takenAt, schedule.takenBytes)
         let length = estimate.length(former: former, appended: end - min(end, offset), taken: taken)
-        return length / UInt64(log.snapshotBlockBytes) + 1
+        return max(length, knownBytes(log)) / UInt64(log.snapshotBlockBytes) + 1
     }
     /// What this load appends while the next snapshot is written.
     func bytesDuringNext<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {

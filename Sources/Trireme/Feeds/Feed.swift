@@ -1,0 +1,86 @@
+// The events or commands of a replica, as a consumer's task reads them.
+import TriremeExecution
+
+/// The entries of a feed after a position, in order, without a gap and without a duplicate. It waits for new ones.
+///
+/// ```swift
+/// for try await event in replica.events(after: stored) { try database.write(event.value, position: event.position) }
+/// ```
+///
+/// The sequence ends when its task is cancelled. It throws `trimmed` where entries are gone, `wrongCluster` for a position that is not in
+/// this cluster's order, `invalidConfiguration` where the replica keeps no such entries, and `stopped` after the last entry of a replica that
+/// has ended. A feed keeps its replica running, as a client does. A slow consumer never delays a command.
+public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
+    /// An event or a command, with its position.
+    public typealias Element = FeedEntry<Value>
+    /// Returns `nil` to leave an entry out.
+    package typealias Decode = @Sendable (UnsafeRawBufferPointer, FeedPosition) throws(TriremeError) -> Value?
+
+    let replica: Replica
+    let kind: FeedKind
+    let start: FeedPosition?
+    let decode: Decode
+
+    /// Each iterator begins at the feed's position.
+    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
+
+    /// One pass over a feed.
+    public struct AsyncIterator: AsyncIteratorProtocol {
+        private let feed: Feed
+        private let hub: FeedHub
+        private let reader: JournalReader
+        private var isStartChecked = false
+        private var facts: FeedFacts
+        /// The reader's moves when `facts` were read.
+        private var moves = 0
+
+        fileprivate init(_ feed: Feed) {
+            self.feed = feed
+            hub = feed.replica.host.feeds
+            reader = hub.board.reader(of: feed.kind, after: feed.start?.place ?? .start)
+            facts = hub.board.facts
+        }
+
+        /// The next entry; `nil` when the task is cancelled.
+        public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError) -> Element? {
+            do throws(TriremeError) {
+                if !isStartChecked, let start = feed.start { try await feed.replica.check(start) }
+                isStartChecked = true
+                var hasCaughtUp = false
+                while !Task.isCancelled {
+                    // Before the reader looks, so that it sees the last entries.
+                    let hasEnded = hub.isClosed
+                    switch reader.next() {
+                    case .entry(let entry, let bytes):
+                        if let element = try element(entry, bytes) { return element }
+                    case .trimmed(let oldest):
+                        throw .trimmed(feed.kind, oldest: FeedPosition(oldest, in: hub.board.facts))
+                    case .atEnd:
+                        if hasEnded { throw .ended }
+                        await hub.wait(for: feed.kind, unless: { reader.hasNews })
+                    case .keepsNothing:
+                        // This replica may not have executed a hold yet.
+                        if exchange(&hasCaughtUp, with: true) { throw .keepsNothing(feed.kind) }
+                        try await feed.replica.catchUpWithHolds()
+                    }
+                }
+            } catch {
+                if !Task.isCancelled { throw error }
+            }
+            return nil
+        }
+        /// The next entry; `nil` when the task is cancelled.
+        public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
+
+        private mutating func element(_ entry: JournalEntry, _ bytes: UnsafeRawBufferPointer) throws(TriremeError)
+            -> Element?
+        {
+            if moves != reader.moves { (moves, facts) = (reader.moves, hub.board.facts) }
+            let position = FeedPosition(entry.place, in: facts)
+            guard let value = try feed.decode(bytes, position) else { return nil }
+            return FeedEntry(
+                position: position, timestamp: entry.timestamp, session: entry.session == 0 ? nil : entry.session,
+                version: entry.version, value: value)
+        }
+    }
+}

@@ -1,0 +1,124 @@
+// Events and commands from a position, and holds (docs/EVENTS.md).
+import TriremeCore
+import TriremeExecution
+
+extension Replica {
+    /// The events that the state machine has emitted, and those that it will emit. Every replica gives the same ones at the same positions.
+    ///
+    /// - Parameter position: of the last event that the consumer has handled, perhaps at another replica. `nil`: begin with the cluster's very
+    ///   first event. If this replica has not got that far yet, the feed waits.
+    public func events(after position: FeedPosition?) -> Feed<[UInt8]> {
+        feed(.events, after: position) { bytes, _ in Array(bytes) }
+    }
+
+    /// The commands that the state machine has executed, and those that it will execute: no retries, and no commands that were refused.
+    ///
+    /// A replica keeps commands only with ``Configuration/Feeds/commandBytes``, or for a hold.
+    ///
+    /// - Parameter position: as for ``events(after:)``.
+    public func commands(after position: FeedPosition?) -> Feed<[UInt8]> {
+        feed(.commands, after: position) { bytes, _ in Array(bytes) }
+    }
+
+    /// - Parameter decode: gets an entry's bytes in place, aligned to eight. It returns `nil` to leave the entry out.
+    package func feed<Value>(
+        _ kind: FeedKind, after position: FeedPosition?,
+        decode: @escaping @Sendable (UnsafeRawBufferPointer, FeedPosition) throws(TriremeError) -> Value?
+    ) -> Feed<Value> {
+        Feed(replica: self, kind: kind, start: position, decode: decode)
+    }
+
+    /// The oldest and the newest position of a feed at this replica; `nil` while it keeps no such entries.
+    public func feedBounds(of kind: FeedKind = .events) -> FeedBounds? {
+        guard let (oldest, newest) = host.feeds.board.bounds(of: kind) else { return nil }
+        let facts = host.feeds.board.facts
+        return FeedBounds(oldest: FeedPosition(oldest, in: facts), newest: FeedPosition(newest, in: facts))
+    }
+
+    /// Makes every replica keep the entries after a position, whatever its settings say. Entries that are gone do not come back.
+    ///
+    /// If the hold exists, this sets its bound, and moves it forward if `position` is later. So a consumer may call it at every start.
+    ///
+    /// - Parameters:
+    ///   - name: 1 to 64 bytes of UTF-8. A cluster has 64 holds at most.
+    ///   - kind: the feed to hold.
+    ///   - position: `nil`: before the cluster's very first entry.
+    ///   - bound: up to ``Configuration/Feeds/holdBytes``. If more follows the position, the oldest entries are dropped.
+    ///   - timeout: how long to wait for the order; `nil`: as long as it takes.
+    /// - Throws: `invalidArgument`; `wrongCluster`; `unsupportedVersion` while a member runs an older release; or as
+    ///   ``submit(_:id:deadline:durability:whenFull:timeout:)``.
+    public func hold(
+        _ name: String, of kind: FeedKind = .events, after position: FeedPosition?, atMostBytes bound: Int,
+        timeout: Duration? = nil
+    ) async throws(TriremeError) -> FeedHold {
+        guard (1...Hold.nameBytesMaximum).contains(name.utf8.count) else { throw .holdName(bytes: name.utf8.count) }
+        let most = host.feeds.limits.holdBytes
+        guard bound >= 1, bound <= most else { throw .holdBound(bound, most: most) }
+        if let position { try await check(position, timeout: timeout) }
+        let hold = Hold(name: Array(name.utf8), kind: kind, place: position?.place ?? .start, boundBytes: bound)
+        return try await order(HoldControl(.make, hold), timeout: timeout)
+    }
+
+    /// The cluster's holds, with every change that was acknowledged before this call. It costs one command in the order.
+    ///
+    /// - Throws: as ``submit(_:id:deadline:durability:whenFull:timeout:)``.
+    public func holds(timeout: Duration? = nil) async throws(TriremeError) -> [FeedHold] {
+        try await catchUpWithHolds(timeout: timeout)
+        return host.feeds.board.facts.holds.map { FeedHold($0, at: self) }
+    }
+
+    /// Throws unless the position is in this cluster's order, or will be.
+    func check(_ position: FeedPosition, timeout: Duration? = nil) async throws(TriremeError) {
+        var isKnown: Bool { host.feeds.board.facts.continues(position.cluster, slot: position.slot) }
+        if isKnown { return }
+        // A member that has just joined knows nothing of the backup that has founded its cluster.
+        try await catchUpWithHolds(timeout: timeout)
+        guard isKnown else { throw .foreign(position, host.feeds.board.facts) }
+    }
+
+    /// Returns when this replica has executed all that was acknowledged before, or at once where the cluster version has no holds.
+    func catchUpWithHolds(timeout: Duration? = nil) async throws(TriremeError) {
+        for attempt in 1... {
+            do {
+                _ = try await submitHoldControl(.nothing, timeout: timeout)
+                return
+            } catch {
+                // A snapshot may have skipped it.
+                guard error.code == .outcomeUnknown, timeout == nil, attempt < 4 else { throw error }
+            }
+        }
+    }
+
+    /// Returns the hold as the control has left it.
+    func order(_ control: HoldControl, timeout: Duration?) async throws(TriremeError) -> FeedHold {
+        var answer = try await submitHoldControl(control, timeout: timeout)
+        if answer == nil, await awaitsFeedLevel(atMost: timeout) {
+            answer = try await submitHoldControl(control, timeout: timeout)
+        }
+        guard let answer else { throw .noHolds }
+        guard answer.outcome == .done else { throw TriremeError(answer.outcome, of: control.hold) }
+        var hold = control.hold
+        hold.place = answer.place
+        return FeedHold(hold, at: self)
+    }
+    /// `nil` where the cluster version has no holds.
+    private func submitHoldControl(_ control: HoldControl, timeout: Duration?) async throws(TriremeError)
+        -> HoldControl.Reply?
+    {
+        do {
+            return HoldControl.Reply(try await submit(control: control.bytes, for: nil, timeout: timeout).reply)
+        } catch {
+            // Cluster version 9 orders the control, and every replica refuses it as malformed.
+            guard error.code == .unsupportedVersion || error.code == .internal else { throw error }
+            return nil
+        }
+    }
+    /// The last member of an upgrade may have started a moment ago. Below the cluster version of sessions the gateway has waited already.
+    private func awaitsFeedLevel(atMost timeout: Duration?) async -> Bool {
+        let deadline = ContinuousClock.now + min(timeout ?? .seconds(2), .seconds(2))
+        while board.report.versions.level == Versions.envelopeLevel, ContinuousClock.now < deadline {
+            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { break }
+        }
+        return board.report.versions.level >= Versions.feedLevel
+    }
+}

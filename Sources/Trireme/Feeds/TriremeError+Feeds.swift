@@ -1,0 +1,62 @@
+// What a consumer is told about feeds and holds.
+import TriremeCore
+import TriremeExecution
+
+extension TriremeError {
+    private static func setting(_ kind: FeedKind) -> String {
+        "Configuration.feeds." + (kind == .events ? "eventBytes" : "commandBytes")
+    }
+
+    static func trimmed(_ kind: FeedKind, oldest: FeedPosition) -> TriremeError {
+        TriremeError(
+            .trimmed,
+            "this replica no longer has the \(kind) up to position \(oldest): go on after that one or ask another replica, and keep more with "
+                + "a hold or \(setting(kind))", cause: TrimmedFeed(oldest: oldest))
+    }
+    static func keepsNothing(_ kind: FeedKind) -> TriremeError {
+        TriremeError(
+            .invalidConfiguration,
+            "this replica keeps no \(kind), since \(setting(kind)) is 0 and no hold asks for them: raise it, or make a hold"
+        )
+    }
+    static func foreign(_ position: FeedPosition, _ facts: FeedFacts) -> TriremeError {
+        guard let era = facts.eras.first(where: { $0.cluster == position.cluster }) else {
+            return TriremeError(
+                .wrongCluster,
+                "the position is of cluster \(position.cluster), and this is cluster \(facts.cluster): use a position from this cluster's feed"
+            )
+        }
+        let end = FeedPosition(.end(of: era.lastSlot), in: facts)
+        return TriremeError(
+            .wrongCluster,
+            "the position is in slot \(position.slot) of cluster \(era.cluster), and this cluster continues that one's backup of slot "
+                + "\(era.lastSlot), so the entries in between are not in its history: undo their effects, and go on after \(end)"
+        )
+    }
+
+    static let noHolds = TriremeError(
+        .unsupportedVersion,
+        "holds need cluster version \(Versions.feedLevel): run this release on every member, without the setting \"level\""
+    )
+    static func holdName(bytes: Int) -> TriremeError {
+        TriremeError(.invalidArgument, "the hold's name has \(bytes) bytes; it must have 1 to \(Hold.nameBytesMaximum)")
+    }
+    static func holdBound(_ bound: Int, most: Int) -> TriremeError {
+        TriremeError(
+            .invalidArgument,
+            "atMostBytes is \(bound); it must be at least 1, and at most Configuration.feeds.holdBytes, which is \(most)"
+        )
+    }
+    init(_ outcome: HoldControl.Outcome, of hold: Hold) {
+        let name = String(decoding: hold.name, as: UTF8.self).debugDescription
+        let message =
+            switch outcome {
+            case .tooMany:
+                "the cluster has \(Hold.countMaximum) holds, which is the most: release one before you make \(name)"
+            case .otherKind:
+                "the hold \(name) exists, and is not one of \(hold.kind): choose another name, or release it"
+            case .unknown, .done: "the hold \(name) was released: make it again with Replica.hold"
+            }
+        self.init(.invalidArgument, message)
+    }
+}

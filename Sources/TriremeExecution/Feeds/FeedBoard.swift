@@ -1,0 +1,84 @@
+// What the reactor shows the consumers of its feeds. Any thread; the reactor takes no lock here.
+import Synchronization
+import TriremeConfiguration
+
+/// The clusters from whose backups this one descends, and the holds.
+package struct FeedFacts: Equatable, Sendable {
+    /// A cluster whose order this one continues.
+    package struct Era: Equatable, Sendable {
+        package let cluster: ClusterID
+        /// That of its backup.
+        package let lastSlot: UInt64
+    }
+    package let cluster: ClusterID
+    /// Oldest first.
+    package var eras: [Era] = []
+    package var holds: [Hold] = []
+
+    /// The cluster that has ordered a slot.
+    package func cluster(of slot: UInt64) -> ClusterID { eras.first { slot <= $0.lastSlot }?.cluster ?? cluster }
+    /// Whether this cluster's order contains, or will contain, that slot of a cluster.
+    package func continues(_ other: ClusterID, slot: UInt64) -> Bool {
+        other == cluster || eras.contains { $0.cluster == other && slot <= $0.lastSlot }
+    }
+}
+
+package final class FeedBoard: Sendable {
+    private final class Posted: Sendable {
+        let facts: FeedFacts
+        init(_ facts: FeedFacts) { self.facts = facts }
+    }
+    private let events = JournalChunks()
+    private let commands = JournalChunks()
+    /// The newest facts, until a consumer moves them to `known`.
+    private let posted = Atomic<Unmanaged<Posted>?>(nil)
+    private let known: Mutex<FeedFacts>
+    /// A bit for each kind for which a consumer waits.
+    private let awaited = Atomic<UInt8>(0)
+
+    package init(cluster: ClusterID) { known = Mutex(FeedFacts(cluster: cluster)) }
+    deinit { posted.load(ordering: .acquiring)?.release() }
+
+    func chunks(of kind: FeedKind) -> JournalChunks { kind == .events ? events : commands }
+    private func bit(_ kind: FeedKind) -> UInt8 { kind == .events ? 1 : 2 }
+
+    // MARK: Consumers
+
+    package func reader(of kind: FeedKind, after place: FeedPlace) -> JournalReader {
+        JournalReader(chunks(of: kind), after: place)
+    }
+    /// At least as new as every entry that was read before this call.
+    package var facts: FeedFacts {
+        known.withLock { known in
+            if let new = posted.exchange(nil, ordering: .acquiring) { known = new.takeRetainedValue().facts }
+            return known
+        }
+    }
+    /// The place after which all entries are kept, and that of the newest one. `nil` while nothing is kept.
+    package func bounds(of kind: FeedKind) -> (oldest: FeedPlace, newest: FeedPlace)? {
+        guard let chunk = chunks(of: kind).pinOldest() else { return nil }
+        let oldest = chunk.after
+        chunk.unpin()
+        let reader = reader(of: kind, after: .end(of: .max))
+        _ = reader.next()
+        return (oldest, max(oldest, reader.passed))
+    }
+    /// Asks for one wake-up. Look at ``JournalReader/hasNews`` afterwards: either that is true, or the reactor sees the request.
+    package func requestWakeUp(for kind: FeedKind) {
+        awaited.bitwiseOr(bit(kind), ordering: .sequentiallyConsistent)
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+    }
+
+    // MARK: The reactor
+
+    func post(_ facts: FeedFacts) {
+        posted.exchange(.passRetained(Posted(facts)), ordering: .acquiringAndReleasing)?.release()
+    }
+    /// Whether a consumer waits for a kind that has news.
+    func takeRequest(for kind: FeedKind) -> Bool {
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        guard awaited.load(ordering: .relaxed) & bit(kind) != 0 else { return false }
+        awaited.bitwiseAnd(~bit(kind), ordering: .sequentiallyConsistent)
+        return true
+    }
+}

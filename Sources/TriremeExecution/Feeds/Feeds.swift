@@ -1,0 +1,169 @@
+// Takes the events and commands of finished batches into their journals (PROTOCOL §17). The reactor's thread.
+import TriremeConfiguration
+import TriremeRuntime
+import TriremeStateMachine
+
+/// What a host keeps for consumers, and how it reaches them.
+package struct FeedSettings {
+    package var limits: Configuration.Feeds
+    package var cluster: ClusterID
+    /// Where consumers read; `nil`: the host makes one.
+    package var board: FeedBoard?
+    /// Resumes the consumers that wait. It must not block.
+    package var wake: @Sendable () -> Void = {}
+    package var tell: @Sendable (LogLine) -> Void = { _ in }
+
+    package init(_ limits: Configuration.Feeds = .init(), cluster: ClusterID = ClusterID(high: 0, low: 0)) {
+        self.limits = limits
+        self.cluster = cluster
+    }
+}
+
+final class Feeds {
+    let board: FeedBoard
+    let events: Journal
+    let commands: Journal
+    private let holds: HoldTable
+    private let wake: @Sendable () -> Void
+    private(set) var facts: FeedFacts
+    @exclusivity(unchecked) private var emitted: UInt64 = 0
+
+    init(_ settings: FeedSettings) {
+        board = settings.board ?? FeedBoard(cluster: settings.cluster)
+        holds = HoldTable(tell: settings.tell)
+        wake = settings.wake
+        facts = FeedFacts(cluster: settings.cluster)
+        events = Journal(.events, in: board.chunks(of: .events), limitBytes: settings.limits.eventBytes, holds: holds)
+        commands = Journal(
+            .commands, in: board.chunks(of: .commands), limitBytes: settings.limits.commandBytes, holds: holds)
+    }
+
+    var keptBytes: Int { events.keptBytes + commands.keptBytes }
+    var counts: FeedCounts {
+        var counts = FeedCounts()
+        (counts.events, counts.holds) = (emitted, UInt64(holds.all.count))
+        (counts.eventBytes, counts.commandBytes) = (UInt64(events.keptBytes), UInt64(commands.keptBytes))
+        return counts
+    }
+
+    // MARK: Batches
+
+    /// A batch has finished, and its envelopes are not settled yet.
+    ///
+    /// - Parameter writers: those of the partitions in their order, if any has events.
+    @inline(__always)
+    func finish(_ job: ExecutionJob, events writers: UnsafeMutableBufferPointer<ReplyWriter>) {
+        if let judged = job.judged?.takeUnretainedValue(), !judged.holdControls.isEmpty { applyControls(of: judged) }
+        if !writers.isEmpty { appendEvents(of: job, from: writers) }
+        guard job.count > 0 else { return }
+        if commands.isKeeping { return appendCommands(of: job) }
+        commands.pass(through: FeedPlace(slot: job.slot, index: job.origins.index(of: job.count &- 1), number: 0))
+    }
+
+    @inline(never)
+    private func applyControls(of judged: JudgedBatch) {
+        judged.holdReplies = judged.holdControls.map(holds.apply)
+        facts.holds = holds.all
+        board.post(facts)
+        events.review()
+        commands.review()
+    }
+
+    /// Merges by cause, and then by partition. Each partition's events stay in their order ◆.
+    @inline(never)
+    private func appendEvents(of job: ExecutionJob, from writers: UnsafeMutableBufferPointer<ReplyWriter>) {
+        // Of the writers that have more: the next event's cause and offset.
+        var heads = InlineArray<65, (writer: Int, cause: EventWriter.Cause, offset: Int)>(
+            repeating: (0, .beforeBatch, 0))
+        var count = 0
+        for writer in writers.indices {
+            var offset = 0
+            guard let first = writers[writer].events.event(at: &offset) else { continue }
+            heads[count] = (writer, first.cause, 0)
+            count += 1
+        }
+        while count > 0 {
+            var least = 0
+            for other in 1..<count where heads[other].cause < heads[least].cause { least = other }
+            let writer = writers.baseAddress.unsafelyUnwrapped + heads[least].writer
+            if let event = writer.pointee.events.event(at: &heads[least].offset) {
+                append(event.bytes, cause: event.cause, of: job)
+            }
+            var offset = heads[least].offset
+            if let next = writer.pointee.events.event(at: &offset) {
+                heads[least].cause = next.cause
+            } else {
+                count -= 1
+                for later in least..<count { heads[later] = heads[later + 1] }
+            }
+        }
+        events.publish()
+    }
+    @inline(__always)
+    private func append(_ event: UnsafeRawBufferPointer, cause: EventWriter.Cause, of job: ExecutionJob) {
+        var (index, session) = (job.origins.firstIndex, UInt64(0))
+        if let own = cause.index {
+            session = job.origins.sessions?[Int(own &- index)] ?? 0
+            index = own
+        } else if cause == .afterBatch, let judged = job.judged?.takeUnretainedValue() {
+            index &+= UInt32(judged.judged - 1)
+        }
+        guard let place = events.nextPlace(slot: job.slot, index: index) else { return }
+        emitted &+= 1
+        events.append(
+            JournalEntry(
+                place: place, timestamp: job.timestamp, session: session, version: job.version, length: event.count),
+            event.baseAddress)
+    }
+
+    @inline(never)
+    private func appendCommands(of job: ExecutionJob) {
+        let batch = job.commands(job.payload, count: job.count, origins: job.origins)
+        var all = batch.commands
+        for number in 0..<job.count {
+            guard let command = all.next(),
+                let place = commands.nextPlace(slot: job.slot, index: job.origins.index(of: number))
+            else { break }
+            let entry = JournalEntry(
+                place: place, timestamp: job.timestamp,
+                session: job.origins.sessions?[job.origins.number(of: number)] ?? 0, version: job.version,
+                length: command.byteCount)
+            command.withUnsafeBytes { commands.append(entry, $0.baseAddress) }
+        }
+        commands.publish()
+    }
+
+    /// Execution passes over a lost batch. The indexes of the slot's later commands are unknown, so the gap covers them too ◆.
+    func noteLoss(in slot: UInt64) {
+        for journal in [events, commands] where journal.last < .end(of: slot) {
+            journal.append(JournalEntry(gapThrough: .end(of: slot)), nil)
+            journal.publish()
+        }
+    }
+
+    // MARK: Consumers
+
+    /// Wakes the consumers that wait, if they have news.
+    func turnEnded() {
+        let forEvents = events.takeNews() && board.takeRequest(for: .events)
+        let forCommands = commands.takeNews() && board.takeRequest(for: .commands)
+        if forEvents || forCommands { wake() }
+    }
+    /// Frees memory that consumers and snapshots have let go.
+    func reclaim() {
+        events.reclaim()
+        commands.reclaim()
+    }
+
+    // MARK: Snapshots
+
+    /// Replaces everything. The snapshot's entries follow.
+    func restart(eras: [FeedFacts.Era], holds: [Hold], eventsAfter: FeedPlace, commandsAfter: FeedPlace) {
+        self.holds.replace(by: holds)
+        (facts.eras, facts.holds) = (eras, holds)
+        // Before the entries, whose positions depend on the eras.
+        board.post(facts)
+        events.restart(after: eventsAfter)
+        commands.restart(after: commandsAfter)
+    }
+}

@@ -1,0 +1,125 @@
+// The events, or the commands, that a replica keeps. The reactor's thread.
+import TriremeConfiguration
+
+/// A list of chunks. It grows at its end, and drops its oldest chunk when neither the setting nor a hold needs that.
+final class Journal {
+    private static var leastChunkBytes: Int { 4_096 }
+
+    let kind: FeedKind
+    private let chunks: JournalChunks
+    private let holds: HoldTable
+    private let limitBytes: Int
+    /// `nil` while nothing is kept.
+    @exclusivity(unchecked) private var tail: JournalChunk?
+    @exclusivity(unchecked) private var memory = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    @exclusivity(unchecked) private var used = 0
+    /// Of the chunks before the tail.
+    @exclusivity(unchecked) private var sealedBytes = 0
+    /// Of the newest entry, kept or not.
+    @exclusivity(unchecked) private(set) var last = FeedPlace.start
+    /// Readers have something new to look at.
+    @exclusivity(unchecked) private var hasNews = false
+
+    init(_ kind: FeedKind, in chunks: JournalChunks, limitBytes: Int, holds: HoldTable) {
+        self.kind = kind
+        self.chunks = chunks
+        self.limitBytes = limitBytes
+        self.holds = holds
+        review()
+    }
+
+    var isKeeping: Bool { tail != nil }
+    var keptBytes: Int { sealedBytes + used }
+    /// Every entry after this place is kept.
+    var goneThrough: FeedPlace { chunks.oldest?.after ?? last }
+
+    /// The place of the next entry with this slot and index. `nil` where a gap covers the slot.
+    ///
+    /// An event that is emitted after one of a later command takes that one's index, so places always rise ◆.
+    @inline(__always)
+    func nextPlace(slot: UInt64, index: UInt32) -> FeedPlace? {
+        guard slot == last.slot, index <= last.index else { return FeedPlace(slot: slot, index: index, number: 0) }
+        return last.number == .max ? nil : FeedPlace(slot: slot, index: last.index, number: last.number &+ 1)
+    }
+
+    /// Readers see the entry after ``publish()``.
+    @inline(__always)
+    func append(_ entry: JournalEntry, _ value: UnsafeRawPointer?) {
+        let footprint = entry.footprint
+        if memory.count &- used >= footprint || extend(by: footprint) {
+            let target = memory.baseAddress.unsafelyUnwrapped + used
+            // The padding first: the value and the header overwrite the rest of that word.
+            target.storeBytes(of: 0, toByteOffset: footprint &- 8, as: UInt64.self)
+            target.storeBytes(of: entry, as: JournalEntry.self)
+            if let value { (target + JournalEntry.headerBytes).copyMemory(from: value, byteCount: entry.length) }
+            used &+= footprint
+        }
+        last = entry.place
+    }
+    /// Notes entries up to this place, while nothing is kept.
+    @inline(__always)
+    func pass(through place: FeedPlace) { if last < place { last = place } }
+
+    func publish() {
+        tail?.publish(filled: used)
+        hasNews = true
+    }
+    func takeNews() -> Bool { exchange(&hasNews, with: false) }
+
+    /// Begins a new chunk. Returns false while nothing is kept.
+    @inline(never)
+    private func extend(by footprint: Int) -> Bool {
+        guard let full = tail else { return false }
+        // A sixteenth of what is kept, so that little is kept beyond the limit.
+        let bytes = min(max(max(limitBytes, sealedBytes) / 16, Self.leastChunkBytes), JournalChunks.bytesMaximum)
+        let next = chunks.make(after: last, bytes: bytes, least: footprint)
+        full.publish(filled: used)
+        full.seal(last: last, next: next)
+        sealedBytes += used
+        (tail, memory, used) = (next, next.memory, 0)
+        trim()
+        return true
+    }
+
+    private func trim() {
+        while let oldest = chunks.oldest, oldest !== tail {
+            let rest = keptBytes - oldest.filled
+            guard rest >= limitBytes || oldest.filled == 0 else { return }
+            guard oldest.filled == 0 || holds.letGo(of: kind, through: oldest.last, leavingBytes: rest) else { return }
+            sealedBytes -= oldest.filled
+            chunks.oldest = oldest.next?.takeUnretainedValue()
+            chunks.drop(oldest)
+        }
+    }
+
+    /// The holds have changed.
+    func review() {
+        if isKeeping == (limitBytes > 0 || holds.hasAny(of: kind)) { trim() } else { restart(after: last) }
+    }
+
+    /// Drops everything. The entries that are appended next follow `place` without a gap.
+    func restart(after place: FeedPlace) {
+        var former = chunks.oldest
+        let fresh = limitBytes > 0 || holds.hasAny(of: kind) ? chunks.make(after: place, bytes: 0, least: 0) : nil
+        chunks.oldest = fresh
+        tail?.publish(filled: used)
+        tail?.seal(last: last, next: nil)
+        while let chunk = former {
+            former = chunk.next?.takeUnretainedValue()
+            chunks.drop(chunk)
+        }
+        (tail, memory) = (fresh, fresh?.memory ?? .init(start: nil, count: 0))
+        (used, sealedBytes, last, hasNews) = (0, 0, place, true)
+    }
+
+    /// Pins all that is kept now, oldest first, for a snapshot.
+    func pinAll() -> [(chunk: JournalChunk, bytes: Int)] {
+        var (pinned, next) = ([(chunk: JournalChunk, bytes: Int)](), chunks.oldest)
+        while let chunk = next, chunk.pin() {
+            pinned.append((chunk, chunk.filled))
+            next = chunk.next?.takeUnretainedValue()
+        }
+        return pinned
+    }
+    func reclaim() { chunks.reclaim() }
+}
