@@ -18,15 +18,17 @@ let package = Package(
     products: [
         .library(name: "Trireme", targets: ["Trireme"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
+        .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
         .executable(name: "trireme", targets: ["TriremeCLI"]),
         .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
     ],
     traits: [
         .trait(name: "Metrics", description: "TriremeMetrics, which hands a replica's counters to swift-metrics."),
+        .trait(name: "Admin", description: "TriremeAdmin, which serves a replica's live page and /metrics over HTTP."),
         .trait(
             name: "Programs", description: "The command trireme, the benchmarks, the simulator and all tests.",
-            enabledTraits: ["Metrics"]),
+            enabledTraits: ["Admin", "Metrics"]),
         .default(enabledTraits: ["Programs"]),
     ],
     dependencies: [
@@ -73,11 +75,18 @@ let package = Package(
                 .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
             ], swiftSettings: settings),
         .target(
+            name: "TriremeAdmin",
+            dependencies: ["CTrireme", "Trireme", "TriremeCore", "TriremeReports", "TriremeRuntime", "TriremeTerminal"]
+                + ["NIOCore", "NIOHTTP1", "NIOPosix"].map {
+                    .product(name: $0, package: "swift-nio", condition: .when(traits: ["Admin"]))
+                },
+            resources: [.embedInCode("Page/page.html"), .embedInCode("Page/page.css"), .embedInCode("Page/page.js")],
+            swiftSettings: settings),
+        .target(
             name: "TriremeService",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeRuntime",
                 program("NIOCore", "swift-nio"),
-                program("NIOHTTP1", "swift-nio"),
                 program("NIOPosix", "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
@@ -92,16 +101,11 @@ let package = Package(
             name: "TriremeServerCommands",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
-                "TriremeRuntime",
+                "TriremeAdmin", "TriremeRuntime",
                 "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
-            ],
-            resources: [
-                .embedInCode("Admin/Page/page.html"), .embedInCode("Admin/Page/page.css"),
-                .embedInCode("Admin/Page/page.js"),
-            ],
-            swiftSettings: settings),
+            ], swiftSettings: settings),
         .executableTarget(
             name: "TriremeCLI",
             dependencies: [
@@ -176,7 +180,7 @@ let package = Package(
             name: "TriremeTests",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
-                "TriremeRuntime",
+                "TriremeAdmin", "TriremeRuntime",
                 "TriremeStorage",
                 .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
             ],
@@ -196,6 +200,7 @@ let package = Package(
             dependencies: [
                 "Trireme", "TriremeCLI", "TriremeCLISupport", "TriremeCore", "TriremeReports", "TriremeRuntime",
                 "TriremeServerCommands", "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
+                "TriremeAdmin",
             ],
             swiftSettings: unoptimized),
         .testTarget(

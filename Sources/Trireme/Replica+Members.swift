@@ -170,6 +170,9 @@ extension ReplicaHost {
             "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet"
     }
 
+    /// Tells the other members where this replica serves its live page, instead of what its configuration says.
+    package func announce(adminAddress: HostPort) { reactor.addresses.announce(adminAddress: "\(adminAddress)") }
+
     /// What a member has told of its admin address.
     package func adminAddress(of member: Int) -> HostPort? {
         reactor.addresses.introduction(of: member, at: board.report.members[member].address).adminAddress.flatMap(

@@ -15,7 +15,8 @@ import TriremeRuntime
 /// It runs until ``stop()``, or until nobody refers to it or to one of its clients any more; its ports and its data directory are
 /// free then. A replica that ends by itself (a failing disk, say) stops answering, logs why, and calls `onFailure`.
 public final class Replica: Sendable {
-    let host: ReplicaHost
+    package let host: ReplicaHost
+    package let configuration: Configuration
     private let submitter: AsyncSubmitter
     /// Each class gets its own client with its first use, so no class holds up another.
     private enum WaitClass: Hashable {
@@ -24,7 +25,7 @@ public final class Replica: Sendable {
     }
     private let others = Mutex<[WaitClass: AsyncSubmitter]>([:])
     private let logger: Logger
-    let dataDirectory: String
+    package let dataDirectory: String
     let isDurable: Bool
     var wording: Wording { .library(directory: dataDirectory) }
 
@@ -113,6 +114,7 @@ public final class Replica: Sendable {
             start.isCancelled.set()
         }
         host = try result.mapError(wording.of).get()
+        self.configuration = configuration
         self.logger = logger
         self.dataDirectory = dataDirectory
         isDurable = configuration.durability == .disk

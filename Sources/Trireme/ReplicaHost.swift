@@ -252,6 +252,7 @@ package final class ReplicaHost: Sendable {
         board.report.timeOffsetMicroseconds.map { UInt64(clamping: Int64(trm_monotonic_nanoseconds() / 1_000) + $0) }
     }
     package var board: ReportBoard { reactor.board }
+    package var recentLogLines: RecentLogLines { log.recent }
     package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     package func stop() {
         for chore in chores { chore.cancel() }

@@ -2,6 +2,7 @@
 import ArgumentParser
 import TriremeCLISupport
 import TriremeServerCommands
+import TriremeTerminal
 
 @main
 package struct TriremeCommand: ParsableCommand {

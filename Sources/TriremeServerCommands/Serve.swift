@@ -5,6 +5,7 @@ import Dispatch
 import Glibc
 import Logging
 import Trireme
+import TriremeAdmin
 import TriremeCLISupport
 import TriremeCore
 import TriremeRuntime
@@ -96,7 +97,7 @@ struct Serve: ParsableCommand {
         var logger = Logger(label: "trireme")
         if quiet { logger.logLevel = .warning }
         let admin = try startAdmin(configuration, &logger)
-        defer { admin?.server.stop() }
+        defer { if let server = admin?.server { blocking { await server.stop() } } }
         var watch = StartWatch(replica: replica, manager: manager, isQuiet: quiet)
         let figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
         let host: ReplicaHost
@@ -160,9 +161,10 @@ struct Serve: ParsableCommand {
         _ configuration: Configuration, _ logger: inout Logger
     ) throws -> (site: AdminSite, server: ReplicaAdmin)? {
         guard let address = configuration.members[replica].adminAddress.flatMap(HostPort.init) else { return nil }
-        let site = AdminSite(configuration, replica: replica, directory: data)
+        let log = RecentLogLines()
+        let site = AdminSite(configuration, replica: replica, directory: data, log: log, wording: .command)
         guard let server = try ReplicaAdmin.start(site, at: address, mustListen: !quiet) else { return nil }
-        logger = site.events.listening(to: logger)
+        logger = log.listening(to: logger)
         return (site, server)
     }
 

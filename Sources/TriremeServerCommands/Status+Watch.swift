@@ -1,5 +1,6 @@
 // `trireme status --watch`: how the replicas fare, written anew each second.
 import Glibc
+import TriremeAdmin
 import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
@@ -13,7 +14,7 @@ extension Status {
             var lines: [String]
             do {
                 let pages = try Self.pages(in: directory)
-                lines = Self.reportLines(pages) + Self.warnings(pages)
+                lines = Self.reportLines(pages) + pages.flatMap(\.warnings)
                 if pages.isEmpty { lines = ["no replica has run here yet"] }
                 for page in pages {
                     let (executed, reads) = (page["executedCommands"], page["readsAnswered"])

@@ -3,6 +3,7 @@ import ArgumentParser
 import CTrireme
 import Glibc
 import Trireme
+import TriremeAdmin
 import TriremeCLISupport
 import TriremeCore
 import TriremeExecution
@@ -54,12 +55,12 @@ struct Status: ParsableCommand {
             if ready && !json {
                 for line in Self.reportLines(pages) { Terminal.say(line) }
             } else if json {
-                let all = pages.map(Self.json)
+                let all = pages.map { JSON.object($0.json) }
                 Terminal.say((all.count == 1 && pages[0].name == nil ? all[0] : .array(all)).text)
             } else {
                 for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
                 for line in Self.lines(pages) { Terminal.say(line) }
-                for line in Self.warnings(pages) { Terminal.say(line) }
+                for line in pages.flatMap(\.warnings) { Terminal.say(line) }
                 for line in Self.stageLines(pages, now: trm_realtime_nanoseconds()) { Terminal.say(line) }
             }
             guard ready, pages.isEmpty || pages.contains(where: { $0.report?.readiness != .ready }) else { return }
@@ -71,53 +72,22 @@ struct Status: ParsableCommand {
         }
     }
 
-    struct Page {
-        /// In a sentence.
-        var subject: String { name.map { "replica \($0)" } ?? "this replica" }
-        subscript(counter: String) -> UInt64 { entries.first { $0.name == counter }?.value ?? 0 }
-        /// The replica's directory within a cluster's; `nil` when it was named itself.
-        var name: String?
-        var reader: CountersReader
-        var entries: [(name: String, value: UInt64)]
-        let isLive: Bool
-        let isHung: Bool
-        let stuck: StuckCall?
-
-        init(name: String?, path: String) throws(CountersPageError) {
-            self.name = name
-            reader = try CountersReader(path: path + "/counters")
-            // Before the values are read, or those of an ended process could pass for its successor's.
-            isLive = reader.isLive
-            isHung = reader.isHung()
-            stuck = CallNotes.stuckCall(in: path)
-            entries = reader.entries
-        }
-    }
-
-    static func pages(in directory: String) throws -> [Page] {
+    static func pages(in directory: String) throws -> [StatusPage] {
         if access(directory + "/counters", F_OK) == 0 || access(directory + "/cluster.json", F_OK) != 0 {
-            return [try Page(name: nil, path: directory)]
+            return [try StatusPage(name: nil, path: directory)]
         }
         return try (0..<15).filter { access("\(directory)/\($0)/counters", F_OK) == 0 }
-            .map { try Page(name: "\($0)", path: "\(directory)/\($0)") }
+            .map { try StatusPage(name: "\($0)", path: "\(directory)/\($0)") }
     }
 
-    private static func text(_ name: String, _ value: UInt64) -> String {
-        switch name {
-        case "stateHash": Format.hex(value)
-        case "strangerAddress": StrangerWarning.text(value)
-        default: Format.grouped(value)
-        }
-    }
-
-    static func reportLines(_ pages: [Page]) -> [String] {
+    static func reportLines(_ pages: [StatusPage]) -> [String] {
         pages.flatMap { page in
             guard let report = page.report else { return [String]() }
             return ReportText.lines(page.subject, report) + (executionLine(page).map { ["  " + $0] } ?? [])
         }
     }
     /// `nil` where the program that wrote the page does not say, or has ended.
-    private static func executionLine(_ page: Page) -> String? {
+    private static func executionLine(_ page: StatusPage) -> String? {
         let partitions = Int(page["partitions"])
         guard partitions > 0, page.report?.readiness != .ended, page.report?.readiness != .starting else { return nil }
         var line =
@@ -131,7 +101,7 @@ struct Status: ParsableCommand {
         return line
     }
 
-    static func lines(_ pages: [Page]) -> [String] {
+    static func lines(_ pages: [StatusPage]) -> [String] {
         guard let first = pages.first else { return ["no replica has run here yet"] }
         var rows = [["replica"] + pages.map { $0.name ?? "" }]
         rows.append(["process"] + pages.map { $0.reader.isLive ? "\($0.reader.processID)" : "ended" })
@@ -141,7 +111,7 @@ struct Status: ParsableCommand {
                 [entry.name]
                     + pages.map { page in
                         // Replicas of two programs do not count the same things.
-                        page.entries.first { $0.name == entry.name }.map { text(entry.name, $0.value) } ?? ""
+                        page.entries.first { $0.name == entry.name }.map { StatusPage.text(entry.name, $0.value) } ?? ""
                     })
         }
         if first.name == nil { rows.removeFirst() }
@@ -150,13 +120,8 @@ struct Status: ParsableCommand {
         return zip(names, Format.table(rows.map { Array($0.dropFirst()) })).map { $0 + "  " + $1 }
     }
 
-    /// What an operator has to act upon, one sentence each.
-    static func warnings(_ pages: [Page]) -> [String] {
-        pages.flatMap { damageWarnings($0) + strangerWarnings($0) }
-    }
-
     /// A table for each replica that runs, with rates over all of its life.
-    static func stageLines(_ pages: [Page], now: UInt64) -> [String] {
+    static func stageLines(_ pages: [StatusPage], now: UInt64) -> [String] {
         pages.filter { $0.reader.isLive && now > $0.reader.startNanoseconds }.flatMap { page -> [String] in
             let seconds = Double(now - page.reader.startNanoseconds) / 1e9
             let table = StageTable(Counted(page.entries)).lines(seconds: seconds)
@@ -164,22 +129,5 @@ struct Status: ParsableCommand {
             let name = page.name.map { "replica \($0), " } ?? ""
             return ["", "\(name)\(Format.significant(seconds)) s:"] + table
         }
-    }
-
-    static func json(_ page: Page) -> JSON {
-        var members: [JSON.Member] = []
-        if let name = page.name { members.append(.init(name: "replica", value: .integer(Int(name) ?? 0))) }
-        members.append(.init(name: "processID", value: .integer(Int(page.reader.processID))))
-        members.append(.init(name: "isLive", value: .bool(page.reader.isLive)))
-        members.append(.init(name: "startNanoseconds", value: .unsigned(page.reader.startNanoseconds)))
-        if let report = page.report { members += ReportText.json(report) }
-        for entry in page.entries where !ReplicaReport.holds(entry.name) {
-            let isNumber = entry.name != "stateHash" && entry.name != "strangerAddress"
-            members.append(
-                .init(
-                    name: entry.name, value: isNumber ? .unsigned(entry.value) : .string(text(entry.name, entry.value)))
-            )
-        }
-        return .object(members)
     }
 }

@@ -1,9 +1,9 @@
 // What the live page says in words.
 import Testing
 import Trireme
+import TriremeAdmin
 import TriremeCore
 import TriremeRuntime
-import TriremeServerCommands
 
 @Suite struct LivePageTests {
     private func sentence(_ quorums: Quorums, _ heard: [Int]) -> String {

@@ -1,6 +1,6 @@
 // What `trireme status` says of datagrams that do not come from a member's address.
 import Testing
-import TriremeServerCommands
+import TriremeAdmin
 
 @Suite struct StrangerWarningTests {
     static let second: UInt64 = 1_000_000_000

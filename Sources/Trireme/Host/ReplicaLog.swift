@@ -12,6 +12,7 @@ package final class ReplicaLog: Sendable {
     private let logger: Logger
     private let wording: Wording
     private let dropped = Atomic(0)
+    let recent = RecentLogLines()
 
     package init(_ logger: Logger, wording: Wording = .command) throws(TriremeError) {
         self.logger = logger
@@ -26,7 +27,9 @@ package final class ReplicaLog: Sendable {
             return
         }
         relay.post { [self] in
-            logger.log(level: line.isWarning ? .warning : .info, "\(wording.of(line.text))")
+            let text = wording.of(line.text)
+            recent.note(text, isWarning: line.isWarning)
+            logger.log(level: line.isWarning ? .warning : .info, "\(text)")
             guard relay.backlog <= 1 else { return }
             let count = dropped.exchange(0, ordering: .relaxed)
             if count > 0 { logger.warning("log: \(count) lines were dropped, since the logger did not keep up") }

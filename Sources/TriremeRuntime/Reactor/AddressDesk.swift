@@ -28,12 +28,22 @@ public final class AddressDesk: Sendable {
         var addresses = InlineArray<16, UInt32>(repeating: 0)
         var sought: [(member: ReplicaID, address: UInt32)] = []
         var tellAt: UInt64 = 0
+        var own: [UInt8]?
     }
     private static let everyNanoseconds: UInt64 = 1_000_000_000
-    private let own: [UInt8]?
-    private let state = Mutex(State())
+    private let hostName: String?
+    private let state: Mutex<State>
 
-    init(_ own: Introduction) { self.own = own == Introduction() ? nil : own.bytes }
+    init(_ own: Introduction) {
+        hostName = own.hostName
+        state = Mutex(State(own: own == Introduction() ? nil : own.bytes))
+    }
+
+    /// From now on this member tells the others that admin address.
+    public func announce(adminAddress: String) {
+        let own = Introduction(hostName: hostName, adminAddress: adminAddress).bytes
+        state.withLock { $0.own = own }
+    }
 
     /// What the machine at `address` has said.
     public func introduction(of member: Int, at address: UInt32) -> Introduction {
@@ -49,14 +59,14 @@ public final class AddressDesk: Sendable {
         let told = network.introductions
         var addresses = InlineArray<16, UInt32>(repeating: 0)
         for member in told.indices { addresses[member] = network.address(of: ReplicaID(member)) }
-        let (sought, isDue) = state.withLock { state in
+        let (sought, due) = state.withLock { state in
             let isDue = mayTell && now >= state.tellAt
             if isDue { state.tellAt = now + Self.everyNanoseconds }
             (state.told, state.addresses) = (told, addresses)
             defer { state.sought = [] }
-            return (state.sought, isDue)
+            return (state.sought, isDue ? state.own : nil)
         }
         for (member, address) in sought { network.seek(member, at: address) }
-        if isDue, let own { own.withUnsafeBytes { network.multicast(.introduction, $0) } }
+        if let due { due.withUnsafeBytes { network.multicast(.introduction, $0) } }
     }
 }

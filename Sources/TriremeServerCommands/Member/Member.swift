@@ -2,6 +2,7 @@
 import ArgumentParser
 import Glibc
 import Trireme
+import TriremeAdmin
 import TriremeCLISupport
 import TriremeRuntime
 import TriremeTerminal
@@ -31,7 +32,7 @@ struct RunningReplica: ParsableArguments {
                 "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
             rest: rest)
     }
-    func page() throws -> Status.Page { try Status.Page(name: nil, path: data) }
+    func page() throws -> StatusPage { try StatusPage(name: nil, path: data) }
 }
 
 struct MemberList: ParsableCommand {

@@ -1,32 +1,22 @@
 // The small HTTP server beside a replica, asked by the client that asks other members.
 import Testing
 import Trireme
-import TriremeService
+import TriremeAdmin
 
 @Suite struct AdminServerTests {
     private func serve(_ body: (HostPort) async throws -> Void) async throws {
-        // A port that is free now may be taken a moment later.
-        for port in (0..<20).map({ _ in Int.random(in: 31_000...39_000) }) {
-            let address = HostPort("127.0.0.1:\(port)")!
-            guard
-                let server = try? await AdminServer(
-                    // Other tests may keep all threads for tasks busy for a minute.
-                    at: address, idleSeconds: 600,
-                    answer: { path in
-                        path == "/long"
-                            ? .text(String(repeating: "x", count: 300_000)) : path == "/a" ? .text("b") : nil
-                    })
-            else { continue }
-            defer { Task { await server.stop() } }
-            return try await body(address)
+        // Other tests may keep all threads for tasks busy for a minute.
+        let server = try await AdminServer(at: HostPort.toListen(at: "127.0.0.1:0")!, idleSeconds: 600) { path in
+            path == "/long" ? .text(String(repeating: "x", count: 300_000)) : path == "/a" ? .text("b") : nil
         }
-        Issue.record("no port was free")
+        try await body(server.address)
+        await server.stop()
     }
 
     @Test func pagesAreServed() async throws {
         try await serve { address in
             func get(_ path: String) async -> [UInt8]? {
-                await AdminClient.get(path, from: address, patienceMilliseconds: 300_000)
+                await AdminClient.get(path, from: address, timeoutMilliseconds: 300_000)
             }
             #expect(await get("/a") == Array("b".utf8))
             #expect(await get("/a?b=c") == Array("b".utf8))

@@ -139,12 +139,3 @@ package enum ReportText {
 extension ReplicaReport.Member {
     fileprivate var silentMicroseconds: Double { Double(silentNanoseconds) / 1e3 }
 }
-
-extension Status.Page {
-    /// `nil` where the program that wrote the page did not know of reports yet.
-    var report: ReplicaReport? {
-        var report = ReplicaReport(entries, isLive: isLive, isHung: isHung)
-        if isLive, report?.isUnresponsive == true || report?.readiness == .starting { report?.note(stuck: stuck) }
-        return report
-    }
-}

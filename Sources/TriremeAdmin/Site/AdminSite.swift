@@ -1,21 +1,20 @@
 // What a replica tells at its admin address: for Prometheus, for a load balancer, for scripts and for people.
 import CTrireme
 import FoundationEssentials
-import Glibc
 import Synchronization
 import Trireme
-import TriremeCLISupport
 import TriremeReports
 import TriremeRuntime
-import TriremeService
 import TriremeTerminal
 
-/// Answers from before the replica has started until after it has ended.
-final class AdminSite: Sendable {
+/// Answers from before the replica has started until after it has ended. It does not keep the replica alive.
+package final class AdminSite: Sendable {
     private struct State {
-        var host: ReplicaHost?
+        weak var host: ReplicaHost?
+        var hasStarted = false
+        var ownAddress: HostPort?
         var samples: [LiveSample] = []
-        /// The last look at the other members, or the one under way: however many browsers ask, they are asked once a second.
+        /// The last look at the other members, or the one in flight: however many browsers ask, they are asked once a second.
         var others: Task<[Int: JSON], Never>?
         var othersAskedAt: UInt64 = 0
     }
@@ -25,17 +24,26 @@ final class AdminSite: Sendable {
     private let configuration: Configuration
     private let replica: Int
     private let directory: String
-    let events = EventLog()
+    private let log: RecentLogLines
+    private let wording: Wording
     private let state = Mutex(State())
 
-    init(_ configuration: Configuration, replica: Int, directory: String) {
+    package init(
+        _ configuration: Configuration, replica: Int, directory: String, log: RecentLogLines, wording: Wording
+    ) {
+        self.log = log
+        self.wording = wording
         self.configuration = configuration
         self.replica = replica
         self.directory = directory
     }
 
     /// From now on there are latencies, too.
-    func attach(_ host: ReplicaHost) { state.withLock { $0.host = host } }
+    package func attach(_ host: ReplicaHost) { state.withLock { ($0.host, $0.hasStarted) = (host, true) } }
+    func listens(at address: HostPort) { state.withLock { $0.ownAddress = address } }
+    private var host: ReplicaHost? { state.withLock { $0.host } }
+    /// Whether the replica has ended, and nobody refers to it any more.
+    private var isGone: Bool { state.withLock { $0.hasStarted && $0.host == nil } }
 
     func answer(_ path: String) async -> AdminAnswer? {
         switch path {
@@ -56,17 +64,19 @@ final class AdminSite: Sendable {
     // MARK: One word
 
     private var health: AdminAnswer {
-        guard let host = state.withLock({ $0.host }), host.hasEnded else { return .text("ok\n") }
-        return .text("the replica has ended: \(host.failure ?? "it was told to")\n", status: 503)
+        guard let host else { return isGone ? .text("the replica has ended\n", status: 503) : .text("ok\n") }
+        guard host.hasEnded else { return .text("ok\n") }
+        return .text("the replica has ended: \(host.failure.map(wording.of) ?? "it was told to")\n", status: 503)
     }
     private var readiness: AdminAnswer {
-        guard let report else { return .text("\(starting)\n", status: 503) }
-        return report.readiness == .ready ? .text("ready\n") : .text("\(report.reason)\n", status: 503)
+        guard let report else { return .text("\(reasonWithoutReport)\n", status: 503) }
+        return report.readiness == .ready ? .text("ready\n") : .text("\(wording.of(report.reason))\n", status: 503)
     }
 
-    /// `nil` until the replica has started. The counters page may still be that of the process before.
-    private var report: ReplicaReport? { state.withLock { $0.host }?.board.report }
-    private var starting: String {
+    /// `nil` until the replica has started, and once it is gone. The counters page may still be that of the process before.
+    private var report: ReplicaReport? { host?.board.report }
+    private var reasonWithoutReport: String {
+        guard !isGone else { return Readiness.ended.sentence }
         guard let report = page?.report, report.readiness == .starting else { return "it is starting" }
         return "it is starting; "
             + StartProgress(readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes).sentence
@@ -74,10 +84,10 @@ final class AdminSite: Sendable {
 
     // MARK: Figures
 
-    private var page: Status.Page? { try? Status.Page(name: nil, path: directory) }
+    private var page: StatusPage? { try? StatusPage(name: nil, path: directory) }
 
     private var metrics: [MetricFamily] {
-        let families = state.withLock { $0.host }?.metrics ?? []
+        let families = host?.metrics ?? []
         let labels = [
             MetricFamily.Label("version", TriremeVersion.text),
             MetricFamily.Label("cluster", "\(configuration.clusterID)"), MetricFamily.Label("replica", "\(replica)"),
@@ -94,10 +104,10 @@ final class AdminSite: Sendable {
 
     /// Called once a second.
     func sample() {
-        guard let host = state.withLock({ $0.host }), let page else { return }
+        guard let entries = try? CountersReader(path: directory + "/counters").entries, let host else { return }
         let sample = LiveSample(
             nanoseconds: trm_monotonic_nanoseconds(),
-            counters: Dictionary(page.entries.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first }),
+            counters: Dictionary(entries.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first }),
             answers: host.answerTimes, reads: host.readTimes, disk: host.diskTimes)
         state.withLock { state in
             state.samples.append(sample)
@@ -107,12 +117,14 @@ final class AdminSite: Sendable {
 
     private var status: JSON {
         guard let report, let page else {
-            return .members(["replica": .integer(replica), "isReady": .bool(false), "reason": .string(starting)])
+            return .members([
+                "replica": .integer(replica), "isReady": .bool(false), "reason": .string(reasonWithoutReport),
+            ])
         }
         let samples = state.withLock { $0.samples }
         var live = LiveFigures()
         if let first = samples.first, let last = samples.last { live = LiveFigures(from: first, to: last) }
-        guard case .object(var members) = Status.json(page) else { return .null }
+        var members = page.json
         members.insert(.init(name: "replica", value: .integer(replica)), at: 0)
         // Where the disk has no room for the counters page, the replica serves all the same.
         let news = Dictionary(
@@ -129,12 +141,25 @@ final class AdminSite: Sendable {
             .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),
             .init(name: "binds", value: .string(live.binds(report))),
             .init(name: "refused", value: .array(refusals(page))),
-            .init(name: "warnings", value: .array(Status.warnings([page]).map(JSON.string))),
-            .init(name: "events", value: .array(events.events.map(\.json))),
+            .init(name: "warnings", value: .array(page.warnings.map(JSON.string))),
         ]
-        return .object(members)
+        for place in members.indices { members[place].value = worded(members[place].value) }
+        let events = log.lines.map { line -> JSON in
+            .members([
+                "seconds": .integer(line.seconds), "isWarning": .bool(line.isWarning), "text": .string(line.text),
+            ])
+        }
+        return .object(members + [.init(name: "events", value: .array(events))])
     }
-    private func refusals(_ page: Status.Page) -> [JSON] {
+    /// A sentence, or a list of them, with an embedder's calls instead of the daemon's flags.
+    private func worded(_ value: JSON) -> JSON {
+        switch value {
+        case .string(let text): .string(wording.of(text))
+        case .array(let items): .array(items.map(worded))
+        default: value
+        }
+    }
+    private func refusals(_ page: StatusPage) -> [JSON] {
         MetricFamily.refusals(page.entries).map {
             .members(["reason": .string($0.sentence), "count": .unsigned($0.count)])
         }
@@ -158,29 +183,33 @@ final class AdminSite: Sendable {
             let isHeard = report?.members.indices.contains(member.id) == true && report!.members[member.id].isHeard
             return .members([
                 "id": .integer(member.id), "page": address(member).map { .string("http://\($0)") } ?? .null,
-                "reason": .string(Self.reason(member, isHeard: isHeard)), "status": status,
+                "reason": .string(reason(member, isHeard: isHeard)), "status": status,
             ])
         }
         return .members([
             "clusterID": .string("\(configuration.clusterID)"), "replica": .integer(replica),
             "survival": .string(
-                state.withLock { $0.host }?.survival
-                    ?? "This replica is starting, and does not know yet how the others fare."),
+                host?.survival
+                    ?? (isGone
+                        ? "This replica has ended, and does not know how the others fare."
+                        : "This replica is starting, and does not know yet how the others fare.")),
             "members": .array(members),
         ])
     }
     /// Why there is no status of a member.
-    private static func reason(_ member: Configuration.Member, isHeard: Bool) -> String {
+    private func reason(_ member: Configuration.Member, isHeard: Bool) -> String {
         guard isHeard else { return "silent: this replica does not hear it" }
-        return member.adminAddress == nil
-            ? "heard; it has no adminAddress in the cluster file" : "heard, but its admin address does not answer"
+        guard address(member) == nil else { return "heard, but its admin address does not answer" }
+        return switch wording {
+        case .command: "heard; it has no adminAddress in the cluster file"
+        case .library: "heard; it has not called serveAdmin with an address that other members reach"
+        }
     }
     /// Where the others find a member's page: its own word counts more than this replica's file. One that listens everywhere is asked at the address that it has as a member.
     private func address(_ member: Configuration.Member) -> HostPort? {
-        let host = state.withLock { $0.host }
-        guard let address = host?.adminAddress(of: member.id) ?? member.adminAddress.flatMap(HostPort.init) else {
-            return nil
-        }
+        let host = host
+        let told = member.id == replica ? state.withLock { $0.ownAddress } : host?.adminAddress(of: member.id)
+        guard let address = told ?? member.adminAddress.flatMap(HostPort.init) else { return nil }
         let present = host.map { IPv4.description($0.board.report.members[member.id].address) } ?? member.address
         return address.address == 0 ? HostPort("\(present):\(address.port)") : address
     }
@@ -202,12 +231,18 @@ final class AdminSite: Sendable {
                 guard let address = address(member) else { continue }
                 group.addTask {
                     let body = await AdminClient.get("/status", from: address)
-                    return (member.id, body.flatMap { try? JSONDecoder().decode(JSON.self, from: Data($0)) })
+                    return (member.id, body.flatMap { Self.status(of: member.id, in: $0) })
                 }
             }
             var found: [Int: JSON] = [:]
             for await (id, status) in group { found[id] = status }
             return found
         }
+    }
+    /// `nil` where another member has answered: a loopback address leads to a different one on each host.
+    private static func status(of member: Int, in body: [UInt8]) -> JSON? {
+        struct Sender: Decodable { let replica: Int }
+        guard (try? JSONDecoder().decode(Sender.self, from: Data(body)))?.replica == member else { return nil }
+        return try? JSONDecoder().decode(JSON.self, from: Data(body))
     }
 }

@@ -1,5 +1,4 @@
 // A small HTTP server beside a replica: it answers GET with what it is given, and takes nothing else.
-import Logging
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -29,8 +28,13 @@ package final class AdminServer: Sendable {
     /// More wait for nobody: a collector and some browsers need one each.
     private static let connectionsMaximum = 64
 
-    private let group: MultiThreadedEventLoopGroup
+    /// One thread for all admin servers and clients of the process. It never ends, so an answer that comes after ``stop()`` finds it.
+    static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+
+    /// With the port that the system chose, where it was asked to.
+    package let address: HostPort
     private let listener: any Channel
+    private let connections = Connections()
 
     /// - Parameters:
     ///   - idleSeconds: after so long without a byte a connection is closed.
@@ -39,43 +43,47 @@ package final class AdminServer: Sendable {
     package init(
         at address: HostPort, idleSeconds: Int64 = 60, answer: @escaping @Sendable (String) async -> AdminAnswer?
     ) async throws {
-        group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-        let connections = Connections()
-        do {
-            listener = try await ServerBootstrap(group: group)
-                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                .childChannelInitializer { channel in
-                    guard connections.enter() else { return channel.close() }
-                    channel.closeFuture.whenComplete { _ in connections.leave() }
-                    return channel.eventLoop.makeCompletedFuture {
-                        let pipeline = channel.pipeline.syncOperations
-                        try pipeline.addHandler(IdleStateHandler(allTimeout: .seconds(idleSeconds)))
-                        try pipeline.configureHTTPServerPipeline()
-                        try pipeline.addHandler(AdminHandler(answer))
-                    }
+        listener = try await ServerBootstrap(group: Self.group)
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .childChannelInitializer { [connections] channel in
+                guard connections.enter(channel) else { return channel.close() }
+                return channel.eventLoop.makeCompletedFuture {
+                    let pipeline = channel.pipeline.syncOperations
+                    try pipeline.addHandler(IdleStateHandler(allTimeout: .seconds(idleSeconds)))
+                    try pipeline.configureHTTPServerPipeline()
+                    try pipeline.addHandler(AdminHandler(answer))
                 }
-                .bind(host: address.host, port: Int(address.port)).get()
-        } catch {
-            try? await group.shutdownGracefully()
-            throw error
-        }
+            }
+            .bind(host: address.host, port: Int(address.port)).get()
+        self.address = HostPort(
+            address: address.address, port: listener.localAddress?.port.map(UInt16.init) ?? address.port)
     }
+    deinit { for channel in [listener] + connections.refuseMore() { channel.close(promise: nil) } }
 
+    /// Returns when the port is free and all connections are closed.
     package func stop() async {
-        try? await listener.close()
-        try? await group.shutdownGracefully()
+        for channel in [listener] + connections.refuseMore() { try? await channel.close() }
     }
 
     private final class Connections: Sendable {
-        private let count = Atomic(0)
-        func enter() -> Bool {
-            guard count.add(1, ordering: .relaxed).newValue <= AdminServer.connectionsMaximum else {
-                leave()
-                return false
+        private let state = Mutex<(open: [any Channel], takesMore: Bool)>(([], true))
+
+        func enter(_ channel: any Channel) -> Bool {
+            let hasRoom = state.withLock { state in
+                guard state.takesMore, state.open.count < AdminServer.connectionsMaximum else { return false }
+                state.open.append(channel)
+                return true
             }
-            return true
+            channel.closeFuture.whenComplete { _ in self.state.withLock { $0.open.removeAll { $0 === channel } } }
+            return hasRoom
         }
-        func leave() { count.subtract(1, ordering: .relaxed) }
+        /// Returns those that are open.
+        func refuseMore() -> [any Channel] {
+            state.withLock { state in
+                state.takesMore = false
+                return state.open
+            }
+        }
     }
 }
 

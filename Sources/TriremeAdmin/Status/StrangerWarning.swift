@@ -1,15 +1,7 @@
 // What `trireme status` says of datagrams that name a member and do not come from its address.
-import CTrireme
 import Trireme
 import TriremeReports
-import TriremeRuntime
 import TriremeTerminal
-
-extension Status {
-    static func strangerWarnings(_ page: Page) -> [String] {
-        StrangerWarning.line(page.subject, { page[$0] }, now: trm_realtime_nanoseconds()).map { [$0] } ?? []
-    }
-}
 
 package enum StrangerWarning {
     /// Later it is no warning any more: what was behind it has been mended.

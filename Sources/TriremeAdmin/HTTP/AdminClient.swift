@@ -5,19 +5,18 @@ import NIOPosix
 import Trireme
 
 package enum AdminClient {
-    package static let patienceMilliseconds: Int64 = 500
-    /// Made at the first request; one thread for all.
-    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    package static let timeoutMilliseconds: Int64 = 500
     private static let bodyMaximum = 1 << 20
 
     /// The body of a page; `nil` where the other one does not answer in time, or not with 200.
     package static func get(
-        _ path: String, from address: HostPort, patienceMilliseconds: Int64 = patienceMilliseconds
+        _ path: String, from address: HostPort, timeoutMilliseconds: Int64 = timeoutMilliseconds
     ) async -> [UInt8]? {
-        let patience = TimeAmount.milliseconds(patienceMilliseconds)
+        let group = AdminServer.group
+        let timeout = TimeAmount.milliseconds(timeoutMilliseconds)
         let answer = group.next().makePromise(of: [UInt8]?.self)
         do {
-            let channel = try await ClientBootstrap(group: group).connectTimeout(patience)
+            let channel = try await ClientBootstrap(group: group).connectTimeout(timeout)
                 .channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
                         try channel.pipeline.syncOperations.addHTTPClientHandlers()
@@ -25,7 +24,7 @@ package enum AdminClient {
                     }
                 }
                 .connect(host: address.host, port: Int(address.port)).get()
-            let late = channel.eventLoop.scheduleTask(in: patience) { channel.close(promise: nil) }
+            let late = channel.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
             let head = HTTPRequestHead(
                 version: .http1_1, method: .GET, uri: path,
                 headers: ["Host": "\(address)", "Connection": "close"])

@@ -1,0 +1,68 @@
+// How a service gives its embedded replica an admin server.
+import Trireme
+
+#if !Admin
+    #error(
+        "TriremeAdmin needs the trait Admin: add it to the dependency on trireme, as in .package(url: …, traits: [\"Admin\"])"
+    )
+#endif
+
+extension Replica {
+    /// Serves the live page, `/metrics`, `/healthz`, `/readyz`, `/status` and `/cluster` over HTTP, as `trireme serve` does.
+    ///
+    /// ```swift
+    /// let admin = try await replica.serveAdmin(on: "127.0.0.1:9100")
+    /// // …
+    /// await admin.stop()
+    /// ```
+    ///
+    /// Keep the result: the server ends when nobody refers to it. Anybody who reaches the address can read the pages, and can change nothing.
+    /// The replica tells the other members the address, so that their live pages show it too. It keeps a loopback address to
+    /// itself, unless it is a member at a loopback address.
+    ///
+    /// - Parameter address: an IPv4 address of this host and a TCP port. `0.0.0.0` stands for all addresses, and port 0 for any free port.
+    ///   `nil`: this member's `adminAddress` in the configuration.
+    /// - Throws: `TriremeError` `invalidArgument` when the address is malformed or there is none; `network` when nothing can listen there;
+    ///   `stopped` when the replica has ended.
+    public func serveAdmin(on address: String? = nil) async throws(TriremeError) -> ReplicaAdmin {
+        guard !hasEnded else {
+            throw TriremeError(.stopped, "serveAdmin: the replica has ended; call it on a replica that runs")
+        }
+        let report = host.board.report
+        let wanted = try adminAddress(address, of: report.me)
+        let site = AdminSite(
+            configuration, replica: report.me, directory: dataDirectory, log: host.recentLogLines,
+            wording: .library(directory: dataDirectory))
+        site.attach(host)
+        let admin: ReplicaAdmin
+        do {
+            admin = try await ReplicaAdmin(site, at: wanted)
+        } catch {
+            throw TriremeError(
+                .network,
+                "serveAdmin: nothing can listen at \(wanted) (\(error)); give an address of this host and a free port, or port 0 for any",
+                cause: error)
+        }
+        func isLoopback(_ address: UInt32) -> Bool { address >> 24 == 127 }
+        if !isLoopback(wanted.address) || isLoopback(report.members[report.me].address) {
+            host.announce(adminAddress: admin.hostPort)
+        }
+        return admin
+    }
+
+    private func adminAddress(_ given: String?, of member: Int) throws(TriremeError) -> HostPort {
+        guard let text = given ?? configuration.members[member].adminAddress else {
+            throw TriremeError(
+                .invalidArgument,
+                "serveAdmin: member \(member) has no adminAddress in the configuration; set it, or pass one, such as on: \"127.0.0.1:9100\""
+            )
+        }
+        guard let address = HostPort.toListen(at: text) else {
+            throw TriremeError(
+                .invalidArgument,
+                "serveAdmin: the address is \(text.debugDescription); an IPv4 address and a port from 0 to 65535 are needed, such as \"127.0.0.1:9100\""
+            )
+        }
+        return address
+    }
+}
