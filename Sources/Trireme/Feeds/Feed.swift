@@ -14,7 +14,8 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
     /// An event or a command, with its position.
     public typealias Element = FeedEntry<Value>
     /// Returns `nil` to leave an entry out.
-    package typealias Decode = @Sendable (UnsafeRawBufferPointer, FeedPosition) throws(TriremeError) -> Value?
+    package typealias Decode =
+        @Sendable (UnsafeRawBufferPointer, FeedPosition, _ version: Int) throws(TriremeError) -> Value?
 
     let replica: Replica
     let kind: FeedKind
@@ -77,7 +78,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
         {
             if moves != reader.moves { (moves, facts) = (reader.moves, hub.board.facts) }
             let position = FeedPosition(entry.place, in: facts)
-            guard let value = try feed.decode(bytes, position) else { return nil }
+            guard let value = try feed.decode(bytes, position, entry.version) else { return nil }
             return FeedEntry(
                 position: position, timestamp: entry.timestamp, session: entry.session == 0 ? nil : entry.session,
                 version: entry.version, value: value)

@@ -8,7 +8,7 @@ extension Replica {
     /// - Parameter position: of the last event that the consumer has handled, perhaps at another replica. `nil`: begin with the cluster's very
     ///   first event. If this replica has not got that far yet, the feed waits.
     public func events(after position: FeedPosition?) -> Feed<[UInt8]> {
-        feed(.events, after: position) { bytes, _ in Array(bytes) }
+        feed(.events, after: position) { bytes, _, _ in Array(bytes) }
     }
 
     /// The commands that the state machine has executed, and those that it will execute: no retries, and no commands that were refused.
@@ -17,13 +17,13 @@ extension Replica {
     ///
     /// - Parameter position: as for ``events(after:)``.
     public func commands(after position: FeedPosition?) -> Feed<[UInt8]> {
-        feed(.commands, after: position) { bytes, _ in Array(bytes) }
+        feed(.commands, after: position) { bytes, _, _ in Array(bytes) }
     }
 
     /// - Parameter decode: gets an entry's bytes in place, aligned to eight. It returns `nil` to leave the entry out.
     package func feed<Value>(
         _ kind: FeedKind, after position: FeedPosition?,
-        decode: @escaping @Sendable (UnsafeRawBufferPointer, FeedPosition) throws(TriremeError) -> Value?
+        decode: @escaping Feed<Value>.Decode
     ) -> Feed<Value> {
         Feed(replica: self, kind: kind, start: position, decode: decode)
     }
