@@ -11,11 +11,13 @@
 #   make bench-snapshot [SIZE=MiB]  latencies beside snapshots of a large state, and without
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
+#   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
+#   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick
+  bench-yardstick bench-typed bench-exchange
 bench-network: build
 	Benchmarks/network/run $(ARGS)
 
@@ -45,6 +47,12 @@ bench-catch-up: build
 
 bench-cores: build
 	$(BINARY) bench-cores $(if $(CORES),--cores $(CORES)) --report .build/bench-cores.html $(ARGS)
+
+bench-typed: build
+	$(BINARY) bench-typed $(ARGS)
+
+bench-exchange: setup
+	swift run -c release --package-path Examples/Exchange exchange-bench $(SECONDS)
 
 micro-bench: setup
 	swift package --package-path Benchmarks benchmark --no-progress $(ARGS)

@@ -11,7 +11,7 @@ package struct TriremeCommand: ParsableCommand {
         abstract: "State machine replication over multicast: measure it, run it, look into it.",
         version: TriremeVersion.text,
         subcommands: [Bench.self, BenchCores.self, BenchRecovery.self, BenchSnapshot.self, BenchCatchUp.self]
-            + ServerCommands.operating + SimulatorExecutable.subcommands + ServerCommands.inspecting
+            + [BenchTyped.self] + ServerCommands.operating + SimulatorExecutable.subcommands + ServerCommands.inspecting
             + [Tune.self, BenchDaemonCommand.self, Keygen.self, BenchReplicaCommand.self, BenchReceiverCommand.self])
 
     package init() {}

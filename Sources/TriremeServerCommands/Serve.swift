@@ -202,7 +202,7 @@ struct Serve: ParsableCommand {
 }
 
 /// Runs asynchronous work to its end on other threads while the main thread waits.
-func blocking<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value {
+package func blocking<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value {
     let done = DispatchSemaphore(value: 0)
     let box = ResultBox<Value>()
     Task.detached {

@@ -17,7 +17,7 @@ import Testing
 
     @Test(arguments: [
         ("README.md", "EmbeddingExamples"), ("docs/EMBEDDING.md", "EmbeddingExamples"),
-        ("docs/READS.md", "ReadingExamples"),
+        ("docs/RAW_LAYER.md", "RawLayerExamples"), ("docs/READS.md", "ReadingExamples"),
         ("docs/SESSIONS.md", "SessionExamples"), ("docs/TIMERS.md", "SessionExamples"),
     ])
     func everyBlockIsCompiled(page: String, file: String) throws {

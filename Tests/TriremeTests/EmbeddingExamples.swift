@@ -4,147 +4,151 @@ import Testing
 import Trireme
 import TriremeMetrics
 
-@Suite(.serialized) struct EmbeddingExamples {
-    private let cluster: TestCluster
-    private let bytes: [UInt8] = Array(repeating: 1, count: 16)
+@Suite(.serialized, .timeLimit(.minutes(1))) struct EmbeddingExamples {
+    private let cluster = TestCluster(members: 1)
     private var configuration: Configuration { cluster.configuration }
-    init() { cluster = TestCluster(members: 1, durability: .memory) }
+    private var directory: String { cluster.directory }
 
-    struct Sum: StateMachine {
-        var total: UInt64 = 0
-
-        mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-            batch.forEach(replies: &replies) { command, reply in
-                if command.byteCount == 8 { total &+= command.load(UInt64.self, at: 0) }
-                reply.append(total)
-            }
-        }
-        func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(total) }
-        mutating func restore(from reader: inout SnapshotReader) throws { total = try reader.read(UInt64.self) }
-        var digest: UInt64 { total }
+    private func start<Service: ReplicatedService & Sendable>(_ service: Service) async throws -> ServiceReplica<
+        Service
+    > {
+        try await cluster.start(0, format: true, service: service)
     }
 
-    struct Fees: StateMachine {
-        var total: UInt64 = 0
-
-        let newestVersion = 2
-
-        mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-            // From version 2 on each command costs a fee.
-            total += UInt64(batch.count) * (batch.version >= 2 ? 9 : 10)
-        }
-        func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(total) }
-        mutating func restore(from reader: inout SnapshotReader) throws { total = try reader.read(UInt64.self) }
-        var digest: UInt64 { total }
-    }
-
-    /// Accounts in partitions. A deposit is an account and an amount; a transfer is two accounts and an amount.
-    struct Accounts: PartitionedStateMachine {
+    /// Accounts with balances. The stored properties are the replicated state.
+    struct Ledger: ReplicatedService {
+        enum Command { case book(account: Int, amount: Int) }
+        enum Event { case overdrawn(account: Int) }
         var balances: [Int: Int] = [:]
 
-        static func partition(of command: borrowing RawSpan) -> Int? {
-            command.byteCount == 24 ? nil : command.byteCount == 16 ? command.load(Int.self, at: 0) : 0
-        }
-        mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-            batch.forEach(replies: &replies) { deposit, reply in
-                if deposit.byteCount == 16 {
-                    balances[deposit.load(Int.self, at: 0), default: 0] &+= deposit.load(Int.self, at: 8)
-                    reply.append(balances[deposit.load(Int.self, at: 0)]!)
-                }
+        mutating func execute(_ command: Command, in context: inout Context) -> Int {
+            switch command {
+            case .book(let account, let amount):
+                let balance = answer(account) &+ amount
+                balances[account] = balance
+                if balance < 0 { context.emit(.overdrawn(account: account)) }
+                return balance
             }
         }
-        static func apply(
-            _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Accounts>, replies: inout ReplyWriter
-        ) {
-            batch.forEach(replies: &replies) { transfer, _ in
-                let (from, to) = (transfer.load(Int.self, at: 0), transfer.load(Int.self, at: 8))
-                partitions[for: from].balances[from, default: 0] &-= transfer.load(Int.self, at: 16)
-                partitions[for: to].balances[to, default: 0] &+= transfer.load(Int.self, at: 16)
+        func answer(_ account: Int) -> Int { balances[account] ?? 0 }
+    }
+
+    struct Locks: ReplicatedService {
+        enum Event: Equatable { case freed(lock: UInt64) }
+        var holders: [UInt64: UInt64] = [:]
+
+        /// Takes a lock for ten seconds, and replies with a fencing token.
+        mutating func execute(_ lock: UInt64, in context: inout Context) -> OrderPosition? {
+            guard let session = context.session, holders[lock, default: session] == session else { return nil }
+            holders[lock] = session
+            context.schedule(lock, after: .seconds(10))
+            return context.position
+        }
+        mutating func fire(_ lock: UInt64, in context: inout Context) {
+            holders[lock] = nil
+            context.emit(.freed(lock: lock))
+        }
+        mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {
+            for lock in holders.keys.sorted() where holders[lock] == session {
+                context.cancel(lock)
+                fire(lock, in: &context)
             }
         }
-        func snapshot(to writer: inout SnapshotWriter) throws {
-            try writer.write(balances.count)
-            for (account, balance) in balances {
-                try writer.write(account)
-                try writer.write(balance)
+    }
+
+    struct Bank: PartitionedService {
+        enum Command {
+            case deposit(account: Int, amount: Int)
+            case transfer(from: Int, to: Int, amount: Int)
+        }
+        var balances: [Int: Int] = [:]
+
+        static func partition(of command: Command) -> Int? {
+            if case .deposit(let account, _) = command { account } else { nil }
+        }
+        mutating func execute(_ command: Command, in context: inout Context) {
+            if case .deposit(let account, let amount) = command { balances[account, default: 0] &+= amount }
+        }
+        static func execute(_ command: Command, across partitions: inout ServicePartitions<Bank>) -> Void? {
+            guard case .transfer(let from, let to, let amount) = command else { return nil }
+            partitions.update(from) { bank, _ in bank.balances[from, default: 0] &-= amount }
+            partitions.update(to) { bank, _ in bank.balances[to, default: 0] &+= amount }
+            return ()
+        }
+        static func partition(ofQuery account: Int) -> Int? { account }
+        func answer(_ account: Int) -> Int { balances[account] ?? 0 }
+    }
+
+    struct Till: ReplicatedService {
+        enum Command {
+            case sell(price: Int)
+            case reset
+        }
+        var total = 0
+
+        static var newestVersion: Int { 2 }
+        static func version(of command: Command) -> Int { if case .reset = command { 2 } else { 1 } }
+
+        mutating func execute(_ command: Command, in context: inout Context) -> Int {
+            switch command {
+            // From version 2 on each sale costs a fee.
+            case .sell(let price): total &+= price &- (context.version >= 2 ? 1 : 0)
+            case .reset: total = 0
             }
+            return total
         }
-        mutating func restore(from reader: inout SnapshotReader) throws {
-            balances = [:]
-            for _ in 0..<(try reader.read(Int.self)) { balances[try reader.read()] = try reader.read(Int.self) }
-        }
-        var digest: UInt64 { balances.reduce(0) { $0 &+ UInt64(bitPattern: Int64($1.key &* 31 &+ $1.value)) } }
-    }
-
-    @Test func partitions() async throws {
-        let directory = cluster.directory
-        var configuration = configuration
-        configuration.partitions = 8
-        let replica = try await Replica(
-            configuration, id: 0, dataDirectory: directory, format: true, partition: { _ in Accounts() })
-        func bytes(_ numbers: Int...) -> [UInt8] { numbers.withUnsafeBytes { Array($0) } }
-        for account in 0..<20 { _ = try await replica.submit(bytes(account, 100)) }
-        for account in 0..<20 { _ = try await replica.submit(bytes(account, (account + 7) % 20, account)) }
-        #expect(try await replica.submit([1]) == [])
-        for account in 0..<20 {
-            let balance = try await replica.submit(bytes(account, 0))
-            #expect(balance == bytes(100 - account + (account + 13) % 20))
-        }
-        replica.stop()
-    }
-
-    @Test func theLastMember() async throws {
-        let cluster = TestCluster(members: 1)
-        let (configuration, directory, file) = (
-            cluster.configuration, cluster.directory + "/0", cluster.directory + "/a"
-        )
-        try await cluster.start(0, format: true)
-        _ = try await cluster.replicas[0]!.submit(bytes)
-        cluster.stop(0)
-        let clusterID = try await Replica.recover(
-            configuration, dataDirectory: directory, stateMachine: Ledger(), to: file
-        ) { state in
-            print("member \(state.member) has the state up to slot \(state.slot)")
-            return true
-        }
-        #expect(clusterID != nil && clusterID != configuration.clusterID)
-    }
-    @Test func theLastMemberOfPartitions() async throws {
-        let cluster = TestCluster(members: 1)
-        var configuration = cluster.configuration
-        configuration.partitions = 8
-        let replica = try await Replica(
-            configuration, id: 0, dataDirectory: cluster.directory, format: true, partition: { _ in Accounts() })
-        _ = try await replica.submit(bytes)
-        replica.stop()
-        let clusterID = try await Replica.recover(
-            configuration, dataDirectory: cluster.directory, partition: { _ in Accounts() },
-            to: cluster.directory + "/b", acceptsLoss: { $0.slot > 0 })
-        #expect(clusterID != nil)
-    }
-
-    @Test func theVersionInForceDecides() {
-        var fees = Fees()
-        var replies = ReplyWriter(for: CommandBatch([[1]]))
-        fees.apply(CommandBatch([[1], [2]]), replies: &replies)
-        fees.apply(CommandBatch([[3]], version: 2), replies: &replies)
-        #expect(fees.total == 29)
     }
 
     @Test func theFirstCommand() async throws {
-        let directory = cluster.directory
-        let replica = try await Replica(
-            configuration, id: 0, dataDirectory: directory, format: true, stateMachine: Sum())
-        let total = try await replica.submit([5, 0, 0, 0, 0, 0, 0, 0])
-        #expect(total == [5, 0, 0, 0, 0, 0, 0, 0])
+        let replica = try await ServiceReplica(
+            configuration, id: 0, dataDirectory: directory, format: true, service: Ledger())
+        let balance = try await replica.submit(.book(account: 7, amount: 100))
+        #expect(balance == 100)
+    }
+
+    @Test func aSessionAQueryAndAnEvent() async throws {
+        let replica = try await start(Ledger())
+        let session = try await replica.openSession(idle: .seconds(30), keepsAlive: true)
+        let balance = try await session.submit(.book(account: 7, amount: -5))
+        let current = try await replica.query(7)
+        for try await entry in replica.events(after: nil) {
+            print(entry.position, entry.value)
+            break
+        }
+        #expect(balance == -5 && current == -5)
+    }
+
+    @Test func aLockEndsWithItsSession() async throws {
+        let replica = try await start(Locks())
+        let (first, second) = (try await replica.openSession(), try await replica.openSession())
+        let token = try #require(try await first.submit(1))
+        #expect(try await second.submit(1) == nil)
+        try await first.close()
+        #expect(try #require(try await second.submit(1)) > token)
+        #expect(try await replica.events(after: nil).first { _ in true }?.value == .freed(lock: 1))
+    }
+
+    @Test func partitions() async throws {
+        var configuration = configuration
+        configuration.partitions = 8
+        let replica = try await ServiceReplica(
+            configuration, id: 0, dataDirectory: directory, format: true, partition: { _ in Bank() })
+        for account in 0..<20 { try await replica.submit(.deposit(account: account, amount: 100)) }
+        for from in 0..<20 { try await replica.submit(.transfer(from: from, to: (from + 7) % 20, amount: from)) }
+        for account in 0..<20 { #expect(try await replica.query(account) == 100 - account + (account + 13) % 20) }
+    }
+
+    @Test func theVersionInForceDecides() async throws {
+        let replica = try await start(Till())
+        while (try? await replica.submit(.reset)) == nil { try await Task.sleep(for: .milliseconds(10)) }
+        #expect(try await replica.submit(.sell(price: 10)) == 9)
     }
 
     @Test func submitWithATimeout() async throws {
-        try await cluster.start(0, format: true)
-        let replica = cluster.replicas[0]!
+        let replica = try await start(Ledger())
         do {
-            let reply = try await replica.submit(bytes, timeout: .milliseconds(500))
-            print("new balance:", reply)
+            let balance = try await replica.submit(.book(account: 7, amount: 100), timeout: .milliseconds(500))
+            print("new balance:", balance)
         } catch let error where error.code == .outcomeUnknown {
             print("ask for the balance before you try again: \(error)")
         } catch {
@@ -153,46 +157,23 @@ import TriremeMetrics
     }
 
     @Test func theFastClient() async throws {
-        try await cluster.start(0, format: true)
-        let replica = cluster.replicas[0]!
-        func take(_ tag: UInt64, _ outcome: Client.Outcome) {
+        let replica = try await start(Ledger())
+        func take(_ tag: UInt64, _ outcome: ServiceClient<Ledger>.Outcome) {
             switch outcome {
-            case .reply(let reply): print(tag, "has a reply of \(reply.count) bytes")
+            case .reply(let balance): print(tag, "leaves a balance of \(balance)")
             case .refused(let error): print(tag, "was not executed: \(error)")
             case .unknown(let error): print(tag, "may have been executed: \(error)")
             }
         }
         var client = try replica.client()
-        for number in 0..<1_000 as Range<UInt64> { client.send(bytes.span.bytes, tag: number, take) }
+        for tag in 0..<1_000 as Range<UInt64> { client.send(.book(account: 7, amount: 1), tag: tag, take) }
         client.collectAll(take)
-    }
-
-    @Test func aMemberThatHasLostItsData() async throws {
-        let cluster = TestCluster(members: 3)
-        for id in 0..<3 { try await cluster.start(id, format: true) }
-        _ = try await cluster.replicas[2]!.submit(bytes)
-        cluster.stop(2)
-        let (configuration, emptyDirectory) = (cluster.configuration, cluster.directory + "/new")
-        let replica = try await Replica(
-            configuration, id: 2, dataDirectory: emptyDirectory, joins: true, stateMachine: Ledger())
-        #expect(try await replica.submit(bytes) == Array(repeating: 2, count: 8))
-    }
-
-    @Test func backupAndRestore() async throws {
-        let cluster = TestCluster(members: 1)
-        try await cluster.start(0, format: true)
-        let (replica, file, emptyDirectory) = (cluster.replicas[0]!, cluster.directory + "/a", cluster.directory + "/b")
-        var configuration = cluster.configuration
-        _ = try await replica.submit(bytes)
-        let backup = try await replica.backup(to: file)
-        print("the file has the state after slot \(backup.slot)")
-        configuration.clusterID = backup.newClusterID
-        try await Replica.restore(configuration, id: 0, dataDirectory: emptyDirectory, from: file)
+        #expect(try await replica.query(7) == 1_000)
     }
 
     @Test func beginningAndEnd() async throws {
-        let replica = try await Replica(
-            configuration, id: 0, dataDirectory: cluster.directory, format: true, stateMachine: Ledger(),
+        let replica = try await ServiceReplica(
+            configuration, id: 0, dataDirectory: cluster.directory, format: true, service: Ledger(),
             logger: Logger(label: "ledger.replica")
         ) { error in
             print("the replica has ended by itself: \(error)")
@@ -200,29 +181,48 @@ import TriremeMetrics
         await replica.stop(within: .seconds(5))
     }
 
-    @Test func aStateMachineAlone() throws {
-        var ledger = Ledger()
-        let batch = CommandBatch([bytes, bytes, [7]])
-        var replies = ReplyWriter(for: batch)
-        ledger.apply(batch, replies: &replies)
-        #expect(replies.all.map(\.count) == [8, 8, 0])
-
-        var writer = SnapshotWriter()
-        try ledger.snapshot(to: &writer)
-        var reader = SnapshotReader(writer.bytes)
-        var copy = Ledger()
-        try copy.restore(from: &reader)
-        #expect(copy.digest == ledger.digest)
+    @Test func aMemberThatHasLostItsData() async throws {
+        let cluster = TestCluster(members: 3)
+        for id in 0..<3 { try await cluster.start(id, format: true, service: Ledger()) }
+        _ = try await cluster.replicas[2]!.submit(Wire().encode(Ledger.Command.book(account: 7, amount: 1)))
+        cluster.stop(2)
+        let (configuration, emptyDirectory) = (cluster.configuration, cluster.directory + "/new")
+        let replica = try await ServiceReplica(
+            configuration, id: 2, dataDirectory: emptyDirectory, joins: true, service: Ledger())
+        #expect(try await replica.submit(.book(account: 7, amount: 1)) == 2)
     }
 
     @Test func status() async throws {
-        try await cluster.start(0, format: true)
-        let replica = cluster.replicas[0]!
-        for await status in replica.statusChanges {
+        let replica = try await start(Ledger())
+        for await status in replica.raw.statusChanges {
             print(status.isReady ? "ready" : "not ready: \(status.reason!)")
             if status.isReady { break }
         }
-        let reporting = Task { await replica.reportMetrics(every: .seconds(10)) }
+        let reporting = Task { await replica.raw.reportMetrics(every: .seconds(10)) }
         reporting.cancel()
+    }
+
+    @Test func backupAndRestore() async throws {
+        let replica = try await start(Ledger())
+        let (file, emptyDirectory) = (directory + "/a", directory + "/b")
+        var configuration = configuration
+        try await replica.submit(.book(account: 7, amount: 1))
+        let backup = try await replica.raw.backup(to: file)
+        print("the file has the state after slot \(backup.slot)")
+        configuration.clusterID = backup.newClusterID
+        try await Replica.restore(configuration, id: 0, dataDirectory: emptyDirectory, from: file)
+    }
+
+    @Test func theLastMember() async throws {
+        let (directory, file) = (directory + "/0", directory + "/a")
+        try await start(Ledger()).submit(.book(account: 7, amount: 1))
+        cluster.stop(0)
+        let clusterID = try await Replica.recover(
+            configuration, dataDirectory: directory, stateMachine: ServiceMachine(Ledger()), to: file
+        ) { state in
+            print("member \(state.member) has the state up to slot \(state.slot)")
+            return true
+        }
+        #expect(clusterID != nil && clusterID != configuration.clusterID)
     }
 }

@@ -39,6 +39,14 @@ final class TestCluster {
         replicas[id] = try await Replica(
             configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, stateMachine: machine)
     }
+    @discardableResult func start<Service: ReplicatedService & Sendable>(
+        _ id: Int, format: Bool = false, service: Service
+    ) async throws -> ServiceReplica<Service> {
+        let replica = try await ServiceReplica(
+            configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, service: service)
+        replicas[id] = replica.raw
+        return replica
+    }
     func stop(_ id: Int) { replicas.removeValue(forKey: id)?.stop() }
 }
 

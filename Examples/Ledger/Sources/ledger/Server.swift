@@ -2,22 +2,20 @@
 import Foundation
 import Trireme
 
-private func answer(_ line: String, _ replica: Replica) async -> String {
+private func answer(_ line: String, _ replica: ServiceReplica<Ledger>) async -> String {
     let words = line.split(separator: " ")
-    guard words.count == 2, let account = UInt64(words[0]), let amount = Int64(words[1]) else {
+    guard words.count == 2, let account = Int(words[0]), let amount = Int(words[1]) else {
         return "\"\(line)\" is not an account and an amount, such as: 7 100"
     }
-    let command = withUnsafeBytes(of: (account.littleEndian, amount.littleEndian)) { Array($0) }
     do {
-        let reply = try await replica.submit(command, timeout: .seconds(5))
-        return "\(reply.withUnsafeBytes { Int64(littleEndian: $0.loadUnaligned(as: Int64.self)) })"
+        return "\(try await replica.submit(.book(account: account, amount: amount), timeout: .seconds(5)))"
     } catch {
         return "\(error.code): \(error)"
     }
 }
 
 /// A thread reads the lines, and a task answers them in their order.
-private func serve(_ connection: Int32, _ replica: Replica) {
+private func serve(_ connection: Int32, _ replica: ServiceReplica<Ledger>) {
     let (lines, reader) = AsyncStream.makeStream(of: String.self)
     Task {
         for await line in lines {
@@ -37,7 +35,7 @@ private func serve(_ connection: Int32, _ replica: Replica) {
     reader.finish()
 }
 
-func listen(port: UInt16, _ replica: Replica) throws {
+func listen(port: UInt16, _ replica: ServiceReplica<Ledger>) throws {
     let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
     var isReused: Int32 = 1
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &isReused, 4)
