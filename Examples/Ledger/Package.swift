@@ -8,6 +8,7 @@ let package = Package(
     ],
     targets: [
         .executableTarget(name: "ledger", dependencies: [.product(name: "Trireme", package: "trireme")]),
-        .testTarget(name: "LedgerTests", dependencies: ["ledger"]),
+        .testTarget(
+            name: "LedgerTests", dependencies: ["ledger", .product(name: "TriremeTesting", package: "trireme")]),
     ]
 )
