@@ -36,10 +36,15 @@ public struct Wire<Value>: @unchecked Sendable {
     /// It allocates only to grow the buffer, to sort a set or a dictionary, and to copy an enum of more than 1 KiB.
     @inlinable @inline(__always)
     public func encode(_ value: Value, into buffer: inout WireBuffer) {
-        buffer.count = 0
+        let size = MemoryLayout<Value>.size
         withUnsafePointer(to: value) { value in
             if _isPOD(Value.self), plan.pointee.isBitwise {
-                buffer.extend(by: MemoryLayout<Value>.size).copyMemory(from: value, byteCount: MemoryLayout<Value>.size)
+                buffer.count = 0
+                buffer.extend(by: size).copyMemory(from: value, byteCount: size)
+            } else if size <= FlatLayout.sizeLimit,
+                let flat = plan.pointee.flat ?? plan.pointee.flatCases?[Plan.tag(of: value, plan)]
+            {
+                flat.pointee.encode(value, size: size, into: &buffer)
             } else {
                 Plan.encode(value, plan, into: &buffer)
             }
@@ -70,10 +75,37 @@ public struct Wire<Value>: @unchecked Sendable {
             guard bytes.count == MemoryLayout<Value>.size else { return nil }
             return .some(bytes.baseAddress.unsafelyUnwrapped.loadUnaligned(as: Value.self))
         }
-        return withUnsafeTemporaryAllocation(of: Value.self, capacity: 1) { memory in
+        // The fast path writes whole words, and uses the last word to pad bytes that are shorter than one.
+        let wordBytes = (MemoryLayout<Value>.size + 7) & ~7
+        return withUnsafeTemporaryAllocation(byteCount: wordBytes + 8, alignment: 16) { memory in
             let target = memory.baseAddress.unsafelyUnwrapped
-            return Plan.decode(bytes, plan, into: target) ? .some(target.move()) : nil
+            guard decode(bytes, into: target, spare: target + wordBytes) else { return nil }
+            return .some(target.assumingMemoryBound(to: Value.self).move())
         }
+    }
+
+    @inlinable @inline(__always)
+    func decode(_ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawPointer, spare: UnsafeMutableRawPointer)
+        -> Bool
+    {
+        let size = MemoryLayout<Value>.size
+        guard size <= FlatLayout.sizeLimit, var input = bytes.baseAddress else {
+            return Plan.decode(bytes, plan, into: target)
+        }
+        var flat = plan.pointee.flat
+        if let layouts = plan.pointee.flatCases {
+            guard bytes.count >= 4,
+                let tag = plan.pointee.cases.unsafelyUnwrapped.tag(of: input.loadUnaligned(as: UInt32.self))
+            else { return false }
+            flat = layouts[tag]
+        }
+        guard let flat else { return Plan.decode(bytes, plan, into: target) }
+        guard bytes.count == flat.pointee.byteCount else { return false }
+        if bytes.count < 8 {
+            spare.storeBytes(of: Plan.word(of: bytes), as: UInt64.self)
+            input = UnsafeRawPointer(spare)
+        }
+        return flat.pointee.decode(input, size: size, into: target)
     }
 
     /// Returns a hash of the whole value, for comparing replicas. It is not cryptographic.
@@ -107,7 +139,20 @@ public struct Wire<Value>: @unchecked Sendable {
 // What the inlined functions call.
 extension Plan {
     @usableFromInline
+    static func tag(of value: UnsafeRawPointer, _ plan: PlanPointer) -> Int { plan.pointee.type.tag(of: value) }
+
+    /// One to seven bytes as the low bytes of a word.
+    @usableFromInline
+    static func word(of bytes: UnsafeRawBufferPointer) -> UInt64 {
+        guard bytes.count >= 4 else { return bytes.reversed().reduce(0) { $0 << 8 | UInt64($1) } }
+        let last = bytes.loadUnaligned(fromByteOffset: bytes.count &- 4, as: UInt32.self)
+        return UInt64(bytes.loadUnaligned(as: UInt32.self)) | UInt64(last)
+            &<< UInt64(truncatingIfNeeded: (bytes.count &- 4) &* 8)
+    }
+
+    @usableFromInline
     static func encode(_ value: UnsafeRawPointer, _ plan: PlanPointer, into buffer: UnsafeMutablePointer<WireBuffer>) {
+        buffer.pointee.count = 0
         var encoder = ValueEncoder(into: buffer, levels: Nesting.limit, sorts: true)
         if !encoder.encodeItem(value, plan) { buffer.pointee.count = 0 }
     }

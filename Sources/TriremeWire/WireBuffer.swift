@@ -4,7 +4,9 @@ import Glibc
 public struct WireBuffer: ~Copyable {
     @usableFromInline var base: UnsafeMutableRawPointer
     @usableFromInline var count = 0
-    @usableFromInline var capacity = 256
+    @usableFromInline var capacity = Self.leastCapacity
+
+    static var leastCapacity: Int { 512 }
 
     /// An empty buffer.
     public init() { base = malloc(capacity) }

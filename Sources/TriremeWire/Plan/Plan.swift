@@ -57,10 +57,13 @@ struct Plan {
     var steps = UnsafeBufferPointer<Step>(start: nil, count: 0)
     /// Fields in order, or cases by tag. Other kinds have their element, key and value, or representation here.
     var members = UnsafeBufferPointer<Member>(start: nil, count: 0)
-    /// The tags of an enum by their codes, with linear probing. -1 marks a free slot.
-    var tags = UnsafeBufferPointer<Int32>(start: nil, count: 0)
+    @usableFromInline var cases: CaseTable?
     /// The length of an inline array.
     var count = 0
+    /// The fast path of a type that is not an enum. Only the plan that a `Wire` points to has a fast path.
+    @usableFromInline var flat: UnsafePointer<FlatLayout>?
+    /// The fast paths of an enum, by tag.
+    @usableFromInline var flatCases: UnsafePointer<UnsafePointer<FlatLayout>?>?
     var adapter: Adapter?
     var boxer: Boxer?
     var names: [String] = []
@@ -80,20 +83,11 @@ extension UnsafeMutablePointer<Plan> {
     /// The plan that decides the bytes.
     var resolved: PlanPointer { pointee.kind == .represented ? inner.resolved : self }
 
+    /// Whether it is an integer of 8 bytes.
+    @inline(__always) var isWord: Bool { pointee.size == 8 && (pointee.kind == .unsigned || pointee.kind == .signed) }
+
     /// Whether an array of this type is one copy.
     @inline(__always) var isDense: Bool { pointee.isBitwise && pointee.size == pointee.stride }
-
-    @inline(__always)
-    func tag(of code: UInt32) -> Int? {
-        let tags = pointee.tags
-        var slot = Int(code)
-        while true {
-            let tag = Int(tags[slot & (tags.count &- 1)])
-            if tag < 0 { return nil }
-            if pointee.members[tag].code == code { return tag }
-            slot &+= 1
-        }
-    }
 
     /// Calls `body` with the payload of an enum's value.
     @inline(__always)
@@ -149,6 +143,13 @@ func copyBytes(_ count: Int, from source: UnsafeRawPointer, to target: UnsafeMut
         done &+= 2
     }
     if count & 1 != 0 { move(UInt8.self, at: done) }
+}
+
+/// A copy of the elements that is never freed.
+func immortal<Element>(_ elements: [Element]) -> UnsafeBufferPointer<Element> {
+    let memory = UnsafeMutableBufferPointer<Element>.allocate(capacity: elements.count)
+    _ = memory.initialize(from: elements)
+    return UnsafeBufferPointer(memory)
 }
 
 /// The 32-bit FNV-1a hash of a case's name.

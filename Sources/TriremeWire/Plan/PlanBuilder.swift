@@ -27,6 +27,7 @@ struct PlanBuilder {
             described.append(task.plan)
         }
         for plan in described { try builder.compile(plan) }
+        FlatLayout.add(to: plan)
         return plan
     }
 
@@ -75,7 +76,7 @@ struct PlanBuilder {
                         code: caseCode(member.name), isIndirect: member.isIndirect))
             }
         }
-        plan.pointee.members = Self.immortal(members)
+        plan.pointee.members = immortal(members)
         if plan.pointee.kind == .enumeration { try indexCases(of: plan, path: task.path) }
     }
 
@@ -110,24 +111,14 @@ struct PlanBuilder {
     }
 
     private func indexCases(of plan: PlanPointer, path: String) throws(WireError) {
-        let cases = plan.pointee.members
-        var slotCount = 1
-        while slotCount < 4 * cases.count { slotCount *= 2 }
-        var tags = [Int32](repeating: -1, count: slotCount)
-        for (tag, member) in cases.enumerated() {
-            var slot = Int(member.code) % slotCount
-            while tags[slot] >= 0 {
-                guard cases[Int(tags[slot])].code != member.code else {
-                    let names = plan.pointee.names
-                    throw WireError(
-                        "\(path) cannot be encoded: the names of its cases \(names[Int(tags[slot])]) and \(names[tag]) "
-                            + "have the same hash; rename the newer one")
-                }
-                slot = (slot + 1) % slotCount
-            }
-            tags[slot] = Int32(tag)
+        var names: [UInt32: String] = [:]
+        for (name, member) in zip(plan.pointee.names, plan.pointee.members) {
+            guard let other = names.updateValue(name, forKey: member.code) else { continue }
+            throw WireError(
+                "\(path) cannot be encoded: the names of its cases \(other) and \(name) have the same hash; "
+                    + "rename the newer one")
         }
-        plan.pointee.tags = Self.immortal(tags)
+        plan.pointee.cases = CaseTable(plan.pointee.members.map(\.code))
     }
 
     // MARK: Steps
@@ -169,7 +160,7 @@ struct PlanBuilder {
         }
         let steps = Self.steps(for: leaves)
         plan.pointee.leaves = leaves
-        plan.pointee.steps = Self.immortal(steps)
+        plan.pointee.steps = immortal(steps)
         plan.pointee.isBitwise = steps.count == 1 && steps[0].action == .copy && steps[0].byteCount == plan.pointee.size
         isCompiled[plan] = true
     }
@@ -201,11 +192,5 @@ struct PlanBuilder {
             )
         }
         return steps
-    }
-
-    private static func immortal<Element>(_ elements: [Element]) -> UnsafeBufferPointer<Element> {
-        let memory = UnsafeMutableBufferPointer<Element>.allocate(capacity: elements.count)
-        _ = memory.initialize(from: elements)
-        return UnsafeBufferPointer(memory)
     }
 }

@@ -94,7 +94,7 @@ struct RuntimeType {
         while true {
             let distance = Int(context.load(fromByteOffset: 4, as: Int32.self))
             if distance == 0 { return Self.text(at: context + 8) }
-            context += 4 + distance & ~1
+            context += 4 + (distance & ~1)
             if distance & 1 == 1 { context = context.load(as: UnsafeRawPointer.self) }
         }
     }
@@ -104,7 +104,7 @@ struct RuntimeType {
         if kind == .tuple { return elements }
         let first = Int(descriptor.load(fromByteOffset: 20, as: UInt32.self))
         let second = Int(descriptor.load(fromByteOffset: 24, as: UInt32.self))
-        let count = kind == .structure ? first : first & 0xFF_FFFF + second
+        let count = kind == .structure ? first : (first & 0xFF_FFFF) + second
         if count == 0 { return [] }
         guard let fields = Self.target(of: descriptor + 16), fields.load(fromByteOffset: 12, as: UInt32.self) == count
         else { return nil }

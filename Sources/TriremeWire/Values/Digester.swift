@@ -76,7 +76,10 @@ struct Digester {
     private mutating func digestFields(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> UInt64 {
         var sum: UInt64 = 0
         for field in plan.pointee.members {
-            let word = digest(value + field.offset, field.plan)
+            // The usual field needs no jump through a table.
+            let word =
+                field.plan.isWord
+                ? value.load(fromByteOffset: field.offset, as: UInt64.self) : digest(value + field.offset, field.plan)
             sum &+= word == 0 ? 0 : Self.mix(word &+ field.key)
         }
         return sum

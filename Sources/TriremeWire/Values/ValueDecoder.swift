@@ -113,7 +113,8 @@ struct ValueDecoder {
     private mutating func decodeText(_ target: UnsafeMutableRawPointer, isCharacter: Bool) -> Bool {
         guard let count = readCount(bytesEach: 1) else { return false }
         let bytes = UnsafeBufferPointer(start: cursor.assumingMemoryBound(to: UInt8.self), count: count)
-        guard let text = String(validating: bytes, as: UTF8.self) else { return fail(.notUTF8) }
+        guard let valid = try? UTF8Span(validating: bytes.span) else { return fail(.notUTF8) }
+        let text = String(copying: valid)
         if isCharacter {
             guard text.count == 1 else { return fail(.notOneCharacter) }
             target.initializeMemory(as: Character.self, to: Character(text))
@@ -188,7 +189,7 @@ struct ValueDecoder {
     @inline(__always)
     private mutating func readTag(_ plan: PlanPointer) -> Int? {
         guard let code = read(UInt32.self) else { return nil }
-        return plan.tag(of: code) ?? missing(.unknownCase(code), back: 4)
+        return plan.pointee.cases.unsafelyUnwrapped.tag(of: code) ?? missing(.unknownCase(code), back: 4)
     }
 
     private mutating func readCount(bytesEach: Int) -> Int? {
