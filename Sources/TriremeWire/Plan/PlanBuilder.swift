@@ -26,7 +26,10 @@ struct PlanBuilder {
             try builder.describe(task)
             described.append(task.plan)
         }
-        for plan in described { try builder.compile(plan) }
+        for plan in described {
+            try builder.compile(plan)
+            try builder.checkStackUse(of: plan)
+        }
         FlatLayout.add(to: plan)
         return plan
     }
@@ -119,6 +122,24 @@ struct PlanBuilder {
                     + "rename the newer one")
         }
         plan.pointee.cases = CaseTable(plan.pointee.members.map(\.code))
+    }
+
+    /// An adapter keeps several copies of a value on the stack. In a type that contains itself, every level does so.
+    private func checkStackUse(of plan: PlanPointer) throws(WireError) {
+        let kind = plan.pointee.kind
+        var copied = plan.pointee.members.filter { $0.isIndirect || [.set, .dictionary, .represented].contains(kind) }
+            .map(\.plan)
+        if kind == .represented { copied.append(plan) }
+        guard let large = copied.first(where: { $0.pointee.size > Nesting.sizeLimit }) else { return }
+        var seen: Set<PlanPointer> = []
+        var open = plan.pointee.members.map(\.plan)
+        while let next = open.popLast() {
+            if seen.insert(next).inserted { open += next.pointee.members.map(\.plan) }
+        }
+        guard seen.contains(plan) else { return }
+        throw WireError(
+            "\(paths[large]!) cannot be encoded: it takes \(large.pointee.size) bytes, and a part of a recursive type may "
+                + "take \(Nesting.sizeLimit); move its large fields into an array")
     }
 
     // MARK: Steps

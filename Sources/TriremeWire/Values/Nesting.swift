@@ -5,6 +5,8 @@ import Glibc
 enum Nesting {
     /// The levels that a command may have. In a debug build they fit into a stack of 512 KiB.
     static var limit: Int { 64 }
+    /// The largest value that each level may copy. With it a level takes up to 7 KiB of stack in a debug build.
+    static var sizeLimit: Int { 512 }
     /// The levels that a state may have.
     static var stateLimit: Int { 65_536 }
 
@@ -20,7 +22,7 @@ enum Nesting {
     private static func deepenOnThreads(_ attempt: (Int) -> Bool) throws(WireError) {
         for levels in [2048, stateLimit] {
             var isDone = false
-            try run(stackBytes: levels * 8192) { isDone = attempt(levels) }
+            try run(stackBytes: levels * 8192 + (8 << 20)) { isDone = attempt(levels) }
             if isDone { return }
         }
         throw WireError(
