@@ -28,7 +28,7 @@ SUITES := .build/release/triremePackageTests.xctest --testing-library swift-test
 # Suites whose code runs in several threads.
 THREADED := TriremeTests\.|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
 # Suites that take seconds in a debug build.
-QUICK := TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
+QUICK := TriremeWireTests|TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
 CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 
 -include Benchmarks/benchmarks.mk

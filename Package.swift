@@ -164,6 +164,9 @@ let package = Package(
             name: "TriremeCoreTests", dependencies: ["TriremeCore"], exclude: ["README.md"],
             resources: [.copy("Transcripts")], swiftSettings: settings),
         .testTarget(
+            name: "TriremeWireTests", dependencies: ["CAllocations", "TriremeStateMachine", "TriremeWire"],
+            swiftSettings: unoptimized),
+        .testTarget(
             name: "TriremeStorageTests",
             dependencies: ["CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"],
             swiftSettings: unoptimized),
