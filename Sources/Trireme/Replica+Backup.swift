@@ -7,6 +7,7 @@ import TriremeStorage
 public struct BackupSummary: Sendable, Equatable {
     /// The cluster that it is from.
     public let clusterID: ClusterID
+    /// The backup has the state after this slot.
     public let slot: UInt64
     /// The agreed time at that slot, in microseconds since 1970.
     public let timestamp: UInt64
@@ -25,6 +26,7 @@ public struct BackupSummary: Sendable, Equatable {
 
 /// A backup that was just written.
 public struct WrittenBackup: Sendable, Equatable {
+    /// What the file holds.
     public let summary: BackupSummary
     /// The ``Configuration/clusterID`` that ``Replica/restore(_:id:dataDirectory:from:)`` wants with this file.
     public let newClusterID: ClusterID

@@ -9,6 +9,7 @@ import TriremeRuntime
 /// }
 /// ```
 public struct ReplicaStatus: Sendable, Equatable {
+    /// What a replica does in the ordering of commands.
     public enum Role: Sendable {
         /// It votes for what another one orders.
         case follower
@@ -22,6 +23,7 @@ public struct ReplicaStatus: Sendable, Equatable {
     public struct Divergence: Sendable, Equatable {
         /// `nil`: they were never seen equal since one of them was restored or started.
         public let lastEqualSlot: UInt64?
+        /// The first slot after which the digests were seen to differ.
         public let firstUnequalSlot: UInt64
 
         init?(_ comparison: Comparison) {
@@ -33,6 +35,7 @@ public struct ReplicaStatus: Sendable, Equatable {
 
     /// How another member, or this one, looks from here.
     public struct Member: Sendable, Equatable, Identifiable {
+        /// Its place in ``Configuration/members``.
         public let id: Int
         /// Whether it was heard within the last half second.
         public let isHeard: Bool
@@ -54,12 +57,13 @@ public struct ReplicaStatus: Sendable, Equatable {
         public let clockOffset: Duration?
         /// Set while its state differs from this replica's. For this replica itself it is ``ReplicaStatus/divergence``.
         public let divergence: Divergence?
-        /// The highest level of messages and stored data that it offers (``Configuration/level``), and the newest version of the state machine that
-        /// it has (``StateMachine/newestVersion``), when it was last heard.
+        /// The highest level of messages and stored data that it offered when it was last heard (``Configuration/level``).
         public let level: Int
+        /// The newest version of the state machine that it had when it was last heard (``StateMachine/newestVersion``).
         public let stateMachineVersion: Int
     }
 
+    /// Whether this replica orders, votes, or only executes at present.
     public let role: Role
     /// Whether commands of this replica's clients are executed now, and its votes count. With manual readmission it is ready before they do.
     public var isReady: Bool { reason == nil }
@@ -70,11 +74,13 @@ public struct ReplicaStatus: Sendable, Equatable {
     /// Whether this replica's batches go along a ring, as ``Configuration/usesRing`` wants it, or since multicast does not reach the others and the
     /// link has no room for copies.
     public let usesRing: Bool
-    /// The last slot that is known here to be decided, and the last one that was executed.
+    /// The last slot that is known here to be decided.
     public let decidedSlot: UInt64
+    /// The last slot that this replica has executed. It trails ``decidedSlot`` while the replica catches up.
     public let executedSlot: UInt64
-    /// The level of messages and stored data that is in force, and the version of the state machine.
+    /// The level of messages and stored data that is in force.
     public let level: Int
+    /// The version of the state machine that is in force in the cluster.
     public let stateMachineVersion: Int
     /// How long the sequencer may leave a question unanswered at present before this replica suspects it.
     public let suspicionTimeout: Duration

@@ -2,9 +2,12 @@
 
 /// 128 bits, best random.
 public struct ClusterID: Hashable, Sendable, CustomStringConvertible, LosslessStringConvertible {
+    /// The upper 64 bits: the first 16 digits of ``description``.
     public var high: UInt64
+    /// The lower 64 bits: the last 16 digits of ``description``.
     public var low: UInt64
 
+    /// Puts an ID together from its two halves. For a new cluster, use ``random()``.
     public init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low

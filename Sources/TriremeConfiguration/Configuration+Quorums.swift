@@ -4,10 +4,14 @@ import TriremeCore
 extension Configuration {
     /// Sizes of the quorums: of phase 1, of a classic round, of a fast round.
     public struct QuorumSizes: Sendable, Equatable {
+        /// How many members elect a sequencer (`Q1`).
         public var phase1: Int
+        /// How many members decide a slot in a classic round (`Q2`).
         public var classic: Int
+        /// How many members decide a slot in a fast round.
         public var fast: Int
 
+        /// Takes any sizes. ``Configuration/validate()`` refuses those that are not safe.
         public init(phase1: Int, classic: Int, fast: Int) {
             self.phase1 = phase1
             self.classic = classic
@@ -45,6 +49,7 @@ extension Configuration {
         /// Any rules. Without one for phase 1, whatever meets every classic quorum elects.
         case rules(phase1: QuorumRule?, classic: QuorumRule, fast: QuorumRule?)
 
+        /// Quorums of any so many members: short for ``sizes(_:)``.
         public init(phase1: Int, classic: Int, fast: Int) {
             self = .sizes(QuorumSizes(phase1: phase1, classic: classic, fast: fast))
         }
@@ -91,6 +96,7 @@ extension Configuration.QuorumSystem: CustomStringConvertible {
 }
 
 extension Configuration.QuorumRule: CustomStringConvertible {
+    /// The rule as messages show it, such as `2 of {0, 1, 2}`.
     public var description: String {
         switch self {
         case .atLeast(let least, let members):

@@ -10,6 +10,7 @@ extension Configuration {
         /// What the kept replies of all sessions may take, up to 1,024; one session gets a quarter at most. Further replies are not kept.
         public var keptMebibytes: Int = 64
 
+        /// Starts with the default limits.
         public init() {}
     }
 }

@@ -10,6 +10,7 @@ import TriremeCore
 ///     interface: "eth1")
 /// ```
 public struct Configuration: Sendable, Equatable {
+    /// One replica of the cluster, and where the others reach it.
     public struct Member: Sendable, Equatable {
         /// Its lane: 0, 1, 2 … in the order of the list.
         public var id: Int
@@ -26,6 +27,7 @@ public struct Configuration: Sendable, Equatable {
         /// The name of its data centre or region, for ``Configuration/sequencer``.
         public var site: String?
 
+        /// Describes a member. An embedded replica needs only `id` and `address`.
         public init(
             id: Int, address: String, respPort: UInt16? = nil, formerAddress: String? = nil,
             adminAddress: String? = nil, benchAddress: String? = nil, site: String? = nil
@@ -43,15 +45,19 @@ public struct Configuration: Sendable, Equatable {
     /// The multicast group: lane i's batches go to `address` + i at `port`, its control messages to `address` + 16 + i at
     /// `port` + 1, and unicast to member i at `port` + 2 + i.
     public struct Group: Sendable, Equatable {
+        /// The first of the cluster's IPv4 multicast addresses.
         public var address: String
+        /// The first of the cluster's UDP ports.
         public var port: UInt16
 
+        /// Chooses addresses and ports. Give each cluster on one network its own.
         public init(address: String = "239.77.1.1", port: UInt16 = 7400) {
             self.address = address
             self.port = port
         }
     }
 
+    /// Where a command is kept by the time its client gets the reply.
     public enum Durability: String, Sendable, CaseIterable {
         /// Acknowledged means: on the disks of a quorum.
         case disk
@@ -123,6 +129,7 @@ public struct Configuration: Sendable, Equatable {
         case manual
     }
 
+    /// What a replica does when its state differs from the majority's.
     public enum OnDivergence: String, Sendable, CaseIterable {
         /// The log, ``ReplicaStatus/divergence`` and the metrics tell of it, and the replica goes on.
         case alarm
@@ -159,6 +166,7 @@ public struct Configuration: Sendable, Equatable {
         /// The most that slow disks, distance and failures may make of the wait for an election or a decision.
         public var electionMaxMilliseconds: Int = 30_000
 
+        /// Starts with the default bounds.
         public init() {}
 
         package var suspicionMilliseconds: (min: Int, max: Int) {
@@ -166,23 +174,32 @@ public struct Configuration: Sendable, Equatable {
         }
     }
 
+    /// Tells this cluster's datagrams and data directories from those of every other. It never changes.
     public var clusterID: ClusterID
+    /// All replicas of the cluster, in the order of their ids.
     public var members: [Member]
     /// Name of the network interface for multicast.
     public var interface: String
+    /// The multicast addresses and the UDP ports that the members use.
     public var group: Group
     /// `nil`: the defaults, see ``defaultQuorums(members:)``.
     public var quorums: QuorumSystem?
+    /// Whether an acknowledged command is on the disks of a quorum, or only in their memory.
     public var durability: Durability
+    /// Whether a batch goes to the others as one multicast or as a copy for each.
     public var dissemination: Dissemination = .multicast
     /// Whether each member sends a batch once, to the next one, which passes it on: for networks without multicast. What ``dissemination`` says
     /// counts only without it.
     public var usesRing: Bool = false
     /// Most bytes of an IP datagram, where the network carries less than the interface says; `nil`: found out by probes.
     public var mtu: Int?
+    /// Whether this replica uses io_uring, or epoll and threads, for its disk and its sockets.
     public var io: IO = .automatic
+    /// Whether the sequencer proposes every slot, or each member proposes its own batches.
     public var ordering: Ordering = .classic
+    /// Where the member that orders should be: anywhere, in one site, or near the load.
     public var sequencer: Sequencer = .anywhere
+    /// Bounds for how soon a replica suspects the sequencer, and how long it waits for an election.
     public var timeouts = Timeouts()
     /// Whether the others slow down for a member that pauses all the time or has a slow disk, and wait up to 0.2 s for a silent one. That
     /// keeps it up to date. Otherwise it catches up as it can, in memory by a snapshot.
@@ -193,6 +210,7 @@ public struct Configuration: Sendable, Equatable {
     /// Parts of the state that can execute side by side, 1 to 64; more than 1 needs a ``PartitionedStateMachine``. It is the same for ever, and
     /// at every replica.
     public var partitions: Int = 1
+    /// Which of this replica's threads run the state machine. Replicas of one cluster may differ.
     public var execution: Execution = .automatic
     /// Where this replica's threads run. Replicas of one cluster may differ.
     public var placement: ThreadPlacement = .automatic
@@ -203,6 +221,7 @@ public struct Configuration: Sendable, Equatable {
     public var maximumReplyBytes: Int = Configuration.defaultMaximumReplyBytes
     /// Most bytes of one command, up to 64 MiB. A command that no batch holds travels in pieces. Replicas of one cluster may differ.
     public var maximumCommandBytes: Int = Configuration.defaultMaximumCommandBytes
+    /// Limits on the number of sessions, and on the replies that they keep for retries.
     public var sessions = Sessions()
     /// How many events and commands this replica keeps for consumers.
     public var feeds = Feeds()
@@ -253,6 +272,7 @@ public struct Configuration: Sendable, Equatable {
     /// The newest version of the state machine that this replica offers, where it holds a newer one back.
     package var offeredVersion: UInt16?
 
+    /// Describes a cluster, with defaults for all other settings. It checks nothing: ``validate()`` does, and so does a replica's start.
     public init(
         clusterID: ClusterID, members: [Member], interface: String, group: Group = Group(),
         quorums: QuorumSystem? = nil, durability: Durability = .disk

@@ -6,6 +6,7 @@
 public struct TriremeError: Error, Sendable, CustomStringConvertible {
     /// A kind of failure. New ones may be added, so a `switch` needs a default.
     public struct Code: Hashable, Sendable, CustomStringConvertible {
+        /// The code's name as Swift spells it, such as `overloaded`.
         public let description: String
         private init(_ name: String) { description = name }
 
@@ -64,17 +65,20 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let `internal` = Code("internal")
     }
 
+    /// The kind of failure. Branch on this, since the words of ``message`` may change.
     public var code: Code
     /// One sentence: what, found, needed, how to mend it.
     public var message: String
     /// The error that caused this one, if any.
     public var cause: (any Error)?
 
+    /// Makes an error of your own, for a test double or a wrapper, say.
     public init(_ code: Code, _ message: String, cause: (any Error)? = nil) {
         self.code = code
         self.message = message
         self.cause = cause
     }
 
+    /// The same text as ``message``.
     public var description: String { message }
 }

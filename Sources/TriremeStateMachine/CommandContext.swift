@@ -2,6 +2,7 @@
 
 /// A command's position and session. Both are the same at every replica.
 public struct CommandContext: Sendable, Equatable {
+    /// Where the command stands in the order. No other command of the cluster has the same one.
     public let position: OrderPosition
     /// The session that sent it, as ``StateMachine/sessionEnded(_:reason:at:)`` names it; `nil` for a command without one.
     public let session: UInt64?

@@ -9,10 +9,12 @@ public struct OrderPosition: Hashable, Comparable, Sendable, BitwiseCopyable {
     /// How many commands of that slot come before it. Those that are not executed, such as retries, count too.
     public var index: UInt32
 
+    /// Puts a position together from parts that you have stored.
     @inlinable public init(slot: UInt64, index: UInt32) {
         self.slot = slot
         self.index = index
     }
+    /// Whether `a` comes before `b` in the order.
     @inlinable public static func < (a: Self, b: Self) -> Bool { (a.slot, a.index) < (b.slot, b.index) }
 
     /// The place of a read: after all commands of a slot.

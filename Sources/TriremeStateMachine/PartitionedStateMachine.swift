@@ -58,21 +58,25 @@ public protocol PartitionedStateMachine: StateMachine, ~Copyable {
 }
 
 extension PartitionedStateMachine where Self: ~Copyable {
+    /// By default, ``partition(of:)`` places each command.
     @inlinable
     public static func route(
         _ batch: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
     ) -> Int {
         batch.route(among: partitions, into: routes) { partition(of: $0) }
     }
+    /// By default, queries are placed as commands are.
     @inlinable
     public static func route(
         queries: borrowing CommandBatch, among partitions: Int, into routes: UnsafeMutablePointer<UInt8>
     ) -> Int {
         route(queries, among: partitions, into: routes)
     }
+    /// By default, a command that touches several partitions changes nothing and gets an empty reply.
     public static func apply(
         _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
     ) {}
+    /// By default, the replica refuses reads that look at several partitions.
     public static func answer(
         queries: borrowing CommandBatch, from partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
     ) { replies.refuseReads() }
@@ -111,6 +115,7 @@ public struct Partitions<Partition: StateMachine & ~Copyable>: ~Copyable {
         machines = (0..<count).map { AnyStateMachine.make(partition($0)) }
     }
 
+    /// How many partitions the state has: ``Configuration/partitions``.
     public var count: Int { machines.count }
 
     /// The partition at a place from 0 on.

@@ -3,7 +3,7 @@
 extension RawSpan {
     /// The little-endian integer at `offset`, at any alignment.
     ///
-    /// Cost: one load and one comparison. Traps when the span does not hold all its bytes, so compare ``byteCount`` first:
+    /// Cost: one load and one comparison. Traps when the span does not hold all its bytes, so compare `byteCount` first:
     /// commands come from clients.
     ///
     /// - Parameter offset: in bytes from the start of the span.

@@ -4,6 +4,7 @@
 public protocol ReplyOutput: ~Copyable {
     /// Whether this replica needs the reply. It differs between replicas, so the state must not depend on it.
     var isWanted: Bool { get }
+    /// Adds a copy of these bytes to the reply.
     mutating func append(_ bytes: UnsafeRawBufferPointer)
     /// Adds an integer's little-endian bytes.
     mutating func append<T: FixedWidthInteger & BitwiseCopyable>(_ value: T)
@@ -46,13 +47,18 @@ extension CommandBatch {
             self.origins = origins
         }
 
+        /// Whether this replica needs the reply. It differs between replicas, so the state must not depend on it.
         @inlinable public var isWanted: Bool { writer.pointee.isWanted }
+        /// Adds a copy of these bytes to the reply.
         @inlinable @inline(__always)
         public mutating func append(_ bytes: UnsafeRawBufferPointer) { writer.pointee.append(bytes) }
+        /// Adds a copy of a span's bytes, such as a part of the command.
         @inlinable @inline(__always)
         public mutating func append(_ bytes: borrowing RawSpan) { writer.pointee.append(bytes) }
+        /// Adds a literal's UTF-8 bytes, without a length or a terminator.
         @inlinable @inline(__always)
         public mutating func append(_ text: StaticString) { writer.pointee.append(text) }
+        /// Adds an integer's little-endian bytes.
         @inlinable @inline(__always)
         public mutating func append<T: FixedWidthInteger & BitwiseCopyable>(_ value: T) { writer.pointee.append(value) }
         /// Of an answer to a read: see ``ReplyWriter/expires(at:)``.

@@ -7,6 +7,7 @@
 public enum ReplyFault: UInt32, Sendable {
     /// The state machine wrote more or fewer replies than the batch has commands.
     case miscounted = 0xFFFF_FFF9
+    /// The reply has more bytes than ``Configuration/maximumReplyBytes`` allows.
     case tooLarge = 0xFFFF_FFF8
     /// It was a read, and the state machine answers none.
     case unreadable = 0xFFFF_FFFA

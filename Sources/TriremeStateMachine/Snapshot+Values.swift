@@ -23,12 +23,16 @@ extension SnapshotWriter {
 }
 
 extension SnapshotReader {
+    /// Reads bytes that were written with their length, and copies them into an array.
+    ///
     /// - Throws: ``SnapshotError/truncated(neededBytes:leftBytes:)``
     @_disfavoredOverload
     public mutating func read(_ type: [UInt8].Type = [UInt8].self) throws(SnapshotError) -> [UInt8] {
         try readBytes().withUnsafeBytes { Array($0) }
     }
 
+    /// Reads a string that was written as its length and its UTF-8 bytes.
+    ///
     /// - Throws: also ``SnapshotError/malformed(_:)`` where the bytes are not UTF-8.
     @_disfavoredOverload
     public mutating func read(_ type: String.Type = String.self) throws(SnapshotError) -> String {
@@ -38,6 +42,8 @@ extension SnapshotReader {
         return text
     }
 
+    /// Reads one byte as a truth value.
+    ///
     /// - Throws: also ``SnapshotError/malformed(_:)`` where the byte is neither 0 nor 1.
     @_disfavoredOverload
     public mutating func read(_ type: Bool.Type = Bool.self) throws(SnapshotError) -> Bool {
@@ -46,6 +52,8 @@ extension SnapshotReader {
         return byte == 1
     }
 
+    /// Reads the eight bytes of a number's bit pattern.
+    ///
     /// - Throws: ``SnapshotError/truncated(neededBytes:leftBytes:)``
     @inlinable @_disfavoredOverload
     public mutating func read(_ type: Double.Type = Double.self) throws(SnapshotError) -> Double {

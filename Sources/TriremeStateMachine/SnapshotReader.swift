@@ -64,7 +64,7 @@ public struct SnapshotReader: ~Copyable {
         return T(littleEndian: base.loadUnaligned(fromByteOffset: offset, as: T.self))
     }
 
-    /// The integer that ``read(_:)`` would read next, without reading it; `nil` where this piece has too few bytes left.
+    /// The integer that ``read(_:)->T`` would read next, without reading it; `nil` where this piece has too few bytes left.
     @inlinable
     public func peek<T: FixedWidthInteger & BitwiseCopyable>(_ type: T.Type = T.self) -> T? {
         guard MemoryLayout<T>.size <= leftBytes else { return nil }

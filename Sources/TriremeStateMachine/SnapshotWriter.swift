@@ -9,6 +9,7 @@ public enum SnapshotError: Error, Equatable, CustomStringConvertible {
     /// The bytes are not what the state machine writes; the text says what is wrong.
     case malformed(String)
 
+    /// One sentence that says what is wrong, with the sizes.
     public var description: String {
         switch self {
         case .tooLarge(let limit):

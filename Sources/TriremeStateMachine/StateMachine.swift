@@ -149,31 +149,48 @@ public protocol StateMachine: ~Copyable {
 
 /// Whether a snapshot has more to write.
 public enum SnapshotProgress: Sendable {
-    case unfinished, finished
+    /// More is to come: the replica calls ``StateMachine/continueSnapshot(to:budgetBytes:)``.
+    case unfinished
+    /// The whole state is written.
+    case finished
 }
 
 extension StateMachine where Self: ~Copyable {
+    /// By default, the replica refuses reads.
     public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) { replies.refuseReads() }
+    /// By default, no timer is set.
     public var nextTimer: UInt64? { nil }
+    /// By default, nothing happens when a timer is due.
     public mutating func fire(at moment: Moment) {}
+    /// By default, the end of a session changes nothing.
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {}
+    /// By default, it calls ``fire(at:)`` and emits no events.
     public mutating func fire(at moment: Moment, events: inout EventWriter) { fire(at: moment) }
+    /// By default, it calls ``sessionEnded(_:reason:at:)`` and emits no events.
     public mutating func sessionEnded(
         _ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter
     ) { sessionEnded(session, reason: reason, at: moment) }
+    /// By default, the state machine has only version 1.
     public var newestVersion: Int { 1 }
+    /// By default, ``snapshot(to:)`` writes the whole state in one call.
     public mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try snapshot(to: &writer)
         return .finished
     }
+    /// By default, nothing is left to write.
     public mutating func continueSnapshot(
         to writer: inout SnapshotWriter, budgetBytes: Int
     ) throws -> SnapshotProgress { .finished }
+    /// By default, there is nothing to release after a snapshot.
     public mutating func endSnapshot() {}
+    /// By default 0: the state machine keeps nothing aside for a snapshot.
     public var snapshotBacklogBytes: Int { 0 }
+    /// By default, a restore needs no preparation.
     public mutating func beginRestore() throws {}
+    /// By default, it waits for the last piece, and then ``restore(from:)`` reads the whole snapshot.
     public mutating func continueRestore(from reader: inout SnapshotReader) throws {
         if reader.isLast { try restore(from: &reader) }
     }
+    /// By default, nothing is left to do after the last piece.
     public mutating func endRestore() throws {}
 }

@@ -23,9 +23,12 @@ public struct Timers: Sendable {
     /// The same for the same timers, whatever led to them.
     public private(set) var digest: UInt64 = 0
 
+    /// Starts with no timer set.
     public init() {}
 
+    /// How many timers are set.
     public var count: Int { times.count }
+    /// Whether no timer is set.
     public var isEmpty: Bool { times.isEmpty }
     /// When the earliest timer is due.
     public var next: UInt64? { heap.first?.time }

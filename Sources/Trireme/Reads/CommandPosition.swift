@@ -7,12 +7,14 @@
 ///
 /// The position of a read is the end of the last slot that it has seen.
 public struct CommandPosition: Hashable, Comparable, Sendable, LosslessStringConvertible {
+    /// The cluster whose order this is. A replica of another cluster refuses the position.
     public let cluster: ClusterID
     /// The slot whose cut ordered the command.
     public let slot: UInt64
     /// How many commands of that slot come before it.
     public let index: UInt32
 
+    /// Puts a position together from parts that you have stored.
     @inlinable public init(cluster: ClusterID, slot: UInt64, index: UInt32) {
         self.cluster = cluster
         self.slot = slot

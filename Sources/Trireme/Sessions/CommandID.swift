@@ -4,10 +4,12 @@ import TriremeRuntime
 
 /// Names a session at every replica of its cluster. Its ``description`` can travel to another process, and ``init(_:)`` reads that back.
 public struct SessionID: Hashable, Sendable, LosslessStringConvertible {
+    /// The cluster that opened the session. Another cluster refuses its commands.
     public let cluster: ClusterID
     /// What the state machine sees (``CommandContext/session``). A cluster never gives a number twice.
     public let number: UInt64
 
+    /// Puts the name of an open session together from parts that you have stored. It opens no session.
     public init(cluster: ClusterID, number: UInt64) {
         self.cluster = cluster
         self.number = number
@@ -36,12 +38,15 @@ public struct CommandID: Hashable, Sendable {
     /// A number is less than this above ``oldestUnanswered``.
     public static var window: Int { Limits.sessionWindow }
 
+    /// The open session that the command belongs to.
     public var session: SessionID
+    /// The command's number within its session. A retry has the same number as the first copy.
     public var number: UInt64
     /// The lowest number whose outcome the client may still ask for. The cluster forgets the replies below it, and executes no such number
     /// any more. A retry may name a higher one than its first copy did.
     public var oldestUnanswered: UInt64
 
+    /// Names a command, for a client that counts a session's commands itself.
     @inlinable public init(session: SessionID, number: UInt64, oldestUnanswered: UInt64) {
         self.session = session
         self.number = number

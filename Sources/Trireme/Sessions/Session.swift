@@ -13,12 +13,15 @@ import TriremeRuntime
 /// Commands that are in flight together may be executed in any order. A session keeps its replicas running, as a reference to ``Replica`` does.
 /// One that nobody closes expires.
 public final class Session: Sendable {
+    /// How long a session lasts without a command or a keep-alive, unless its opener says otherwise: one minute.
     public static var defaultIdle: Duration { .seconds(60) }
 
     /// A command with its number. Each ``Session/submit(_:durability:timeout:)`` of it gets the same reply, as long as the
     /// session lasts and keeps that reply.
     public final class Request: Sendable {
+        /// The bytes that each attempt submits.
         public let command: [UInt8]
+        /// The number within the session by which the cluster recognizes a retry.
         public let number: UInt64
         fileprivate let deadline: Deadline?
         fileprivate let session: Session
@@ -41,6 +44,7 @@ public final class Session: Sendable {
         /// Calls that wait for an outcome.
         var inFlight = 0
     }
+    /// Names this session at every replica of the cluster.
     public let id: SessionID
     private let state: Mutex<State>
 

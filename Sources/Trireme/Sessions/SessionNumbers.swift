@@ -4,13 +4,17 @@
 ///
 /// It allocates nothing while outcomes come in order.
 public struct SessionNumbers: Sendable {
+    /// The session whose commands are numbered.
     public let session: SessionID
-    /// The lowest number without a final outcome, and the first one that is not used.
+    /// The lowest number without a final outcome.
     public private(set) var oldestUnanswered: UInt64
+    /// The number that the next command gets.
     public private(set) var nextNumber: UInt64
     /// Higher numbers that have their outcome.
     private var early: Set<UInt64> = []
 
+    /// Begins to number a session's commands, with none in flight.
+    ///
     /// - Parameter first: the first number that the session has not used.
     public init(_ session: SessionID, first: UInt64 = 0) {
         self.session = session
