@@ -22,7 +22,7 @@ DISTANT_SEEDS ?= 100
 DISCORDANT_SEEDS ?= 100
 RETRYING_SEEDS ?= 100
 # Scripts with type annotations: every new one belongs here.
-TYPED_PYTHON = Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
+TYPED_PYTHON = $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -34,7 +34,7 @@ CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 -include Benchmarks/benchmarks.mk
 -include Tuning/install.mk
 
-.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs-check tables fresh-machine-test numa-test mutants mutants-check clean
+.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs docs-check tables fresh-machine-test numa-test mutants mutants-check clean
 
 help:
 	@sed -n '2,5s/^# *//p' Makefile
@@ -180,10 +180,15 @@ lint: test-setup
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/core-view.py
+	python3 -B Tools/Reference/comments.py
 	shellcheck --severity=warning $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	! grep -nE '\| *grep -[A-Za-z]*q' $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/CTrireme/include -I Sources/CTrireme Sources/CTrireme Tests/CTriremeTests
+
+# The API reference, in .build/reference. It says how to view it.
+docs: test-setup
+	python3 -B Tools/Reference/build.py
 
 # The files, commands, options, counters and settings that the documents name.
 docs-check: simulator test-setup

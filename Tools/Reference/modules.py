@@ -1,0 +1,31 @@
+"""The modules that a service may import: the library products of Package.swift, and what they re-export."""
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+MANIFEST = (ROOT / "Package.swift").read_text()
+# A product only because the benchmarks are a package of their own.
+NOT_FOR_SERVICES = {"TriremeHotPaths"}
+
+
+def products() -> list[str]:
+    names: list[str] = re.findall(r'\.library\(\s*name: "(\w+)"', MANIFEST)
+    return [name for name in names if name not in NOT_FOR_SERVICES]
+
+
+def sources(module: str) -> list[Path]:
+    """The Swift files of a module; none if it belongs to another package."""
+    target = re.search(rf'\.target\(\s*name: "{module}"((?:(?!\.\w*[tT]arget\().)*)', MANIFEST, re.S)
+    path = re.search(r'path: "([^"]+)"', target[1]) if target else None
+    return sorted((ROOT / (path[1] if path else f"Sources/{module}")).rglob("*.swift"))
+
+
+def visible(module: str) -> list[str]:
+    """The module, and then all modules of this package that an import of it gives."""
+    found = [module]
+    for name in found:
+        for path in sources(name):
+            exports = re.findall(r"^@_exported (?:public )?import (\w+)$", path.read_text(), re.M)
+            found += [export for export in exports if export not in found and sources(export)]
+    return found
