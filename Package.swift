@@ -68,15 +68,20 @@ let package = Package(
                 "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
+        .target(name: "TriremeAdminTraitCheck", path: "Sources/TraitChecks/Admin"),
+        .target(name: "TriremeMetricsTraitCheck", path: "Sources/TraitChecks/Metrics"),
         .target(
             name: "TriremeMetrics",
             dependencies: [
-                "Trireme",
+                "Trireme", "TriremeMetricsTraitCheck",
                 .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
             ], swiftSettings: settings),
         .target(
             name: "TriremeAdmin",
-            dependencies: ["CTrireme", "Trireme", "TriremeCore", "TriremeReports", "TriremeRuntime", "TriremeTerminal"]
+            dependencies: [
+                "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports", "TriremeRuntime",
+                "TriremeTerminal",
+            ]
                 + ["NIOCore", "NIOHTTP1", "NIOPosix"].map {
                     .product(name: $0, package: "swift-nio", condition: .when(traits: ["Admin"]))
                 },

@@ -1,12 +1,6 @@
 // How a service gives its embedded replica an admin server.
 import Trireme
 
-#if !Admin
-    #error(
-        "TriremeAdmin needs the trait Admin: add it to the dependency on trireme, as in .package(url: …, traits: [\"Admin\"])"
-    )
-#endif
-
 extension Replica {
     /// Serves the live page, `/metrics`, `/healthz`, `/readyz`, `/status` and `/cluster` over HTTP, as `trireme serve` does.
     ///
