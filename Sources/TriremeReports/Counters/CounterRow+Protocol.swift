@@ -68,7 +68,7 @@ extension CounterRow {
         CounterRow("timersFired", "Times that the state machine's timer fired, summed over all partitions.") {
             $0.execution.timersFired
         },
-        CounterRow("events", "Events that the state machine has emitted.") { $0.execution.feeds.events },
+        CounterRow("emittedEvents", "Events that the state machine has emitted.") { $0.execution.feeds.events },
         CounterRow("keptEventBytes", "Bytes of the events that are kept for consumers.", .gauge) {
             $0.execution.feeds.eventBytes
         },
