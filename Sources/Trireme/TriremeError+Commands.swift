@@ -3,7 +3,7 @@ import TriremeCore
 import TriremeRuntime
 
 extension TriremeError {
-    @usableFromInline init(_ refusal: CommandOutcome.Refusal) {
+    @usableFromInline package init(_ refusal: CommandOutcome.Refusal) {
         self =
             switch refusal {
             case .overloaded: .overloaded
@@ -19,7 +19,7 @@ extension TriremeError {
             case .ruledOut(let fault): TriremeError(fault)
             }
     }
-    @usableFromInline init(_ uncertainty: CommandOutcome.Uncertainty) {
+    @usableFromInline package init(_ uncertainty: CommandOutcome.Uncertainty) {
         self =
             switch uncertainty {
             case .ended: .endedUnderWay

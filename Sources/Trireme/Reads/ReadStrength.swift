@@ -25,7 +25,7 @@ public struct ReadStrength: Hashable, Sendable {
     public static var local: ReadStrength { ReadStrength(kind: .local) }
 
     /// A cluster that was founded from a backup numbers its slots again, so another cluster's position means nothing here ◆.
-    func mode(in cluster: ClusterID) throws(TriremeError) -> ReadMode {
+    package func mode(in cluster: ClusterID) throws(TriremeError) -> ReadMode {
         guard let position else { return kind == .local ? .local : .linearizable }
         guard position.cluster == cluster else {
             throw TriremeError(

@@ -6,7 +6,7 @@ extension TriremeError {
     struct UselessReply: Error {}
 
     /// Whether another attempt, here or at another replica, may have another outcome.
-    var isWorthRetrying: Bool {
+    package var isWorthRetrying: Bool {
         if code == .outcomeUnknown { return !(cause is UselessReply) }
         // A cluster that has a session has the version for it. This replica does not know that yet.
         return [.unavailable, .stopped, .diskFull, .damagedLog, .unsupportedVersion].contains(code)

@@ -6,7 +6,7 @@ import TriremeTransport
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// A snapshot of the present state is wanted, as for a backup. What is half executed belongs to the next slot.
-    mutating func askForSnapshot(request: UInt64) {
+    package mutating func askForSnapshot(request: UInt64) {
         snapshots.ask(request: request, slot: core.executor.slot + (isBetweenSlots ? 0 : 1), core: core)
     }
 

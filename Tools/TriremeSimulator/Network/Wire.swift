@@ -57,6 +57,8 @@ package final class Wire {
     /// What names of batches stand for.
     package let names: BatchNames
     package let witness: Witness
+    /// Whether `names` and `witness` see what is sent. The test kit checks a state machine and not the protocol, and saves that time.
+    package var isWatched = true
     /// Datagrams of each kind that were sent.
     package private(set) var kinds = [Int](repeating: 0, count: 64)
     let referee: Referee
@@ -126,7 +128,7 @@ package final class Wire {
         kinds[Int(kind.rawValue)] += 1
         if from.isSuperseded {
             witness.sentAfterThaw(kind, body, from: from.replica)
-        } else {
+        } else if isWatched {
             witness.sent(kind, body, from: from.replica)
         }
         let index = pool.take(kind, from: from.replica, batch: .none, level: from.level, copying: body)
@@ -145,7 +147,7 @@ package final class Wire {
             demand(to != nil, "replica \(from.replica) sends a piece of a snapshot to all")
             counts.snapshotPieces += 1
         } else {
-            if isWhole { names.sent(batch, bytes, from: from.replica, again: to != nil) }
+            if isWhole, isWatched { names.sent(batch, bytes, from: from.replica, again: to != nil) }
             if to != nil { counts.repairs += 1 }
         }
         let index = pool.take(.batch, from: from.replica, batch: batch, level: from.level, copying: bytes)

@@ -175,7 +175,7 @@ package final class EngineParticipant: Participant {
 
 extension Scenario {
     /// Small everything, so that what is rare at full size happens in every run.
-    func engineSettings(
+    package func engineSettings(
         _ replica: ReplicaID, seed: UInt64, incarnation: Int, isForgetful: Bool = false
     ) -> EngineSettings {
         let file = fileSettings(replica, incarnation: incarnation)
@@ -211,11 +211,11 @@ extension Scenario {
         var random = CoreRandom(seed: seed &* 0x2545_F491 &+ 0x41B6)
         return mix != .standard && members > 2 && random.below(4) == 0
     }
-    func identity(_ replica: ReplicaID) -> LogIdentity {
+    package func identity(_ replica: ReplicaID) -> LogIdentity {
         LogIdentity(clusterLow: 0x5349_4D55, clusterHigh: seed, replica: replica, salt: seed | 1)
     }
-    var geometry: LogGeometry { LogGeometry(segmentBytes: segmentBytes, segments: segments) }
-    var logOptions: LogOptions {
+    package var geometry: LogGeometry { LogGeometry(segmentBytes: segmentBytes, segments: segments) }
+    package var logOptions: LogOptions {
         var options = LogOptions()
         options.writesInFlight = writesInFlight
         // Scenarios with more writes are there for the orders in which they end.
