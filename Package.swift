@@ -19,6 +19,7 @@ let package = Package(
         .library(name: "Trireme", targets: ["Trireme"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
         .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
+        .library(name: "TriremeTesting", targets: ["TriremeTesting"]),
         .executable(name: "trireme", targets: ["TriremeCLI"]),
         .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
@@ -87,6 +88,11 @@ let package = Package(
                 },
             resources: [.embedInCode("Page/page.html"), .embedInCode("Page/page.css"), .embedInCode("Page/page.js")],
             swiftSettings: settings),
+        .target(
+            name: "TriremeTesting",
+            dependencies: [
+                "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeSimulator", "TriremeStorage",
+            ], swiftSettings: settings),
         .target(
             name: "TriremeService",
             dependencies: [
@@ -227,6 +233,8 @@ let package = Package(
             resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeSimulatorCLITests", dependencies: ["TriremeSimulatorCLI"], swiftSettings: unoptimized),
+        .testTarget(
+            name: "TriremeTestingTests", dependencies: ["Trireme", "TriremeTesting"], swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeTuningTests", dependencies: ["TriremeCore", "TriremeTransport", "TriremeTuning"],
             swiftSettings: unoptimized),

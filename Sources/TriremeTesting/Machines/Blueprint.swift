@@ -1,0 +1,77 @@
+// The user's state machine without its type: how to make it, how to route its commands, and how to show its bytes.
+import Trireme
+import TriremeExecution
+
+struct Blueprint {
+    /// What only a partitioned state machine has.
+    struct Routing {
+        /// Each command's partition; `nil` for one that touches several.
+        let route: (borrowing CommandBatch) -> [Int?]
+        let applyToSeveral: (borrowing CommandBatch, [AnyStateMachine], inout ReplyWriter) -> Void
+    }
+    let partitions: Int
+    let routing: Routing?
+    var wording = Wording()
+    private let makePartition: (Int) -> AnyStateMachine
+    /// Wraps the partitions for a host, so that a recorder sees what they do.
+    let observe: ([AnyStateMachine], Recorder) -> StateMachines
+
+    init<Machine: StateMachine & ~Copyable>(_ make: @escaping () -> Machine) {
+        partitions = 1
+        routing = nil
+        makePartition = { _ in AnyStateMachine.make(make()) }
+        observe = { StateMachines(Observed<Machine>($0[0], place: 0, recorder: $1)) }
+    }
+    init<Machine: PartitionedStateMachine & ~Copyable>(partitions: Int, _ make: @escaping (Int) -> Machine) throws {
+        guard (1...64).contains(partitions) else {
+            throw TriremeError(.invalidArgument, "partitions is \(partitions); a number from 1 to 64 is needed")
+        }
+        self.partitions = partitions
+        routing = Routing(
+            route: { batch in
+                var routes = [UInt8](repeating: 0, count: batch.count)
+                _ = Machine.route(batch, among: partitions, into: &routes)
+                return routes.map { $0 == .max ? nil : Int($0) }
+            }, applyToSeveral: { Machine.apply($0, to: Partitions($1), replies: &$2) })
+        makePartition = { AnyStateMachine.make(make($0)) }
+        observe = { machines, recorder in
+            StateMachines(partitions: partitions) { Observed<Machine>(machines[$0], place: $0, recorder: recorder) }
+        }
+    }
+
+    /// All partitions in their initial state.
+    func make() -> [AnyStateMachine] { (0..<partitions).map(makePartition) }
+}
+
+/// Turns bytes into the text of a failure.
+struct Wording {
+    var command: ([UInt8]) -> String = Self.bytes
+    var reply: ([UInt8]) -> String = Self.bytes
+    var event: ([UInt8]) -> String = Self.bytes
+
+    /// Text as text, and anything else in hexadecimal.
+    static func bytes(_ bytes: [UInt8]) -> String {
+        let shown = bytes.prefix(64)
+        let rest = bytes.count > shown.count ? "… (\(bytes.count) bytes)" : ""
+        if bytes.allSatisfy({ (32..<127).contains($0) }) {
+            return "\"\(String(decoding: shown, as: UTF8.self))\"" + rest
+        }
+        return "[" + shown.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined(separator: " ") + "]" + rest
+    }
+    func events(_ events: [[UInt8]]) -> String { "[" + events.map(event).joined(separator: ", ") + "]" }
+}
+
+extension [AnyStateMachine] {
+    /// As a replica sums it up.
+    var digest: UInt64 { reduce(0) { $0 &+ $1.digest } }
+    /// The earliest of all partitions; `UInt64.max` for none.
+    var nextTimer: UInt64 { reduce(.max) { Swift.min($0, $1.nextTimer) } }
+}
+
+extension Duration {
+    /// At least 0, and at most 100 years, so that no sum overflows.
+    var microseconds: UInt64 { UInt64(Swift.min(Swift.max(0, attoseconds / 1_000_000_000_000), 3_153_600_000_000_000)) }
+}
+
+/// The agreed time at which every test begins, in microseconds since 1970: January 2027.
+let startTime: UInt64 = 1_800_000_000_000_000

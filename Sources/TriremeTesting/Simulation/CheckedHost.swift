@@ -1,0 +1,60 @@
+// The production host of a state machine, checked after each batch and each restore. It executes on the caller's thread.
+import Trireme
+import TriremeCore
+import TriremeExecution
+import TriremeRuntime
+
+final class CheckedHost: Application {
+    /// The user's state machine, or its partitions.
+    let state: [AnyStateMachine]
+    /// A replica would warn and try again. A test has to fail.
+    private(set) var snapshotFailure: String?
+    private let member: Int
+    private let agreement: Agreement
+    private let recorder = Recorder()
+    private let host: StateMachineHost
+
+    init(_ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, journal: Journal) {
+        self.member = member
+        self.agreement = agreement
+        state = blueprint.make()
+        var settings = ExecutionSettings(ExecutionChoice(.fused, partitions: state.count, processors: 1))
+        // There is no other thread.
+        nonisolated(unsafe) let journal = journal
+        settings.replies = ReplyRules(isStrict: true) { journal.fail($0.text) }
+        host = StateMachineHost(blueprint.observe(state, recorder), sink: sink, execution: settings)
+    }
+
+    func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {
+        host.apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn)
+        agreement.note(recorder.take(), of: batch, slot: slot, by: member, state: state)
+    }
+    func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool {
+        defer { agreement.note(recorder.take(), of: batch, slot: slot, by: member, state: state) }
+        return host.executeEmpty(batch, slot: slot, timestamp: timestamp)
+    }
+    func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool) {
+        do {
+            return try host.continueSnapshot(into: memory)
+        } catch {
+            snapshotFailure = "the state machine cannot write its snapshot: \(error)"
+            throw error
+        }
+    }
+    func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
+        try host.restore(piece, isLast: isLast)
+        if isLast { agreement.checkInvariants(of: member, state: state, "after it has restored a snapshot") }
+    }
+
+    // The host's `beginDigest` measures real time, which would change the run. The protocol's default does not.
+    var stateDigest: UInt64 { host.stateDigest }
+    var nextTimer: UInt64 { host.nextTimer }
+    func use(version: UInt16) { host.use(version: version) }
+    func use(level: UInt8) { host.use(level: level) }
+    func skipOwn(batches count: Int) { host.skipOwn(batches: count) }
+    func answer(_ reads: ReadBatch, to sink: any AnswerSink) { host.answer(reads, to: sink) }
+    func beginSnapshot() throws { try host.beginSnapshot() }
+    func endSnapshot() { host.endSnapshot() }
+    var snapshotBacklogBytes: Int { host.snapshotBacklogBytes }
+    func beginRestore() throws { try host.beginRestore() }
+}

@@ -1,0 +1,82 @@
+// One member from a start to a crash: the production engine, gateway and host over a simulated disk and network.
+import Trireme
+import TriremeCore
+import TriremeRuntime
+import TriremeSimulator
+import TriremeStorage
+
+final class Incarnation {
+    private static let outstandingCommands = 1_024
+
+    let host: CheckedHost
+    let endpoint: Endpoint
+    /// All clients of this member share it.
+    var port: PortClient
+    private let gateway: ClientGateway
+    @exclusivity(unchecked) private var engine: Engine<SimulatedDisk, SimulatedNetwork>
+    private var snapshotRequests: UInt64 = 0
+
+    /// - Parameter makeHost: is told where replies go.
+    init(
+        _ scenario: Scenario, image: DiskImage, endpoint: Endpoint, seed: UInt64,
+        makeHost: (any ReplySink) -> CheckedHost
+    ) throws {
+        var settings = scenario.engineSettings(image.replica, seed: seed, incarnation: endpoint.incarnation)
+        settings.clients = 1
+        let pool = BufferPool(
+            batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
+            reserve: EngineSettings.reserveBuffers)
+        let gateway = ClientGateway(pool: pool, windowBatches: settings.windowBatches, wake: {}, clock: { 0 })
+        let host = makeHost(gateway)
+        settings.core.knows.machine = try Self.version(host.state[0].newestVersion)
+        settings.core.offers = settings.core.knows
+        let engine = try Engine.open(
+            settings, network: SimulatedNetwork(endpoint), pool: pool, application: host, gateway: gateway
+        ) { recovered in
+            var disk = SimulatedDisk(image)
+            let identity = scenario.identity(image.replica)
+            if endpoint.incarnation == 1 {
+                try Log<SimulatedDisk>.format(&disk, identity: identity, geometry: scenario.geometry, epoch: 1)
+            }
+            return try Log.open(
+                disk, identity: identity, geometry: scenario.geometry, members: scenario.members,
+                quorums: scenario.quorums, options: scenario.logOptions
+            ) { (event) throws(StorageError) in try recovered.take(event) }
+        }
+        guard let port = gateway.makePort(capacity: Self.outstandingCommands, replyBytes: 65_536) else {
+            preconditionFailure("a new gateway has no port")
+        }
+        self.port = PortClient(port: port, capacity: Self.outstandingCommands)
+        (self.host, self.endpoint, self.gateway) = (host, endpoint, gateway)
+        self.engine = engine
+        self.engine.start()
+    }
+    deinit { port.leave() }
+
+    private static func version(_ newest: Int) throws -> UInt16 {
+        if newest > 0, let version = UInt16(exactly: newest) { return version }
+        throw TriremeError(.invalidArgument, "newestVersion is \(newest); a number from 1 to \(UInt16.max) is needed")
+    }
+
+    /// Returns when it wants its next turn.
+    func turn(now: UInt64, wallClock: UInt64) -> UInt64 { engine.turn(now: now, wallClock: wallClock) }
+    /// What the reactor asks before it sleeps.
+    var hasWork: Bool { gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove || engine.hasNewReads }
+    func askForSnapshot() {
+        snapshotRequests += 1
+        engine.askForSnapshot(request: snapshotRequests)
+    }
+
+    /// Why it has ended, or why it cannot write a snapshot.
+    var failure: String? { engine.failure?.description ?? host.snapshotFailure }
+    var isSequencer: Bool { engine.core.election.role == .sequencer }
+    var ballot: Ballot { engine.core.acceptor.promise }
+    /// Whether it executes with the newest versions.
+    var isUpToDate: Bool { engine.core.executor.cut.versions == engine.settings.core.knows }
+    /// The slot after which it has exactly its state, if it has executed all that it knows as decided.
+    var settledSlot: UInt64? { engine.restoredSlot == engine.core.learner.commitIndex ? engine.restoredSlot : nil }
+    var snapshotSlot: UInt64 { engine.core.snapshot.slot }
+    var installedSnapshots: UInt64 { engine.counters.snapshotsInstalled }
+    /// What it would stamp on a cut now.
+    var agreedTime: UInt64? { engine.core.clock.time }
+}

@@ -1,0 +1,143 @@
+// One seed's run: virtual time goes on only while the test waits for something.
+import Trireme
+import TriremeCore
+import TriremeRuntime
+import TriremeSimulator
+
+final class Run {
+    /// No background fault lasts nearly so long.
+    private static let boundSeconds: UInt64 = 10
+    /// How long ``advance(microseconds:)`` waits for work in flight before it skips time all the same.
+    private static let restNanoseconds: UInt64 = 500_000_000
+    /// Less idle time than this is not skipped: members tell each other of a clock's step at once only if it is large.
+    private static let leastSkipMicroseconds: UInt64 = 120_000
+
+    let journal: Journal
+    let agreement: Agreement
+    let members: Members
+    let callers: Callers
+    let wording: Wording
+    private let queue: EventQueue
+    private let faults: FaultSchedule
+    var random: CoreRandom
+
+    /// Founds the cluster, and returns when it takes commands.
+    init(_ blueprint: Blueprint, quorums: Quorums, faults: SimulatedFaults, seed: UInt64) throws {
+        random = CoreRandom(seed: seed)
+        wording = blueprint.wording
+        journal = Journal(seed: seed)
+        queue = journal.queue
+        agreement = Agreement(journal: journal, wording: wording)
+        members = Members(blueprint, quorums: quorums, journal: journal, agreement: agreement, random: &random)
+        callers = Callers(members, queue: queue, random: random.fork())
+        self.faults = FaultSchedule(faults, members: members, journal: journal, random: random.fork())
+        for id in members.all { members.start(id) }
+        try wait(for: "the cluster is not founded") { members.all.allSatisfy { members[$0]?.isUpToDate == true } }
+        journal.begin()
+    }
+    var cluster: ClusterID { ClusterID(high: journal.referee.seed, low: 0x5349_4D55) }
+
+    // MARK: Time
+
+    /// Returns whether `isDone` came true before the time, in nanoseconds, was over.
+    @discardableResult private func run(atMost nanoseconds: UInt64, until isDone: () -> Bool) throws -> Bool {
+        let end = queue.now + nanoseconds
+        var hasNews = true
+        while !journal.hasFailed {
+            if hasNews, isDone() { return true }
+            guard queue.now < end else { return false }
+            if queue.next > end { queue.schedule(WorldEvent(.nothing, at: end)) }
+            guard let event = queue.pop() else { return false }
+            hasNews = false
+            switch event.kind {
+            case .nothing: break
+            case .fault: faults.take(event)
+            case .phase: callers.ringAlarm()
+            default:
+                members.take(event) { id in
+                    callers.serve(at: id)
+                    faults.note(batches: agreement.batches)
+                    hasNews = true
+                }
+            }
+        }
+        try journal.check()
+        return false
+    }
+
+    /// - Parameter failure: what to say if `isDone` does not come true in time.
+    func wait(for failure: @autoclosure () -> String, until isDone: () -> Bool) throws {
+        if try run(atMost: Self.boundSeconds * 1_000_000_000, until: isDone) { return }
+        let trouble = members.trouble
+        let why =
+            trouble.isEmpty
+            ? "all members run and reach each other"
+            : trouble.joined(separator: ", ") + "; restart a member, or call heal()"
+        throw journal.failure("after \(Self.boundSeconds) s of virtual time, \(failure()) (\(why))")
+    }
+
+    func outcome(of request: Request) throws -> (reply: [UInt8], position: OrderPosition) {
+        try wait(for: "\(name(request)) has no outcome" + (request.trouble.map { ": \($0.message)" } ?? "")) {
+            request.outcome != nil
+        }
+        guard let outcome = request.outcome else { preconditionFailure("a wait has ended without an outcome") }
+        return try outcome.get()
+    }
+    private func name(_ request: Request) -> String {
+        switch request.kind {
+        case .command(let bytes, _): "the command \(wording.command(bytes))"
+        case .query: "a query"
+        case .control(.open): "the opening of a session"
+        case .control: "the closing of a session"
+        }
+    }
+
+    /// An idle cluster only sends heartbeats. So the wall clocks jump to just before the next timer, and nothing else does.
+    func advance(microseconds: UInt64) throws {
+        let end = journal.wallClock + microseconds
+        journal.note("\(Duration.microseconds(microseconds)) begin to pass")
+        var isStalled = false
+        while journal.wallClock < end {
+            if !isStalled {
+                let time = min(Self.restNanoseconds / 1_000, end - journal.wallClock) * 1_000
+                isStalled = try !run(atMost: time) { isAtRest(at: journal.wallClock) }
+            }
+            let (now, next) = (journal.wallClock, isStalled ? end : min(end, nextTimer))
+            if next > now + Self.leastSkipMicroseconds {
+                journal.skippedMicroseconds += next - now - 1
+                for id in members.all { members.wake(id) }
+            }
+            try run(atMost: (next - min(next, journal.wallClock)) * 1_000) { false }
+        }
+        if !isStalled { try run(atMost: Self.restNanoseconds) { isAtRest(at: end) } }
+    }
+    private var nextTimer: UInt64 { members.sequencer.flatMap { members[$0] }?.host.nextTimer ?? .max }
+    /// Whether no request waits, all timers up to this time have fired, and the sequencer's stamps have reached it.
+    private func isAtRest(at time: UInt64) -> Bool {
+        guard callers.isIdle, let sequencer = members.sequencer, let running = members[sequencer] else { return false }
+        return running.settledSlot ?? 0 >= agreement.highestSlot && running.host.nextTimer > time
+            && running.agreedTime ?? 0 >= time - min(time, 1_000)
+    }
+
+    // MARK: The end
+
+    /// Ends all faults, and waits until all members have executed everything.
+    func settle() throws {
+        journal.note("all faults end")
+        faults.stop()
+        heal()
+        try wait(for: "the members have not executed the same commands") {
+            guard callers.isIdle, members.sequencer != nil, let slot = members[0]?.settledSlot else { return false }
+            return slot >= agreement.highestSlot && members.all.allSatisfy { members[$0]?.settledSlot == slot }
+        }
+        let states = members.all.compactMap { members[$0]?.host.state }
+        agreement.compare(finalDigests: states.map(\.digest))
+        for (id, state) in states.enumerated() { agreement.checkInvariants(of: id, state: state, "at the end") }
+        try journal.check()
+    }
+    /// Undoes the faults that the test has caused.
+    func heal() {
+        members.isolated = MemberSet()
+        for id in members.killed { members.restart(id.index) }
+    }
+}
