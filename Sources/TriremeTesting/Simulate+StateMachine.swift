@@ -11,7 +11,7 @@ import Trireme
 ///   - seeds: the environment variable `TRIREME_SEED` takes their place, as `7` or as `1-1000`.
 ///   - seed: runs only this one.
 ///   - faults: what strikes in the background.
-///   - body: the test. It is repeatable as long as its chances come from ``SimulatedCluster/random``.
+///   - body: the test. It is repeatable as long as its random numbers come from ``SimulatedCluster/random``.
 /// - Throws: a ``SimulationFailure`` for the first seed that fails, also where `body` throws.
 public func simulate<Machine: StateMachine & ~Copyable>(
     _ make: @escaping () -> Machine, members: Int = 3, seeds: ClosedRange<UInt64> = 1...20, seed: UInt64? = nil,

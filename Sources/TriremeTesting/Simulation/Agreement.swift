@@ -21,7 +21,7 @@ final class Agreement {
     private static let advice =
         "The state machine is not deterministic, or its snapshot leaves something out: checkDeterminism tells which."
 
-    private let journal: Journal
+    private let log: RunLog
     private let wording: Wording
     private var executions: [Name: Execution] = [:]
     var invariants: [Invariant] = []
@@ -30,18 +30,18 @@ final class Agreement {
     private(set) var highestSlot: UInt64 = 0
     var batches: Int { executions.count }
 
-    init(journal: Journal, wording: Wording) {
-        self.journal = journal
+    init(log: RunLog, wording: Wording) {
+        self.log = log
         self.wording = wording
     }
 
     /// A member has executed a batch.
     func note(_ effects: Effects, of batch: BatchDescriptor, slot: UInt64, by member: Int, state: [AnyStateMachine]) {
-        guard !journal.hasFailed else { return }
+        guard !log.hasFailed else { return }
         let name = Name(lane: batch.lane, generation: batch.generation, sequence: batch.sequence)
         let own = Execution(member: member, effects: effects, digest: state.digest)
         if let first = executions[name] {
-            if let difference = difference(first, own, slot: slot) { journal.fail("\(difference). \(Self.advice)") }
+            if let difference = difference(first, own, slot: slot) { log.fail("\(difference). \(Self.advice)") }
         } else {
             executions[name] = own
             events += effects.events.map(\.bytes)
@@ -54,14 +54,22 @@ final class Agreement {
         for invariant in invariants {
             var detail = ""
             do { if try invariant.holds(state) { continue } } catch { detail = ": \(error)" }
-            return journal.fail("the invariant \"\(invariant.name)\" is broken at member \(member) \(when())\(detail)")
+            return log.fail("the invariant \"\(invariant.name)\" is broken at member \(member) \(when())\(detail)")
         }
     }
 
     /// All members have executed the same slots.
-    func compare(finalDigests digests: [UInt64]) {
-        guard digests.contains(where: { $0 != digests[0] }) else { return }
-        journal.fail("the members have the digests \(digests) after the same commands. \(Self.advice)")
+    func checkEnd(_ hosts: [CheckedHost]) {
+        let digests = hosts.map(\.state.digest)
+        if digests.contains(where: { $0 != digests[0] }) {
+            log.fail("the members have the digests \(digests) after the same commands. \(Self.advice)")
+        }
+        for (member, host) in hosts.enumerated() {
+            checkInvariants(of: member, state: host.state, "at the end")
+            guard let feed = host.feed, feed != events else { continue }
+            let same = zip(feed, events).prefix { $0 == $1 }.count
+            log.fail("the feed of member \(member) differs from what was emitted, from event \(same) on: report this")
+        }
     }
 
     private func difference(_ first: Execution, _ other: Execution, slot: UInt64) -> String? {

@@ -14,14 +14,14 @@ final class CheckedHost: Application {
     private let recorder = Recorder()
     private let host: StateMachineHost
 
-    init(_ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, journal: Journal) {
+    init(_ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, log: RunLog) {
         self.member = member
         self.agreement = agreement
         state = blueprint.make()
         var settings = ExecutionSettings(ExecutionChoice(.fused, partitions: state.count, processors: 1))
         // There is no other thread.
-        nonisolated(unsafe) let journal = journal
-        settings.replies = ReplyRules(isStrict: true) { journal.fail($0.text) }
+        nonisolated(unsafe) let log = log
+        settings.replies = ReplyRules(isStrict: true) { log.fail($0.text) }
         host = StateMachineHost(blueprint.observe(state, recorder), sink: sink, execution: settings)
     }
 
@@ -46,6 +46,19 @@ final class CheckedHost: Application {
         if isLast { agreement.checkInvariants(of: member, state: state, "after it has restored a snapshot") }
     }
 
+    /// What a consumer of this member's events would get; `nil` where the oldest ones are gone.
+    var feed: [[UInt8]]? {
+        let reader = host.feedBoard.reader(of: .events, after: .start)
+        var events: [[UInt8]] = []
+        while true {
+            switch reader.next() {
+            case .entry(_, let value): events.append(Array(value))
+            case .atEnd: return events
+            case .trimmed, .keepsNothing: return nil
+            }
+        }
+    }
+
     // The host's `beginDigest` measures real time, which would change the run. The protocol's default does not.
     var stateDigest: UInt64 { host.stateDigest }
     var nextTimer: UInt64 { host.nextTimer }
@@ -56,5 +69,8 @@ final class CheckedHost: Application {
     func beginSnapshot() throws { try host.beginSnapshot() }
     func endSnapshot() { host.endSnapshot() }
     var snapshotBacklogBytes: Int { host.snapshotBacklogBytes }
+    var snapshotGrowthBytes: Int { host.snapshotGrowthBytes }
     func beginRestore() throws { try host.beginRestore() }
+    func beginRestore(slot: UInt64) throws { try host.beginRestore(slot: slot) }
+    func executionTurnEnded() { host.executionTurnEnded() }
 }

@@ -31,7 +31,7 @@ final class FaultSchedule {
     }
 
     private let members: Members
-    private let journal: Journal
+    private let log: RunLog
     private var random: CoreRandom
     /// All but snapshots, which have a schedule of their own.
     private let kinds: [SimulatedFaults]
@@ -43,9 +43,9 @@ final class FaultSchedule {
     private var planned: [Repair?] = []
     private var isStopped = false
 
-    init(_ faults: SimulatedFaults, members: Members, journal: Journal, random: CoreRandom) {
+    init(_ faults: SimulatedFaults, members: Members, log: RunLog, random: CoreRandom) {
         self.members = members
-        self.journal = journal
+        self.log = log
         self.random = random
         kinds = [.crash, .crash, .loss, .partition, .pause].filter { faults.contains($0) }
         if !kinds.isEmpty { strikeAfter = self.random.between(1, 6) }
@@ -74,11 +74,11 @@ final class FaultSchedule {
         case .start(let id): members.start(id)
         case .links:
             members.links = LinkConditions()
-            journal.note("the network loses nothing any more")
+            log.note("the network loses nothing any more")
         case .partition:
             guard !members.side.isEmpty else { return }
             members.side = MemberSet()
-            journal.note("the partition ends")
+            log.note("the partition ends")
         }
     }
 
@@ -100,7 +100,7 @@ final class FaultSchedule {
         switch random.pick(kinds) {
         case .crash:
             for id in random.below(8) == 0 ? Array(members.all) : [victim] where members[id] != nil {
-                journal.note("member \(id) crashes")
+                log.note("member \(id) crashes")
                 members.crash(id)
                 plan(.start(id), after: duration + random.below(1_000_000))
             }
@@ -110,21 +110,21 @@ final class FaultSchedule {
             links.duplicatePerMillion = UInt32(random.below(200_000))
             (links.spikePerMillion, links.spikeNanoseconds) = (UInt32(random.below(200_000)), 5_000_000)
             members.links = links
-            journal.note("the network loses \(links.lossPerMillion / 10_000) % of the datagrams")
+            log.note("the network loses \(links.lossPerMillion / 10_000) % of the datagrams")
             plan(.links, after: duration)
         case .partition where members.all.count > 1:
             let side = members.all.filter { $0 == victim || members.all.count > 3 && random.below(4) == 0 }
             members.side = MemberSet(side)
-            journal.note("a partition cuts off member \(side.map(String.init).joined(separator: " and "))")
+            log.note("a partition cuts off member \(side.map(String.init).joined(separator: " and "))")
             plan(.partition, after: duration)
         case .pause where members[victim] != nil:
-            members.pause(victim, until: journal.queue.now + duration)
-            journal.note("member \(victim) pauses for \(duration / 1_000) µs")
+            members.pause(victim, until: log.queue.now + duration)
+            log.note("member \(victim) pauses for \(duration / 1_000) µs")
         default: break
         }
     }
     private func plan(_ repair: Repair?, after delay: UInt64) {
-        journal.queue.schedule(WorldEvent(.fault, at: journal.queue.now + delay, index: UInt32(planned.count)))
+        log.queue.schedule(WorldEvent(.fault, at: log.queue.now + delay, index: UInt32(planned.count)))
         planned.append(repair)
     }
 }

@@ -24,7 +24,7 @@ final class Members {
 
     private let blueprint: Blueprint
     private let scenario: Scenario
-    private let journal: Journal
+    private let log: RunLog
     private let queue: EventQueue
     private let agreement: Agreement
     private let wire: TriremeSimulator.Wire
@@ -41,12 +41,12 @@ final class Members {
         set { wire.conditions = newValue }
     }
 
-    init(_ blueprint: Blueprint, quorums: Quorums, journal: Journal, agreement: Agreement, random: inout CoreRandom) {
+    init(_ blueprint: Blueprint, quorums: Quorums, log: RunLog, agreement: Agreement, random: inout CoreRandom) {
         self.blueprint = blueprint
-        self.journal = journal
+        self.log = log
         self.agreement = agreement
-        queue = journal.queue
-        var scenario = Scenario(seed: journal.referee.seed, quorums: quorums)
+        queue = log.queue
+        var scenario = Scenario(seed: log.referee.seed, quorums: quorums)
         // Small, so that a start is quick, and that members soon need each other's snapshots.
         scenario.batchBytes = Self.batchBytes
         (scenario.segments, scenario.segmentBytes) = (8, 131_072 * (1 + quorums.members / 6))
@@ -54,12 +54,12 @@ final class Members {
         self.scenario = scenario
         wire = TriremeSimulator.Wire(
             queue: queue, members: quorums.members, batchBytes: scenario.batchBytes, random: random.fork(),
-            referee: journal.referee)
+            referee: log.referee)
         wire.isWatched = false
         members = (0..<quorums.members).map {
             Member(
                 image: DiskImage(
-                    replica: ReplicaID($0), queue: journal.queue, random: random.fork(), referee: journal.referee,
+                    replica: ReplicaID($0), queue: log.queue, random: random.fork(), referee: log.referee,
                     segments: scenario.segments, segmentBytes: scenario.segmentBytes))
         }
         self.random = random.fork()
@@ -94,14 +94,14 @@ final class Members {
         let endpoint = Endpoint(wire: wire, replica: ReplicaID(id), incarnation: member.starts)
         do {
             let running = try Incarnation(scenario, image: member.image, endpoint: endpoint, seed: random.next()) {
-                CheckedHost(blueprint, member: id, sink: $0, agreement: agreement, journal: journal)
+                CheckedHost(blueprint, member: id, sink: $0, agreement: agreement, log: log)
             }
             member.running = running
             let slot = running.snapshotSlot
-            journal.note("member \(id) starts" + (slot > 0 ? " from its snapshot of slot \(slot)" : ""))
+            log.note("member \(id) starts" + (slot > 0 ? " from its snapshot of slot \(slot)" : ""))
             wake(id)
         } catch {
-            journal.fail("member \(id) does not start: \(error)")
+            log.fail("member \(id) does not start: \(error)")
         }
     }
     /// Writes in flight may be lost or torn.
@@ -163,7 +163,7 @@ final class Members {
             guard member.ticket == event.index, let running = member.running else { return }
             member.wakeAt = .max
             guard member.pausedUntil <= queue.now else { return wake(id) }
-            let due = running.turn(now: Self.uptimeNanoseconds + queue.now, wallClock: journal.wallClock)
+            let due = running.turn(now: Self.uptimeNanoseconds + queue.now, wallClock: log.wallClock)
             observe(id, running)
             afterTurn(id)
             // A member that wants to run at once still leaves time to the others.
@@ -173,10 +173,10 @@ final class Members {
     }
     private func observe(_ id: Int, _ running: Incarnation) {
         let member = members[id]
-        if let failure = running.failure { journal.fail("member \(id) fails: \(failure)") }
-        if running.isSequencer, !member.wasSequencer { journal.note("member \(id) becomes the sequencer") }
+        if let failure = running.failure { log.fail("member \(id) fails: \(failure)") }
+        if running.isSequencer, !member.wasSequencer { log.note("member \(id) becomes the sequencer") }
         if running.installedSnapshots != member.installedSnapshots {
-            journal.note("member \(id) installs another member's snapshot of slot \(running.snapshotSlot)")
+            log.note("member \(id) installs another member's snapshot of slot \(running.snapshotSlot)")
         }
         (member.wasSequencer, member.installedSnapshots) = (running.isSequencer, running.installedSnapshots)
     }

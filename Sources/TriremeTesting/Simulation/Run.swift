@@ -12,7 +12,7 @@ final class Run {
     /// Less idle time than this is not skipped: members tell each other of a clock's step at once only if it is large.
     private static let leastSkipMicroseconds: UInt64 = 120_000
 
-    let journal: Journal
+    let log: RunLog
     let agreement: Agreement
     let members: Members
     let callers: Callers
@@ -25,17 +25,17 @@ final class Run {
     init(_ blueprint: Blueprint, quorums: Quorums, faults: SimulatedFaults, seed: UInt64) throws {
         random = CoreRandom(seed: seed)
         wording = blueprint.wording
-        journal = Journal(seed: seed)
-        queue = journal.queue
-        agreement = Agreement(journal: journal, wording: wording)
-        members = Members(blueprint, quorums: quorums, journal: journal, agreement: agreement, random: &random)
+        log = RunLog(seed: seed)
+        queue = log.queue
+        agreement = Agreement(log: log, wording: wording)
+        members = Members(blueprint, quorums: quorums, log: log, agreement: agreement, random: &random)
         callers = Callers(members, queue: queue, random: random.fork())
-        self.faults = FaultSchedule(faults, members: members, journal: journal, random: random.fork())
+        self.faults = FaultSchedule(faults, members: members, log: log, random: random.fork())
         for id in members.all { members.start(id) }
         try wait(for: "the cluster is not founded") { members.all.allSatisfy { members[$0]?.isUpToDate == true } }
-        journal.begin()
+        log.begin()
     }
-    var cluster: ClusterID { ClusterID(high: journal.referee.seed, low: 0x5349_4D55) }
+    var cluster: ClusterID { ClusterID(high: log.referee.seed, low: 0x5349_4D55) }
 
     // MARK: Time
 
@@ -43,7 +43,7 @@ final class Run {
     @discardableResult private func run(atMost nanoseconds: UInt64, until isDone: () -> Bool) throws -> Bool {
         let end = queue.now + nanoseconds
         var hasNews = true
-        while !journal.hasFailed {
+        while !log.hasFailed {
             if hasNews, isDone() { return true }
             guard queue.now < end else { return false }
             if queue.next > end { queue.schedule(WorldEvent(.nothing, at: end)) }
@@ -61,7 +61,7 @@ final class Run {
                 }
             }
         }
-        try journal.check()
+        try log.check()
         return false
     }
 
@@ -73,7 +73,7 @@ final class Run {
             trouble.isEmpty
             ? "all members run and reach each other"
             : trouble.joined(separator: ", ") + "; restart a member, or call heal()"
-        throw journal.failure("after \(Self.boundSeconds) s of virtual time, \(failure()) (\(why))")
+        throw log.failure("after \(Self.boundSeconds) s of virtual time, \(failure()) (\(why))")
     }
 
     func outcome(of request: Request) throws -> (reply: [UInt8], position: OrderPosition) {
@@ -94,20 +94,20 @@ final class Run {
 
     /// An idle cluster only sends heartbeats. So the wall clocks jump to just before the next timer, and nothing else does.
     func advance(microseconds: UInt64) throws {
-        let end = journal.wallClock + microseconds
-        journal.note("\(Duration.microseconds(microseconds)) begin to pass")
+        let end = log.wallClock + microseconds
+        log.note("\(Duration.microseconds(microseconds)) begin to pass")
         var isStalled = false
-        while journal.wallClock < end {
+        while log.wallClock < end {
             if !isStalled {
-                let time = min(Self.restNanoseconds / 1_000, end - journal.wallClock) * 1_000
-                isStalled = try !run(atMost: time) { isAtRest(at: journal.wallClock) }
+                let time = min(Self.restNanoseconds / 1_000, end - log.wallClock) * 1_000
+                isStalled = try !run(atMost: time) { isAtRest(at: log.wallClock) }
             }
-            let (now, next) = (journal.wallClock, isStalled ? end : min(end, nextTimer))
+            let (now, next) = (log.wallClock, isStalled ? end : min(end, nextTimer))
             if next > now + Self.leastSkipMicroseconds {
-                journal.skippedMicroseconds += next - now - 1
+                log.skippedMicroseconds += next - now - 1
                 for id in members.all { members.wake(id) }
             }
-            try run(atMost: (next - min(next, journal.wallClock)) * 1_000) { false }
+            try run(atMost: (next - min(next, log.wallClock)) * 1_000) { false }
         }
         if !isStalled { try run(atMost: Self.restNanoseconds) { isAtRest(at: end) } }
     }
@@ -123,17 +123,15 @@ final class Run {
 
     /// Ends all faults, and waits until all members have executed everything.
     func settle() throws {
-        journal.note("all faults end")
+        log.note("all faults end")
         faults.stop()
         heal()
         try wait(for: "the members have not executed the same commands") {
             guard callers.isIdle, members.sequencer != nil, let slot = members[0]?.settledSlot else { return false }
             return slot >= agreement.highestSlot && members.all.allSatisfy { members[$0]?.settledSlot == slot }
         }
-        let states = members.all.compactMap { members[$0]?.host.state }
-        agreement.compare(finalDigests: states.map(\.digest))
-        for (id, state) in states.enumerated() { agreement.checkInvariants(of: id, state: state, "at the end") }
-        try journal.check()
+        agreement.checkEnd(members.all.compactMap { members[$0]?.host })
+        try log.check()
     }
     /// Undoes the faults that the test has caused.
     func heal() {

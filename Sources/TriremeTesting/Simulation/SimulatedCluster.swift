@@ -26,13 +26,13 @@ public final class SimulatedCluster<State: ~Copyable> {
     }
 
     /// The seed of this run.
-    public var seed: UInt64 { run.journal.referee.seed }
+    public var seed: UInt64 { run.log.referee.seed }
     /// The numbers of the members.
     public var members: Range<Int> { run.members.all }
     /// The virtual time in microseconds since 1970. A command that is submitted now gets about this timestamp.
-    public var now: UInt64 { run.journal.wallClock }
+    public var now: UInt64 { run.log.wallClock }
     /// The faults and the elections so far, each with its virtual time.
-    public var history: [String] { run.journal.lines }
+    public var history: [String] { run.log.lines }
 
     // MARK: Sessions
 
@@ -83,7 +83,7 @@ public final class SimulatedCluster<State: ~Copyable> {
     /// - Returns: its number.
     @discardableResult public func kill(_ member: SimulatedMember) throws -> Int {
         let id = try find(member)
-        run.journal.note("the test kills member \(id)")
+        run.log.note("the test kills member \(id)")
         run.members.kill(id)
         return id
     }
@@ -91,10 +91,10 @@ public final class SimulatedCluster<State: ~Copyable> {
     /// Starts a member from its disk, with a new instance of your state machine. One that runs crashes first.
     public func restart(_ member: SimulatedMember) throws {
         let id = try find(member)
-        run.journal.note("the test restarts member \(id)")
+        run.log.note("the test restarts member \(id)")
         run.members.crash(id)
         run.members.restart(id)
-        try run.journal.check()
+        try run.log.check()
     }
 
     /// Cuts a member off from the others until ``heal()``. Clients avoid it, unless a query names it.
@@ -102,16 +102,16 @@ public final class SimulatedCluster<State: ~Copyable> {
     /// - Returns: its number.
     @discardableResult public func isolate(_ member: SimulatedMember) throws -> Int {
         let id = try find(member)
-        run.journal.note("the test isolates member \(id)")
+        run.log.note("the test isolates member \(id)")
         run.members.isolated.insert(ReplicaID(id))
         return id
     }
 
     /// Restarts the members that you have killed, and connects those that you have isolated. Background faults go on.
     public func heal() throws {
-        run.journal.note("the test heals the cluster")
+        run.log.note("the test heals the cluster")
         run.heal()
-        try run.journal.check()
+        try run.log.check()
     }
 
     /// Has members write a snapshot of everything that was executed so far, and waits until it is durable.
@@ -121,7 +121,7 @@ public final class SimulatedCluster<State: ~Copyable> {
         let (members, slot) = (run.members, run.agreement.highestSlot)
         let absent = MemberSet(bits: members.killed.bits | members.isolated.bits)
         let ids = try member.map { [try find($0)] } ?? members.all.filter { !absent.contains(ReplicaID($0)) }
-        run.journal.note("the test asks for a snapshot")
+        run.log.note("the test asks for a snapshot")
         for id in ids {
             // A background crash makes a member forget the request.
             weak var asked: Incarnation?

@@ -29,7 +29,7 @@ public struct SimulatedSession<State: ~Copyable> {
     func send<Reply>(
         bytes: [UInt8], deadline: Duration?, decode: @escaping ([UInt8]) throws -> Reply
     ) -> SimulatedCommand<Reply> {
-        let request = Request(.command(bytes, deadline: deadline.map { run.journal.wallClock + $0.microseconds } ?? 0))
+        let request = Request(.command(bytes, deadline: deadline.map { run.log.wallClock + $0.microseconds } ?? 0))
         run.callers.add(request, to: caller)
         return SimulatedCommand(run: run, request: request, decode: decode)
     }

@@ -48,8 +48,8 @@ struct Simulation {
             } catch let failure as SimulationFailure {
                 throw failure
             } catch {
-                try run.journal.check()
-                throw run.journal.failure("\(error)", cause: error)
+                try run.log.check()
+                throw run.log.failure("\(error)", cause: error)
             }
             try run.settle()
         }

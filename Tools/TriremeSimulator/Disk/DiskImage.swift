@@ -7,7 +7,14 @@ import TriremeStorage
 struct FileContent {
     var bytes: [UInt8] = []
     mutating func grow(to size: Int) {
-        if size > bytes.count { bytes.append(contentsOf: repeatElement(0, count: size - bytes.count)) }
+        let count = size - bytes.count
+        guard count > 0 else { return }
+        // The generic ways to repeat a byte take 300 ns for each in a debug build.
+        let zeros = [UInt8](unsafeUninitializedCapacity: count) { memory, initialized in
+            memset(memory.baseAddress!, 0, count)
+            initialized = count
+        }
+        if bytes.isEmpty { bytes = zeros } else { bytes += zeros }
     }
 }
 

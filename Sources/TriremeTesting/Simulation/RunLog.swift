@@ -2,7 +2,7 @@
 import Glibc
 import TriremeSimulator
 
-final class Journal {
+final class RunLog {
     let queue = EventQueue()
     let referee: Referee
     private let isPrinting = getenv(SimulationFailure.traceVariable) != nil
