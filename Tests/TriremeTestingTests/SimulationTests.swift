@@ -161,14 +161,27 @@ struct SimulationTests {
         }
     }
 
-    @Test func aLateCommandExpires() throws {
-        try simulate({ Tally() }, seed: 1, faults: []) { cluster in
+    @Test(arguments: [true, false]) func aLateCommandExpires(isolates: Bool) throws {
+        try simulate({ Tally() }, seeds: 1...4, faults: []) { cluster in
             let session = try cluster.openSession()
-            for member in cluster.members { try cluster.kill(.member(member)) }
+            for member in [SimulatedMember.member(0), .member(1)] {
+                _ = try isolates ? cluster.isolate(member) : cluster.kill(member)
+            }
             let sent = session.send(Tally.add(1, to: 1), deadline: .seconds(5))
             try cluster.advance(by: .seconds(60))
             try cluster.heal()
             #expect(#expect(throws: TriremeError.self) { try sent.reply() }?.code == .expired)
+        }
+    }
+
+    @Test func commandsHaveTheClustersTimeAfterAJump() throws {
+        try simulate({ Tally() }, seeds: 1...10) { cluster in
+            for round in 1...6 {
+                let due = number(try cluster.submit(Tally.command(.timer, 1_000_000)))
+                let before = cluster.now
+                try cluster.advance(by: .seconds(2))
+                try #require(due > before && cluster.events.count == round)
+            }
         }
     }
 

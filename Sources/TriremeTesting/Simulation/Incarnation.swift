@@ -62,6 +62,17 @@ final class Incarnation {
     func turn(now: UInt64, wallClock: UInt64) -> UInt64 { engine.turn(now: now, wallClock: wallClock) }
     /// What the reactor asks before it sleeps.
     var hasWork: Bool { gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove || engine.hasNewReads }
+    /// Takes a reading of another member's clock, as if that had come over the network at its last turn.
+    func learnClock(of member: ReplicaID, generation: Generation, now: UInt64, wallClock: UInt64) {
+        guard engine.core.now > 0 else { return }
+        let reading = ClockReading(
+            start: generation, takenAt: now, wallClock: wallClock - (now - engine.core.now) / 1_000)
+        withUnsafeTemporaryAllocation(byteCount: Limits.controlBodyBytes, alignment: 16) { memory in
+            var writer = WireWriter(memory)
+            reading.encode(into: &writer)
+            engine.step(.message(.clock, from: member, body: writer.bytes))
+        }
+    }
     func askForSnapshot() {
         snapshotRequests += 1
         engine.askForSnapshot(request: snapshotRequests)
@@ -77,6 +88,5 @@ final class Incarnation {
     var settledSlot: UInt64? { engine.restoredSlot == engine.core.learner.commitIndex ? engine.restoredSlot : nil }
     var snapshotSlot: UInt64 { engine.core.snapshot.slot }
     var installedSnapshots: UInt64 { engine.counters.snapshotsInstalled }
-    /// What it would stamp on a cut now.
-    var agreedTime: UInt64? { engine.core.clock.time }
+    var generation: Generation { engine.settings.generation }
 }

@@ -8,6 +8,8 @@ final class Members {
         let image: DiskImage
         var running: Incarnation?
         var starts = 0
+        /// Of its last start.
+        var generation = Generation.zero
         /// Only the turn with the latest ticket counts.
         var ticket: UInt32 = 0
         var wakeAt = UInt64.max
@@ -96,7 +98,7 @@ final class Members {
             let running = try Incarnation(scenario, image: member.image, endpoint: endpoint, seed: random.next()) {
                 CheckedHost(blueprint, member: id, sink: $0, agreement: agreement, log: log)
             }
-            member.running = running
+            (member.running, member.generation) = (running, running.generation)
             let slot = running.snapshotSlot
             log.note("member \(id) starts" + (slot > 0 ? " from its snapshot of slot \(slot)" : ""))
             wake(id)
@@ -137,6 +139,19 @@ final class Members {
     }
 
     // MARK: Turns
+
+    /// All wall clocks jump. Each member learns that of all others at once, as it would still know their time had the time really passed.
+    func skip(microseconds: UInt64) {
+        log.skippedMicroseconds += microseconds
+        for id in all {
+            for other in all where other != id {
+                self[id]?.learnClock(
+                    of: ReplicaID(other), generation: members[other].generation,
+                    now: Self.uptimeNanoseconds + queue.now, wallClock: log.wallClock)
+            }
+            wake(id)
+        }
+    }
 
     /// A reactor takes what has arrived a little later, so that one turn may find several things.
     func wake(_ id: Int) { wake(id, at: queue.now + 500 + random.below(8_000)) }

@@ -8,9 +8,9 @@ final class Run {
     /// No background fault lasts nearly so long.
     private static let boundSeconds: UInt64 = 10
     /// How long ``advance(microseconds:)`` waits for work in flight before it skips time all the same.
-    private static let restNanoseconds: UInt64 = 500_000_000
-    /// Less idle time than this is not skipped: members tell each other of a clock's step at once only if it is large.
-    private static let leastSkipMicroseconds: UInt64 = 120_000
+    private static let restMicroseconds: UInt64 = 500_000
+    /// A jump over less idle time saves nothing.
+    private static let leastSkipMicroseconds: UInt64 = 5_000
 
     let log: RunLog
     let agreement: Agreement
@@ -92,32 +92,32 @@ final class Run {
         }
     }
 
-    /// An idle cluster only sends heartbeats. So the wall clocks jump to just before the next timer, and nothing else does.
+    /// An idle cluster only sends heartbeats. So once it is at rest, the wall clocks jump to the next timer.
     func advance(microseconds: UInt64) throws {
         let end = log.wallClock + microseconds
         log.note("\(Duration.microseconds(microseconds)) begin to pass")
         var isStalled = false
         while log.wallClock < end {
             if !isStalled {
-                let time = min(Self.restNanoseconds / 1_000, end - log.wallClock) * 1_000
-                isStalled = try !run(atMost: time) { isAtRest(at: log.wallClock) }
+                let (batches, time) = (agreement.batches, min(Self.restMicroseconds, end - log.wallClock))
+                try run(atMost: time * 1_000) { isAtRest }
+                isStalled = hasWork && agreement.batches == batches && log.wallClock < end
             }
-            let (now, next) = (log.wallClock, isStalled ? end : min(end, nextTimer))
-            if next > now + Self.leastSkipMicroseconds {
-                log.skippedMicroseconds += next - now - 1
-                for id in members.all { members.wake(id) }
+            let (now, next) = (log.wallClock, isStalled ? end : min(end, nextTimer ?? 0))
+            if next > now + Self.leastSkipMicroseconds, isStalled || !hasWork {
+                members.skip(microseconds: next - now)
+            } else if next > now {
+                try run(atMost: min(next - now, Self.leastSkipMicroseconds) * 1_000) { false }
             }
-            try run(atMost: (next - min(next, log.wallClock)) * 1_000) { false }
         }
-        if !isStalled { try run(atMost: Self.restNanoseconds) { isAtRest(at: end) } }
+        if !isStalled { try run(atMost: Self.restMicroseconds * 1_000) { nextTimer ?? 0 > end } }
     }
-    private var nextTimer: UInt64 { members.sequencer.flatMap { members[$0] }?.host.nextTimer ?? .max }
-    /// Whether no request waits, all timers up to this time have fired, and the sequencer's stamps have reached it.
-    private func isAtRest(at time: UInt64) -> Bool {
-        guard callers.isIdle, let sequencer = members.sequencer, let running = members[sequencer] else { return false }
-        return running.settledSlot ?? 0 >= agreement.highestSlot && running.host.nextTimer > time
-            && running.agreedTime ?? 0 >= time - min(time, 1_000)
-    }
+    /// It is when a session may expire, too. `nil` while no member has executed everything.
+    private var nextTimer: UInt64? { members.all.first(where: isCurrent).flatMap { members[$0]?.host.nextTimer } }
+    /// Whether a member has executed everything that any member has.
+    private func isCurrent(_ member: Int) -> Bool { members[member]?.settledSlot ?? 0 >= agreement.highestSlot }
+    private var hasWork: Bool { !callers.isIdle || nextTimer ?? 0 <= log.wallClock }
+    private var isAtRest: Bool { !hasWork && members.sequencer != nil && members.reachable.allSatisfy(isCurrent) }
 
     // MARK: The end
 

@@ -69,6 +69,8 @@ public final class SimulatedCluster<State: ~Copyable> {
 
     /// Lets time pass. Timers fire at their times, and idle sessions expire.
     ///
+    /// It returns when the timers that are due have fired. Where that needs an election, a little more time has passed.
+    ///
     /// Cost: that of the timers which fire. The clocks jump over the idle time between them.
     public func advance(by duration: Duration) throws { try run.advance(microseconds: duration.microseconds) }
 
