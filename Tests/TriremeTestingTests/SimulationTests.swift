@@ -67,9 +67,9 @@ struct SimulationTests {
     @Test func partitionsKeepAnInvariantTogether() throws {
         try simulate({ _ in Tally() }, partitions: 3, seeds: 1...5) { cluster in
             try cluster.submit(Tally.add(1_000, to: 0))
-            _ = try cluster.members.map { try cluster.inspect(.member($0)) { $0.total } }
-            // A member that starts again executes its log again.
-            cluster.invariant("transfers keep the sum", of: { $0.total }) { [0, 1_000].contains($0.reduce(0, &+)) }
+            cluster.invariant("transfers keep the sum", of: { $0.total }) { $0.reduce(0, &+) == 1_000 }
+            // It passes through the states before the deposit again.
+            try cluster.restart(.any)
             for account: UInt64 in [2, 101, 1, 0, 101] { try cluster.send(Tally.add(account / 100, to: account)) }
             try cluster.settle()
             #expect(try cluster.inspect(partition: 1) { $0.balances } == [1: 2])
@@ -214,7 +214,8 @@ struct SimulationTests {
         (Tally.Mistake.wallClock, "members differ in the reply to the command [66 00"),
         (.isOwn, "members differ in the reply"), (.forgottenField, "members differ in the reply"),
         (.forgottenTimer, "members differ in the events of slot"), (.restoreAdds, "after it has restored the snapshot"),
-        (.snapshotThrows, "cannot write its snapshot"), (.skipsReply, "replies for"),
+        (.isOwnInDigest, "members differ in the digest"), (.snapshotThrows, "cannot write its snapshot"),
+        (.skipsReply, "replies for"),
     ])
     func findsAPlantedMistake(mistake: Tally.Mistake, reason: String) {
         let failure = #expect(throws: SimulationFailure.self) {
@@ -226,6 +227,20 @@ struct SimulationTests {
             }
         }
         #expect(failure?.reason.contains(reason) == true, "\(failure as Any)")
+    }
+
+    @Test(arguments: ["after the command", "after it has restored a snapshot", "at the end"])
+    func invariantsAreChecked(when: String) {
+        let failure = #expect(throws: SimulationFailure.self) {
+            try simulate({ _ in Tally() }, partitions: 2, seed: 1, faults: []) { cluster in
+                try cluster.submit(Tally.add(1, to: 1))
+                try cluster.snapshot()
+                cluster.invariant("planted") { $0.total == 0 }
+                if when.contains("command") { try cluster.submit(Tally.add(0, to: 0)) }
+                if when.contains("snapshot") { try cluster.restart(.any) }
+            }
+        }
+        #expect(failure?.reason.contains(when) == true, "\(failure as Any)")
     }
 
     @Test func anErrorOfTheBodyGetsItsSeed() {

@@ -6,7 +6,8 @@ import Trireme
 struct Tally: PartitionedStateMachine {
     enum Mistake: CaseIterable {
         case wallClock, wallClockInSeconds, dictionaryOrder, hashValue, forgottenField, forgottenTimer, restoreAdds
-        case perBatch, perBatchInDigest, stride, isOwn, isWanted, skipsReply, snapshotThrows, onlyInVersion2
+        case perBatch, perBatchInDigest, stride, isOwn, isOwnInDigest, isWanted, skipsReply, snapshotThrows,
+            onlyInVersion2
     }
     /// Commands with these accounts do something else than add.
     enum Special: UInt64 {
@@ -57,6 +58,7 @@ struct Tally: PartitionedStateMachine {
                 replies.write(bytes(batch.timestamp + amount))
             case .trigger:
                 if mistake == .isWanted, replies.isWanted { chain += 1 }
+                if mistake == .isOwnInDigest, batch.isOwn { chain += 1 }
                 if mistake == .perBatchInDigest { chain += UInt64(index) }
                 if mistake != .skipsReply { replies.write(bytes(trigger(batch, index: index))) }
             default:

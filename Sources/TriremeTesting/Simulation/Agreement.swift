@@ -5,6 +5,8 @@ import TriremeCore
 final class Agreement {
     struct Invariant {
         let name: String
+        /// The last slot that was executed before the test stated it. A member that starts again passes through earlier states.
+        let slot: UInt64
         /// Gets all partitions of one member.
         let holds: ([AnyStateMachine]) throws -> Bool
     }
@@ -47,11 +49,13 @@ final class Agreement {
             events += effects.events.map(\.bytes)
             highestSlot = slot
         }
-        checkInvariants(of: member, state: state, "after \(describe(effects, slot: slot))")
+        checkInvariants(of: member, state: state, wholeSlot: slot - 1, "after \(describe(effects, slot: slot))")
     }
 
-    func checkInvariants(of member: Int, state: [AnyStateMachine], _ when: @autoclosure () -> String) {
-        for invariant in invariants {
+    /// - Parameter wholeSlot: the last slot of which the state has every batch.
+    func checkInvariants(of member: Int, state: [AnyStateMachine], wholeSlot: UInt64, _ when: @autoclosure () -> String)
+    {
+        for invariant in invariants where invariant.slot <= wholeSlot {
             var detail = ""
             do { if try invariant.holds(state) { continue } } catch { detail = ": \(error)" }
             return log.fail("the invariant \"\(invariant.name)\" is broken at member \(member) \(when())\(detail)")
@@ -65,7 +69,7 @@ final class Agreement {
             log.fail("the members have the digests \(digests) after the same commands. \(Self.advice)")
         }
         for (member, host) in hosts.enumerated() {
-            checkInvariants(of: member, state: host.state, "at the end")
+            checkInvariants(of: member, state: host.state, wholeSlot: .max, "at the end")
             guard let feed = host.feed, feed != events else { continue }
             let same = zip(feed, events).prefix { $0 == $1 }.count
             log.fail("the feed of member \(member) differs from what was emitted, from event \(same) on: report this")

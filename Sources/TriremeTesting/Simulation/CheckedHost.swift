@@ -13,6 +13,7 @@ final class CheckedHost: Application {
     private let agreement: Agreement
     private let recorder = Recorder()
     private let host: StateMachineHost
+    private var restoredSlot: UInt64 = 0
 
     init(_ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, log: RunLog) {
         self.member = member
@@ -41,9 +42,14 @@ final class CheckedHost: Application {
             throw error
         }
     }
+    func beginRestore(slot: UInt64) throws {
+        restoredSlot = slot
+        try host.beginRestore(slot: slot)
+    }
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
         try host.restore(piece, isLast: isLast)
-        if isLast { agreement.checkInvariants(of: member, state: state, "after it has restored a snapshot") }
+        guard isLast else { return }
+        agreement.checkInvariants(of: member, state: state, wholeSlot: restoredSlot, "after it has restored a snapshot")
     }
 
     /// What a consumer of this member's events would get; `nil` where the oldest ones are gone.
@@ -71,6 +77,5 @@ final class CheckedHost: Application {
     var snapshotBacklogBytes: Int { host.snapshotBacklogBytes }
     var snapshotGrowthBytes: Int { host.snapshotGrowthBytes }
     func beginRestore() throws { try host.beginRestore() }
-    func beginRestore(slot: UInt64) throws { try host.beginRestore(slot: slot) }
     func executionTurnEnded() { host.executionTurnEnded() }
 }

@@ -65,21 +65,22 @@ final class Run {
         return false
     }
 
-    /// - Parameter failure: what to say if `isDone` does not come true in time.
-    func wait(for failure: @autoclosure () -> String, until isDone: () -> Bool) throws {
+    /// - Parameters:
+    ///   - failure: what to say if `isDone` does not come true in time.
+    ///   - request: the one that is awaited, if one is.
+    func wait(for failure: @autoclosure () -> String, request: Request? = nil, until isDone: () -> Bool) throws {
         if try run(atMost: Self.boundSeconds * 1_000_000_000, until: isDone) { return }
         let trouble = members.trouble
         let why =
             trouble.isEmpty
             ? "all members run and reach each other"
             : trouble.joined(separator: ", ") + "; restart a member, or call heal()"
-        throw log.failure("after \(Self.boundSeconds) s of virtual time, \(failure()) (\(why))")
+        let last = request?.trouble.map { ". The last attempt got \"\($0.message)\"" } ?? ""
+        throw log.failure("after \(Self.boundSeconds) s of virtual time, \(failure()): \(why)\(last)")
     }
 
     func outcome(of request: Request) throws -> (reply: [UInt8], position: OrderPosition) {
-        try wait(for: "\(name(request)) has no outcome" + (request.trouble.map { ": \($0.message)" } ?? "")) {
-            request.outcome != nil
-        }
+        try wait(for: "\(name(request)) has no outcome", request: request) { request.outcome != nil }
         guard let outcome = request.outcome else { preconditionFailure("a wait has ended without an outcome") }
         return try outcome.get()
     }

@@ -160,7 +160,7 @@ public final class SimulatedCluster<State: ~Copyable> {
 
     // MARK: The state
 
-    /// Demands something of the state from now on. Each member checks it for each partition: after each batch, after each restore, and at the end.
+    /// Demands something of the state after the commands so far, and of every later one. Each member checks it for each partition: after each batch, after each restore, and at the end.
     ///
     /// - Parameter holds: returns `false` or throws where it is broken. It must not use the cluster.
     public func invariant(_ name: String, _ holds: @escaping (borrowing State) throws -> Bool) {
@@ -178,7 +178,7 @@ public final class SimulatedCluster<State: ~Copyable> {
     ) {
         let reveal = reveal
         run.agreement.invariants.append(
-            Agreement.Invariant(name: name) { partitions in
+            Agreement.Invariant(name: name, slot: run.agreement.highestSlot) { partitions in
                 var values: [Value] = []
                 for partition in partitions { try reveal(partition) { values.append(try value($0)) } }
                 return try holds(values)

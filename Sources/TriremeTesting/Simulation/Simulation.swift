@@ -49,7 +49,9 @@ struct Simulation {
                 throw failure
             } catch {
                 try run.log.check()
-                throw run.log.failure("\(error)", cause: error)
+                // Swift Testing has reported that one already, and its description fills a page.
+                let isReported = "\(type(of: error))" == "ExpectationFailedError"
+                throw run.log.failure(isReported ? "a #require has failed" : "\(error)", cause: error)
             }
             try run.settle()
         }
