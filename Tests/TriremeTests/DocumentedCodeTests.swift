@@ -35,6 +35,15 @@ import Testing
         }
     }
 
+    @Test func theTestKitsPageShowsItsTests() throws {
+        let tests = try Self.text("Tests/TriremeTestingTests/ServiceKitTests.swift")
+        let source =
+            try Self.text("Tests/TriremeTestingTests/Bank.swift") + tests.replacingOccurrences(of: "\n    ", with: "\n")
+        for block in try Self.blocks("docs/TEST_KIT.md") {
+            #expect(source.contains(block), "no source has this:\n\(block)")
+        }
+    }
+
     @Test func theManualShowsTheExamplesStateMachine() throws {
         #expect(try Self.blocks("docs/EMBEDDING.md").contains(Self.text("Examples/Ledger/Sources/ledger/Ledger.swift")))
     }
