@@ -303,6 +303,7 @@ package final class StateMachineHost: Application {
     }
     /// Where the events and commands of the batches that have finished are read.
     package var feedBoard: FeedBoard { feeds.board }
+    package func tell(isRefusing: Bool) { feeds.tell(isRefusing: isRefusing) }
     package func executionTurnEnded() { feeds.turnEnded() }
     package func end() {
         crew?.end()

@@ -38,6 +38,8 @@ public protocol Application: AnyObject {
     func skipOwn(batches count: Int)
     /// A batch of this slot is lost, and execution passes over it on the operator's word.
     func skipLost(in slot: UInt64)
+    /// The replica begins or ceases to refuse its clients, since its state differs from the majority's. Consumers of the feeds hear so too.
+    func tell(isRefusing: Bool)
     /// A turn has ended: consumers of the feeds that have news are woken, once.
     func executionTurnEnded()
 
@@ -137,6 +139,7 @@ extension Application {
     public var snapshotGrowthBytes: Int { 0 }
     public func beginRestore(slot: UInt64) throws { try beginRestore() }
     public func skipLost(in slot: UInt64) {}
+    public func tell(isRefusing: Bool) {}
     public func executionTurnEnded() {}
     public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
     public var nextTimer: UInt64 { .max }

@@ -76,6 +76,7 @@ private struct Sum: StateMachine {
         #expect(found.reason?.contains("differs from the majority's") == true)
         #expect(await refusal { _ = try await add(1, at: replicas[2]) }.contains("differs from the majority's"))
         #expect(await refusal { try await replicas[2].backup(to: cluster.directory + "/b") }.contains("another member"))
+        #expect(await refusal { for try await _ in replicas[2].events(after: nil) {} }.contains("events may differ"))
         #expect(try await add(1, at: replicas[1]) == 6)
         try await replicas[2].resync()
         _ = try await status(of: replicas[2]) { $0.isReady }

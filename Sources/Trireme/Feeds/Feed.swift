@@ -8,8 +8,10 @@ import TriremeExecution
 /// ```
 ///
 /// The sequence ends when its task is cancelled. It throws `trimmed` where entries are gone, `wrongCluster` for a position that is not in
-/// this cluster's order, `invalidConfiguration` where the replica keeps no such entries, and `stopped` after the last entry of a replica that
-/// has ended. A feed keeps its replica running, as a client does. A slow consumer never delays a command.
+/// this cluster's order, `invalidConfiguration` where the replica keeps no such entries, `unavailable` while the replica refuses
+/// its clients because its state differs, and `stopped` after the last entry of a replica that has ended.
+///
+/// A feed keeps its replica running, as a client does. A slow consumer never delays a command.
 public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
     /// An event or a command, with its position.
     public typealias Element = FeedEntry<Value>
@@ -51,6 +53,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                 while !Task.isCancelled {
                     // Before the reader looks, so that it sees the last entries.
                     let hasEnded = hub.isClosed
+                    if hub.board.isRefusing { throw .divergedFeed }
                     switch reader.next() {
                     case .entry(let entry, let bytes):
                         if let element = try element(entry, bytes) { return element }
@@ -58,7 +61,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                         throw .trimmed(feed.kind, oldest: FeedPosition(oldest, in: hub.board.facts))
                     case .atEnd:
                         if hasEnded { throw .ended }
-                        await hub.wait(for: feed.kind, unless: { reader.hasNews })
+                        await hub.wait(for: feed.kind, unless: { reader.hasNews || hub.board.isRefusing })
                     case .keepsNothing:
                         // This replica may not have executed a hold yet.
                         if exchange(&hasCaughtUp, with: true) { throw .keepsNothing(feed.kind) }

@@ -19,6 +19,10 @@ extension TriremeError {
             "this replica keeps no \(kind), since \(setting(kind)) is 0 and no hold asks for them: raise it, or make a hold"
         )
     }
+    static let divergedFeed = TriremeError(
+        .unavailable,
+        "this replica's state differs from the majority's, so its events may differ too: read at another replica, and resync this one"
+    )
     static func foreign(_ position: FeedPosition, _ facts: FeedFacts) -> TriremeError {
         guard let era = facts.eras.first(where: { $0.cluster == position.cluster }) else {
             return TriremeError(

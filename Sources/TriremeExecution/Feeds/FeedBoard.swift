@@ -35,6 +35,7 @@ package final class FeedBoard: Sendable {
     private let known: Mutex<FeedFacts>
     /// A bit for each kind for which a consumer waits.
     private let awaited = Atomic<UInt8>(0)
+    private let refusing = Atomic(false)
 
     package init(cluster: ClusterID) { known = Mutex(FeedFacts(cluster: cluster)) }
     deinit { posted.load(ordering: .acquiring)?.release() }
@@ -54,6 +55,8 @@ package final class FeedBoard: Sendable {
             return known
         }
     }
+    /// The replica refuses its clients, since its state differs from the majority's.
+    package var isRefusing: Bool { refusing.load(ordering: .relaxed) }
     /// The place after which all entries are kept, and that of the newest one. `nil` while nothing is kept.
     package func bounds(of kind: FeedKind) -> (oldest: FeedPlace, newest: FeedPlace)? {
         guard let chunk = chunks(of: kind).pinOldest() else { return nil }
@@ -71,6 +74,7 @@ package final class FeedBoard: Sendable {
 
     // MARK: The reactor
 
+    func post(isRefusing: Bool) { refusing.store(isRefusing, ordering: .relaxed) }
     func post(_ facts: FeedFacts) {
         posted.exchange(.passRetained(Posted(facts)), ordering: .acquiringAndReleasing)?.release()
     }

@@ -90,7 +90,8 @@ struct FeedSectionReader {
     /// - Parameter isThere: whether the snapshot's cluster version has the section. If not, all entries through its slot are gone ◆.
     mutating func begin(_ feeds: Feeds, slot: UInt64, isThere: Bool) {
         (part, self.slot, gathered) = (isThere ? .header : .over, slot, [])
-        if !isThere { feeds.restart(eras: [], holds: [], eventsAfter: .end(of: slot), commandsAfter: .end(of: slot)) }
+        guard !isThere else { return }
+        feeds.restart(eras: [], holds: [], eventsAfter: FeedPlace.end(of: slot), commandsAfter: FeedPlace.end(of: slot))
     }
 
     /// Returns what the piece has after the section; `nil` while that is not whole.

@@ -149,6 +149,10 @@ final class Feeds {
         let forCommands = commands.takeNews() && board.takeRequest(for: .commands)
         if forEvents || forCommands { wake() }
     }
+    func tell(isRefusing: Bool) {
+        board.post(isRefusing: isRefusing)
+        for journal in [events, commands] { journal.publish() }
+    }
     /// Frees memory that consumers and snapshots have let go.
     func reclaim() {
         events.reclaim()

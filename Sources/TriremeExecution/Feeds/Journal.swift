@@ -38,8 +38,10 @@ final class Journal {
     /// An event that is emitted after one of a later command takes that one's index, so places always rise ◆.
     @inline(__always)
     func nextPlace(slot: UInt64, index: UInt32) -> FeedPlace? {
-        guard slot == last.slot, index <= last.index else { return FeedPlace(slot: slot, index: index, number: 0) }
-        return last.number == .max ? nil : FeedPlace(slot: slot, index: last.index, number: last.number &+ 1)
+        let first = FeedPlace(slot: slot, index: index, number: 0)
+        if last < first { return first }
+        return slot < last.slot || last.number == .max
+            ? nil : FeedPlace(slot: slot, index: last.index, number: last.number &+ 1)
     }
 
     /// Readers see the entry after ``publish()``.

@@ -36,6 +36,8 @@ struct Execution {
     /// What is executed as these say.
     var followed = Versions.first
     var timers = TimerPrompt()
+    /// What the application was last told.
+    var isRefusing = false
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {

@@ -86,6 +86,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
         gateway.turnEnded()
+        if execution.isRefusing != states.isRefusing {
+            execution.isRefusing.toggle()
+            application.tell(isRefusing: execution.isRefusing)
+        }
         application.executionTurnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }

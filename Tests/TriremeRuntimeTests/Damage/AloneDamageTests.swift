@@ -48,6 +48,8 @@ import TriremeStorage
         func beginRestore() throws { executed = [] }
         func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws { executed += piece }
         func skipOwn(batches count: Int) {}
+        private(set) var lostSlots: [UInt64] = []
+        func skipLost(in slot: UInt64) { lostSlots.append(slot) }
     }
 
     /// One life of the replica.
@@ -148,7 +150,7 @@ import TriremeStorage
         life.submit(1)
         let expected = Array(1...9 as ClosedRange<UInt8>).filter { $0 != number }
         #expect(life.service.executed == expected && life.service.answered == 1 && !life.service.isStopped)
-        #expect(life.skipped.batches == 1)
+        #expect(life.skipped.batches == 1 && life.service.lostSlots.count == 1)
         life.turns(60)
         // A snapshot has made it last: no word of the operator is needed any more.
         let later = try Life(life.disk.afterCrash(), Service(after: 9))

@@ -106,11 +106,17 @@ final class HandReplica {
     let client: HandClient
     let notes: [Scribe.Notes]
     private let timersPerCall: Int
+    /// With these the replica has the cluster version of feeds, and its state machine emits events. They count from the next restart on.
+    var feeds: FeedSettings?
     private(set) var host: StateMachineHost!
     /// The monotonic clock, in nanoseconds.
     var now: UInt64 = 1_000_000
 
-    init(lane: Int, _ shape: Shape, buffers: Int = 64, retained: Int = 0, timersPerCall: Int = .max) {
+    init(
+        lane: Int, _ shape: Shape, buffers: Int = 64, retained: Int = 0, timersPerCall: Int = .max,
+        feeds: FeedSettings? = nil
+    ) {
+        self.feeds = feeds
         (self.lane, self.shape, self.timersPerCall) = (lane, shape, timersPerCall)
         pool = BufferPool(batchBytes: 4_096, own: buffers, receive: 4, reserve: 4)
         gateway = ClientGateway(pool: pool, windowBatches: 8, retainedBuffers: retained, wake: {})
@@ -121,14 +127,19 @@ final class HandReplica {
     }
     /// Goes on with an empty state.
     func restart() {
-        let scribe = { Scribe(notes: self.notes[$0], timersPerCall: self.timersPerCall) }
+        let scribe = { (place: Int) in
+            Scribe(
+                notes: self.notes[place], timersPerCall: self.timersPerCall,
+                partition: self.feeds.map { _ in UInt8(place) })
+        }
         var settings = ExecutionSettings(
             ExecutionChoice(
                 shape.threads == 0 ? .fused : .partitions, partitions: notes.count, processors: shape.threads))
         settings.isDriven = true
+        if let feeds { settings.feeds = feeds }
         let state = shape.partitions == 0 ? StateMachines(scribe(0)) : StateMachines(partitions: notes.count, scribe)
         host = StateMachineHost(state, sink: gateway, execution: settings)
-        host.use(level: Versions.envelopeLevel)
+        host.use(level: feeds == nil ? Versions.envelopeLevel : Versions.feedLevel)
     }
 
     func seal() -> HandBatch? {
@@ -175,8 +186,8 @@ final class HandReplica {
         try host.beginSnapshot()
         return try finishSnapshot()
     }
-    func restore(_ bytes: [UInt8], pieceBytes: Int = 101) throws {
-        try host.beginRestore()
+    func restore(_ bytes: [UInt8], pieceBytes: Int = 101, slot: UInt64 = 0) throws {
+        try host.beginRestore(slot: slot)
         for start in stride(from: 0, to: bytes.count, by: pieceBytes) {
             let end = min(start + pieceBytes, bytes.count)
             try bytes[start..<end].withUnsafeBytes { try host.restore($0, isLast: end == bytes.count) }
@@ -194,8 +205,8 @@ final class HandCluster {
     var time: UInt64 = 1_000
     private(set) var log: [(batch: HandBatch, slot: UInt64, time: UInt64)] = []
 
-    init(_ shapes: [HandReplica.Shape] = [(0, 0), (3, 2)], timersPerCall: Int = .max) {
-        replicas = shapes.enumerated().map { HandReplica(lane: $0, $1, timersPerCall: timersPerCall) }
+    init(_ shapes: [HandReplica.Shape] = [(0, 0), (3, 2)], timersPerCall: Int = .max, feeds: FeedSettings? = nil) {
+        replicas = shapes.enumerated().map { HandReplica(lane: $0, $1, timersPerCall: timersPerCall, feeds: feeds) }
     }
     subscript(lane: Int) -> HandReplica { replicas[lane] }
     /// What the first replica's first partition has seen.
@@ -243,7 +254,7 @@ final class HandCluster {
         for replica in replicas {
             let bytes = try replica.snapshot()
             replica.restart()
-            try replica.restore(bytes)
+            try replica.restore(bytes, slot: slot)
         }
     }
 }

@@ -15,6 +15,8 @@ struct Scribe: PartitionedStateMachine {
     }
     let notes: Notes
     var timersPerCall = Int.max
+    /// With a number, it emits events: `[1, key, count, i]` for each byte `i` of a reply, `[2, key]` for a timer, and `[3, number]` for a session's end.
+    var partition: UInt8?
     var counts = [UInt8](repeating: 0, count: 256)
     var timers = Timers()
 
@@ -32,6 +34,12 @@ struct Scribe: PartitionedStateMachine {
         if command[2] > 0 { timers.set(UInt64(key), at: time + UInt64(command[2])) }
         return Array(repeating: counts[Int(key)], count: Int(command[1]))
     }
+    func events(of command: [UInt8], _ reply: [UInt8]) -> [[UInt8]] {
+        partition == nil ? [] : reply.enumerated().map { [1, command[0], $1, UInt8($0)] }
+    }
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        queries.forEach(replies: &replies) { _, reply in reply.emit([4]) }
+    }
     static func partition(of command: borrowing RawSpan) -> Int? {
         let key = command.withUnsafeBytes { Int($0.first ?? 0) }
         return key < 128 ? key : nil
@@ -39,7 +47,10 @@ struct Scribe: PartitionedStateMachine {
     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         let time = batch.timestamp
         batch.forEachWithContext(replies: &replies) { command, context, reply in
-            reply.append(run(command.withUnsafeBytes { Array($0) }, context, time: time))
+            let bytes = command.withUnsafeBytes { Array($0) }
+            let answer = run(bytes, context, time: time)
+            reply.append(answer)
+            for event in events(of: bytes, answer) { reply.emit(event) }
         }
     }
     static func apply(
@@ -48,19 +59,23 @@ struct Scribe: PartitionedStateMachine {
         let time = batch.timestamp
         batch.forEachWithContext(replies: &replies) { command, context, reply in
             let bytes = command.withUnsafeBytes { Array($0) }
-            reply.append(partitions[for: Int(bytes[0])].run(bytes, context, time: time))
+            let answer = partitions[for: Int(bytes[0])].run(bytes, context, time: time)
+            reply.append(answer)
+            for event in partitions[0].events(of: bytes, answer) { reply.emit(event) }
         }
     }
 
     var nextTimer: UInt64? { timers.next }
-    mutating func fire(at moment: Moment) {
+    mutating func fire(at moment: Moment, events: inout EventWriter) {
         for _ in 0..<timersPerCall {
             guard let key = timers.takeDue(at: moment.timestamp) else { return }
             notes.events.append(.timer(key: UInt8(key), moment))
+            if partition != nil { events.emit([2, UInt8(key)]) }
         }
     }
-    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+    mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter) {
         notes.events.append(.ended(session, reason, moment))
+        if let partition { events.emit([3, partition]) }
     }
 
     func snapshot(to writer: inout SnapshotWriter) throws {
