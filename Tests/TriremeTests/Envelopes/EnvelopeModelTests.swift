@@ -30,6 +30,7 @@ private struct EnvelopeModel {
     mutating func execute(_ batch: [Request], at moment: Moment) -> [[Heard]] {
         let time = moment.timestamp
         if next.slot != moment.slot { next = OrderPosition(slot: moment.slot, index: 0) }
+        let moment = Moment(timestamp: time, slot: moment.slot, index: next.index)
         for (due, key) in timers.map({ ($1, $0) }).sorted(by: <) where due <= time {
             timers[key] = nil
             events.append(.timer(key: key, moment))
