@@ -132,7 +132,8 @@ extension ReactorOptions {
         guard newest > 0, let version = UInt16(exactly: newest) else {
             throw TriremeError(
                 .invalidArgument,
-                "newestVersion of the state machine is \(newest); a whole number from 1 to \(UInt16.max) is needed")
+                "newestVersion of the state machine is \(newest); a whole number from 1 to \(UInt16.max) is needed"
+                    + (newest == 0 ? ", which a ReplicatedService declares as static" : ""))
         }
         return version
     }

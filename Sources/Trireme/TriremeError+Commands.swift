@@ -32,6 +32,7 @@ extension TriremeError {
             switch fault {
             case .miscounted: .miscounted
             case .tooLarge: .replyTooLarge
+            case .missing: .replyMissing
             case .unreadable: .unreadable
             case .dropped: .replyDropped
             case .expired: .expired
@@ -63,6 +64,10 @@ extension TriremeError {
         .outcomeUnknown,
         "the command was executed and its reply is lost, since the state machine did not finish one reply for each command of the batch: the "
             + "replica's log names the slot", cause: UselessReply())
+    static let replyMissing = TriremeError(
+        .outcomeUnknown,
+        "the command was executed and has no reply, since that nests too deep to be encoded, or execute(_:across:) returned nil after it "
+            + "had changed a partition: correct the service", cause: UselessReply())
     static let replyTooLarge = TriremeError(
         .outcomeUnknown,
         "the command was executed and its reply is lost, since that was larger than Configuration.maximumReplyBytes: ask for less at a time",

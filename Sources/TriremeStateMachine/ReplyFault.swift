@@ -24,6 +24,9 @@ public enum ReplyFault: UInt32, Sendable {
     /// Its envelope or its pieces make no sense, which no replica's client brings about.
     case malformed = 0xFFFF_FFF5
 
+    /// A typed service has executed it, and gave no reply that can be encoded.
+    case missing = 0xFFFF_FFF6
+
     /// No reply is this long.
     @inlinable package static var lowestRawValue: UInt32 { 0xFFFF_FFF0 }
 }

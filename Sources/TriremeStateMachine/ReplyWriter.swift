@@ -95,6 +95,9 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     /// - Parameter timestamp: microseconds since 1970, later than the queries' ``CommandBatch/timestamp``.
     @inlinable public mutating func expires(at timestamp: UInt64) { expiresAt = min(expiresAt, timestamp) }
 
+    /// Finishes the reply of a command that was executed and has none.
+    @usableFromInline package mutating func finishAsMissing() { if isWanted, left > 0 { finish(as: .missing) } }
+
     /// The state machine answers no reads.
     mutating func refuseReads() { while isWanted, left > 0 { finish(as: .unreadable) } }
 

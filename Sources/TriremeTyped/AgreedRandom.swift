@@ -3,6 +3,8 @@ import TriremeStateMachine
 
 /// A generator that is seeded with a command's position and time. It has no state between commands.
 ///
+/// A timer is seeded with its number and time, and so is the end of a session. So all partitions draw the same numbers for one session's end.
+///
 /// Anybody who knows the seed can compute its numbers: make no keys or passwords from them.
 public struct AgreedRandom: RandomNumberGenerator, Sendable {
     @usableFromInline let seed: (UInt64, UInt64, UInt64)

@@ -17,7 +17,7 @@ public protocol PartitionedService: ReplicatedService {
 
     /// Executes a command that touches several partitions. All threads wait meanwhile, so this is for rare commands.
     ///
-    /// - Returns: `nil` to refuse the command, as the default does.
+    /// - Returns: `nil` to refuse the command before it has changed anything, as the default does.
     static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply?
 
     /// Answers a query that looks at several partitions.
@@ -38,6 +38,26 @@ extension PartitionedService {
     public static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply? { nil }
     /// Refuses the query.
     public static func answer(_ query: Query, across partitions: [Self]) -> Answer? { nil }
+
+    /// A replica that was given one `service` routes nothing, so commands for several partitions come here too.
+    @_documentation(visibility: internal) @inlinable
+    public mutating func apply(
+        _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
+    ) {
+        runtime.execute(batch, replies: &replies) { command, context in
+            guard Self.partition(of: command) == nil else { return .executed(execute(command, in: &context)) }
+            return ServicePartitions.execute(command, inOnly: &self, context)
+        }
+    }
+    /// The same holds for queries.
+    @_documentation(visibility: internal) @inlinable
+    public func answer(
+        _ queries: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
+    ) {
+        runtime.answer(queries, replies: &replies) {
+            Self.partition(ofQuery: $0) == nil ? Self.answer($0, across: [self]) : .some(answer($0))
+        }
+    }
 
     /// Sends bytes that do not decode to the first partition, which refuses them.
     @_documentation(visibility: internal) @inlinable
@@ -64,35 +84,6 @@ extension PartitionedService {
 extension PartitionedService where Query == Never {
     /// There is no query to place.
     public static func partition(ofQuery query: Never) -> Int? {}
-}
-
-/// All partitions of a service, while they wait for a command that touches several.
-public struct ServicePartitions<Service: PartitionedService>: ~Copyable {
-    private let machines: Partitions<ServiceMachine<Service>>
-    private var context: ServiceContext<Service>
-
-    fileprivate init(
-        _ machines: borrowing Partitions<ServiceMachine<Service>>, _ context: borrowing ServiceContext<Service>
-    ) {
-        self.machines = Partitions(machines.machines)
-        self.context = ServiceContext(
-            position: context.position, now: context.now, session: context.session, version: context.version,
-            runtime: context.runtime.takeUnretainedValue(), events: context.events, cause: context.cause)
-    }
-
-    /// How many partitions there are. The numbers from 0 to below this name each one once.
-    public var count: Int { machines.count }
-
-    /// The partition of the commands for which ``PartitionedService/partition(of:)`` gives this number, to look at.
-    public subscript(number: Int) -> Service { machines[for: number].service }
-
-    /// Changes that partition. The context is the command's, with that partition's timers.
-    public mutating func update<Result>(
-        _ number: Int, _ body: (inout Service, inout ServiceContext<Service>) -> Result
-    ) -> Result {
-        context.runtime = .passUnretained(machines[for: number].runtime)
-        return body(&machines[for: number].service, &context)
-    }
 }
 
 extension ServiceMachine: PartitionedStateMachine where Service: PartitionedService {
@@ -122,8 +113,7 @@ extension ServiceMachine: PartitionedStateMachine where Service: PartitionedServ
     ) {
         let runtime = partitions[0].runtime
         runtime.execute(batch, replies: &replies) { command, context in
-            var all = ServicePartitions(partitions, context)
-            return Service.execute(command, across: &all)
+            ServicePartitions.execute(command, across: partitions, context)
         }
     }
     /// Answers queries that look at several partitions.

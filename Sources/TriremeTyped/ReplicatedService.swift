@@ -61,6 +61,10 @@ public protocol ReplicatedService: SendableMetatype {
     /// The default goes through the whole state, and execution waits meanwhile. A large state can keep a digest of its own up to date instead.
     var digest: UInt64 { get }
 
+    /// A raw state machine spells its version so. In a service that would be part of the state, so a replica refuses it.
+    @_documentation(visibility: internal)
+    var newestVersion: Int { get }
+
     /// Executes a batch. Leave it to the default, which is compiled into your module with your types, so that a command costs no call.
     @_documentation(visibility: internal)
     mutating func apply(_ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter)
@@ -77,6 +81,9 @@ extension ReplicatedService {
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {}
     /// The first version.
     public static var newestVersion: Int { 1 }
+    /// Says that the service has no such property.
+    @_documentation(visibility: internal)
+    public var newestVersion: Int { .min }
     /// Every command belongs to the first version.
     @inlinable public static func version(of command: Command) -> Int { 1 }
     /// Goes through all stored properties. A replica does not start with a state that cannot be encoded; its digest is 0.
@@ -87,7 +94,7 @@ extension ReplicatedService {
     public mutating func apply(
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
-        runtime.execute(batch, replies: &replies) { command, context in execute(command, in: &context) }
+        runtime.execute(batch, replies: &replies) { command, context in .executed(execute(command, in: &context)) }
     }
 
     /// Decodes each query, answers it, and encodes the answer.

@@ -8,7 +8,7 @@ import TriremeWire
 public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
     /// The command's place in the order. No two commands share one, so it can serve as an ID or a fencing token.
     ///
-    /// A timer and the end of a session have no place of their own. They get that of a command nearby.
+    /// A timer and the end of a session have no place of their own. They get that of a command nearby, which is no token.
     public let position: OrderPosition
     /// The agreed time in microseconds since 1970. It never decreases.
     public let now: UInt64

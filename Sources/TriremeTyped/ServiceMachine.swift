@@ -61,8 +61,8 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
         runtime.timers = try Timers(from: &reader)
     }
 
-    /// The service's.
-    public var newestVersion: Int { Service.newestVersion }
+    /// The service's. It is 0, with which no replica starts, where the service's property is not `static`.
+    public var newestVersion: Int { service.newestVersion == .min ? Service.newestVersion : 0 }
     /// Covers the service and its timers.
     public var digest: UInt64 { service.digest &+ runtime.timers.digest }
 }

@@ -13,54 +13,67 @@ public final class ServiceRuntime<Service: ReplicatedService> {
 
     init(_ wires: ServiceWires<Service>) { self.wires = wires }
 
-    /// Calls `body` for each command that decodes and whose version is in force. The others get an empty reply, and so do those for which
-    /// `body` returns `nil`. No encoded reply is empty.
+    /// What became of a command.
+    @usableFromInline enum Outcome {
+        case executed(Service.Reply)
+        case refused
+        /// It has changed the state, and gave no reply.
+        case unanswered
+    }
+
+    /// Calls `body` for each command that decodes and whose version is in force. A refused command gets an empty reply.
     @inlinable @inline(__always)
     func execute(
         _ batch: borrowing CommandBatch, replies: inout ReplyWriter,
-        _ body: (Service.Command, inout ServiceContext<Service>) -> Service.Reply?
+        _ body: (Service.Command, inout ServiceContext<Service>) -> Outcome
     ) {
         let (wires, now, version) = (wires, batch.timestamp, batch.version)
         withUnsafeMutablePointer(to: &replies) { replies in
             var commands = batch.commands
             for index in 0..<batch.count {
                 guard let bytes = commands.next() else { return }
-                defer { replies.pointee.finish() }
                 guard let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) }),
                     Service.version(of: command) <= version
-                else { continue }
+                else {
+                    replies.pointee.finish()
+                    continue
+                }
                 let origin = batch.context(of: index)
                 var context = ServiceContext(
                     position: origin.position, now: now, session: origin.session, version: version, runtime: self,
                     events: ReplyWriter.events(of: replies), cause: .command(origin.position.index))
-                guard let reply = body(command, &context), replies.pointee.isWanted else { continue }
-                replies.pointee.append(encoded(reply, by: wires.reply))
+                switch body(command, &context) {
+                case .executed(let reply): write(reply, by: wires.reply, to: &replies.pointee)
+                case .refused: replies.pointee.finish()
+                case .unanswered: replies.pointee.finishAsMissing()
+                }
             }
         }
     }
 
-    /// The same for queries.
+    /// The same for queries. `body` refuses one with `nil`.
     @inlinable @inline(__always)
     func answer(
         _ queries: borrowing CommandBatch, replies: inout ReplyWriter, _ body: (Service.Query) -> Service.Answer?
     ) {
         let wires = wires
-        queries.forEach(replies: &replies) { bytes, reply in
-            guard let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }), let answer = body(query) else {
-                return
+        var all = queries.commands
+        while let bytes = all.next() {
+            if let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }), let answer = body(query) {
+                write(answer, by: wires.answer, to: &replies)
+            } else {
+                replies.finish()
             }
-            reply.append(encoded(answer, by: wires.answer))
         }
     }
 
-    /// A value that nests too deep has no bytes, which would say that its command was refused. It gets one that no such type decodes.
     @inlinable @inline(__always)
-    func encoded<Value>(_ value: Value, by wire: Wire<Value>) -> UnsafeRawBufferPointer {
+    func write<Value>(_ value: Value, by wire: Wire<Value>, to replies: inout ReplyWriter) {
+        guard replies.isWanted else { return }
         wire.encode(value, into: &buffer)
-        if buffer.bytes.isEmpty { encodeNonsense() }
-        return buffer.bytes
+        // A value that nests too deep has no bytes, which would say that its command was refused.
+        if buffer.bytes.isEmpty { replies.finishAsMissing() } else { replies.write(buffer.bytes) }
     }
-    @usableFromInline func encodeNonsense() { try? Wire<UInt8>().encode(.max, into: &buffer) }
 
     /// Gives `body` the context of a timer, or of a session's end.
     ///

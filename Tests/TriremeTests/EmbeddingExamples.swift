@@ -2,6 +2,7 @@
 import Logging
 import Testing
 import Trireme
+import TriremeAdmin
 import TriremeMetrics
 
 @Suite(.serialized, .timeLimit(.minutes(1))) struct EmbeddingExamples {
@@ -200,6 +201,9 @@ import TriremeMetrics
         }
         let reporting = Task { await replica.raw.reportMetrics(every: .seconds(10)) }
         reporting.cancel()
+        let admin = try await replica.raw.serveAdmin(on: "127.0.0.1:0")
+        print("the live page is at http://\(admin.address)/")
+        await admin.stop()
     }
 
     @Test func backupAndRestore() async throws {

@@ -54,6 +54,12 @@ struct BadInputTests {
         #expect(reasons.filter { !$0.hasSuffix("two keys are equal") } == [])
     }
 
+    @Test func aSnapshotRestoresACharacterThatIsTwo() throws {
+        // What Character("ß".uppercased()) gives in a release build.
+        let stored = try snapshot(unsafeBitCast("SS", to: Character.self))
+        #expect(String(try restore(stored, as: Character.self)) == "SS")
+    }
+
     @Test func aNaNIsAKeyOnlyInASnapshot() throws {
         #expect(try refusal(Set<Float>.self, "01000000 0000c07f").contains("not equal to itself"))
         #expect(try refusal([Float: Bool].self, "01000000 0000c07f 00").contains("not equal to itself"))

@@ -55,7 +55,7 @@ struct NestingTests {
             init(representation: [Endless]) {}
         }
         let endless = Endless(representation: [])
-        #expect(failure { try snapshot(endless) }.hasPrefix("the state nests more than 65536 levels deep"))
+        #expect(failure { try snapshot(endless) }.hasPrefix("the state nests more than 16384 levels deep"))
         #expect(try digest(endless) == 0)
     }
 }

@@ -45,6 +45,7 @@ struct RefusedTypeTests {
             (refusal(State<Unicode.Scalar>.self), "a standard type"),
             (refusal(State<ObjectIdentifier>.self), "a standard type"),
             (refusal(State<ContinuousClock.Instant>.self), "a standard type"),
+            (refusal(Set<Decimal>.self), "Foundation"), (refusal(State<DateInterval>.self), "Foundation"),
             (refusal(State<timespec>.self), "imported from C"),
             (refusal(State<Data>.self), "WireRepresentable"), (refusal(Weak.self), "weak or unowned"),
             (refusal(Unowned.self), "weak or unowned"), (refusal(Unsafe.self), "weak or unowned"),

@@ -29,7 +29,8 @@
         }
         throw TriremeError(
             .invalidArgument,
-            "the service has refused the query: partition(ofQuery:) gave nil, and answer(_:across:) gave no answer")
+            "the service has refused the query: partition(ofQuery:) gave nil, and answer(_:across:) returned nil, or is missing: its result must be the optional of Answer"
+        )
     }
 
     /// For a client that no longer has the command.
@@ -64,7 +65,8 @@
         }
         return TriremeError(
             .invalidArgument,
-            "the service has refused the command: partition(of:) gave nil, and execute(_:across:) gave no reply")
+            "the service has refused the command: partition(of:) gave nil, and execute(_:across:) returned nil, or is missing: its result must be the optional of Reply"
+        )
     }
 
     private static func unreadableReply(_ error: WireError) -> TriremeError {

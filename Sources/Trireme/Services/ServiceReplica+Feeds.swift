@@ -14,6 +14,12 @@ extension ServiceReplica {
         let wire = coder.wires.event
         return raw.feed(.events, after: position) { (bytes, position, _) throws(TriremeError) in
             if let event = wire.value(from: bytes) { return event }
+            guard !bytes.isEmpty else {
+                throw TriremeError(
+                    .trimmed,
+                    "the event at \(position) is lost, since it nests too deep to be encoded: go on after that position",
+                    cause: TrimmedFeed(oldest: position))
+            }
             do {
                 return try wire.decode(Array(bytes))
             } catch {

@@ -50,7 +50,7 @@ public enum CommandOutcome {
         self =
             switch fault {
             case .unreadable: .refused(.unreadable)
-            case .miscounted, .tooLarge, .dropped: .unknown(.faulty(fault))
+            case .miscounted, .tooLarge, .dropped, .missing: .unknown(.faulty(fault))
             case .expired, .sessionEnded, .numberRetired, .tooManySessions, .malformed: .refused(.ruledOut(fault))
             }
     }

@@ -98,6 +98,10 @@ struct PlanBuilder {
         case .structure, .enumeration:
             let module = type.module
             if module == "__C" { throw refusal("imported from C", "use a Swift type, or \(conform)") }
+            // Bytes could make a Decimal that is equal to another one and has another hash, say.
+            if module.hasPrefix("Foundation"), !["UUID", "Date"].contains("\(task.type)") {
+                throw refusal("a type of Foundation whose fields are private", "use a plain type, or \(conform)")
+            }
             if ["Swift", "_Concurrency", "Synchronization"].contains(module), !(task.type is any StandardEnum.Type) {
                 throw task.type is any _Pointer.Type || task.type == OpaquePointer.self
                     ? refusal("a pointer", "store the data itself, or an index")

@@ -7,8 +7,8 @@ enum Nesting {
     static var limit: Int { 64 }
     /// The largest value that each level may copy. With it a level takes up to 7 KiB of stack in a debug build.
     static var sizeLimit: Int { 512 }
-    /// The levels that a state may have.
-    static var stateLimit: Int { 65_536 }
+    /// The levels that a state may have. Swift frees a chain by recursion, on a stack that Trireme does not choose.
+    static var stateLimit: Int { 16_384 }
 
     /// Calls `attempt` with ever more levels while it returns false, which means that it needs more.
     ///
@@ -22,7 +22,7 @@ enum Nesting {
     private static func deepenOnThreads(_ attempt: (Int) -> Bool) throws(WireError) {
         for levels in [2048, stateLimit] {
             var isDone = false
-            try run(stackBytes: levels * 8192 + (8 << 20)) { isDone = attempt(levels) }
+            try run(stackBytes: levels * 32_768 + (8 << 20)) { isDone = attempt(levels) }
             if isDone { return }
         }
         throw WireError(

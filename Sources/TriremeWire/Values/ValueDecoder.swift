@@ -116,8 +116,9 @@ struct ValueDecoder {
         guard let valid = try? UTF8Span(validating: bytes.span) else { return fail(.notUTF8) }
         let text = String(copying: valid)
         if isCharacter {
-            guard text.count == 1 else { return fail(.notOneCharacter) }
-            target.initializeMemory(as: Character.self, to: Character(text))
+            // A release build lets a state hold Character("SS"), and another runtime may count characters in another way.
+            guard isSnapshot ? !text.isEmpty : text.count == 1 else { return fail(.notOneCharacter) }
+            target.initializeMemory(as: Character.self, to: unsafeBitCast(text, to: Character.self))
         } else {
             target.initializeMemory(as: String.self, to: text)
         }

@@ -13,7 +13,7 @@ struct Probe: PartitionedService, Equatable {
         case cancel(UInt64)
         case novelty, future
         case wakeAll(UInt64)
-        case forbidden
+        case forbidden, halfDone
     }
     enum Reply: Equatable {
         case total(Int)
@@ -34,7 +34,7 @@ struct Probe: PartitionedService, Equatable {
     static func partition(of command: Command) -> Int? {
         switch command {
         case .add(let key, _): key
-        case .wakeAll, .forbidden: nil
+        case .wakeAll, .forbidden, .halfDone: nil
         default: 0
         }
     }
@@ -51,11 +51,12 @@ struct Probe: PartitionedService, Equatable {
         case .schedule(let timer, let time): context.schedule(timer, at: time)
         case .scheduleAfter(let timer, let delay): context.schedule(timer, after: delay)
         case .cancel(let timer): return .done(context.cancel(timer))
-        case .novelty, .future, .wakeAll, .forbidden: totals[-1] = 1
+        case .novelty, .future, .wakeAll, .forbidden, .halfDone: totals[-1] = 1
         }
         return .done(true)
     }
     static func execute(_ command: Command, across partitions: inout ServicePartitions<Probe>) -> Reply? {
+        if command == .halfDone { partitions.update(0) { probe, _ in probe.totals[0] = 1 } }
         guard case .wakeAll(let first) = command else { return nil }
         return .drawn(
             (0..<partitions.count).map { place in
@@ -88,7 +89,8 @@ extension ServiceMachine where Service == Probe {
         var replies = ReplyWriter(for: batch)
         apply(batch, replies: &replies)
         return (
-            try replies.all.map { $0.isEmpty ? nil : try Wire<Probe.Reply>().decode($0) }, try replies.allEvents.map(Wire().decode)
+            try replies.all.map { $0.isEmpty ? nil : try Wire<Probe.Reply>().decode($0) },
+            try replies.allEvents.map(Wire().decode)
         )
     }
     @discardableResult fileprivate mutating func run(
@@ -187,6 +189,13 @@ extension ServiceMachine where Service == Probe {
         try copy.restore(from: &reader)
         #expect(copy.service == machine.service && copy.digest == machine.digest && reader.leftBytes == 0)
         #expect(try copy.fire(until: 50) == [.fired(1, now: 50)])
+    }
+
+    @Test func aPartitionedServiceWithoutPartitionsExecutesCommandsForSeveral() throws {
+        var machine = try ServiceMachine(Probe())
+        #expect(try machine.run(.forbidden) == [nil] && machine.service == Probe())
+        try machine.run(.wakeAll(20))
+        #expect(try machine.fire(until: 1_000) == [.fired(20, now: 1_000)])
     }
 
     @Test func anEndedSessionIsInTheContext() throws {

@@ -55,6 +55,8 @@ import Trireme
         var commands: [Probe.Command] = []
         for try await entry in replica.commands(after: nil).prefix(2) { commands.append(entry.value) }
         #expect(commands == [.forbidden, .add(key: 1, 1)])
+        // A command that has changed the state was not refused.
+        #expect(await code { try await replica.submit(.halfDone) } == .outcomeUnknown)
     }
 
     @Test func theClientReturnsEachTagWithItsOutcome() async throws {
@@ -104,15 +106,31 @@ import Trireme
 
     private struct Nesting: ReplicatedService {
         struct Tree { var branches: [Tree] = [] }
+        typealias Event = Tree
         mutating func execute(_ depth: Int, in context: inout Context) -> Tree {
-            (0..<depth).reduce(Tree()) { tree, _ in Tree(branches: [tree]) }
+            let tree = (0..<depth).reduce(Tree()) { tree, _ in Tree(branches: [tree]) }
+            context.emit(tree)
+            return tree
         }
     }
-    @Test func aReplyWithoutAnEncodingIsNoRefusal() async throws {
+    @Test func aReplyWithoutAnEncodingIsNoRefusalAndSuchAnEventIsAGap() async throws {
         let cluster = TestCluster(members: 1)
         let replica = try await cluster.start(0, format: true, service: Nesting())
         #expect(try await replica.submit(1).branches.count == 1)
         #expect(await code { try await replica.submit(100) } == .outcomeUnknown)
+        #expect(await code { for try await _ in replica.events(after: nil).prefix(2) {} } == .trimmed)
+    }
+
+    private struct Misspelt: ReplicatedService {
+        let newestVersion = 2
+        mutating func execute(_ command: Int, in context: inout Context) {}
+    }
+    @Test func aVersionThatIsNotStaticIsRefusedAtTheStart() async throws {
+        let cluster = TestCluster(members: 1)
+        let error = await #expect(throws: TriremeError.self) {
+            try await cluster.start(0, format: true, service: Misspelt())
+        }
+        #expect(error?.message.contains("static") == true)
     }
 
     private struct Terse: ReplicatedService {
