@@ -103,6 +103,15 @@ struct SimulationTests {
         }
     }
 
+    @Test func aSnapshotIsWrittenAlsoBesideThoseOfTheBackground() throws {
+        try simulate({ Tally() }, seeds: 1...6) { cluster in
+            for _ in 0..<8 {
+                try Self.work(cluster, commands: 2)
+                try cluster.snapshot()
+            }
+        }
+    }
+
     @Test func anIsolatedMemberAnswersOnlyLocalQueries() throws {
         try simulate({ Tally() }, seed: 1, faults: []) { cluster in
             try cluster.submit(Tally.add(1, to: 1))

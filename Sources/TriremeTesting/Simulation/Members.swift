@@ -77,6 +77,9 @@ final class Members {
         let highest = reachable.compactMap { self[$0]?.ballot }.max()
         return reachable.first { self[$0]?.isSequencer == true && self[$0]?.ballot == highest }
     }
+    /// Those that the test has neither killed nor isolated. A background fault may keep them away for a while.
+    var leftAlone: [Int] { all.filter { !killed.contains(ReplicaID($0)) && !isolated.contains(ReplicaID($0)) } }
+    var hasQuorum: Bool { scenario.quorums.isPhase1(MemberSet(leftAlone)) }
     /// Who is down and who is cut off.
     var trouble: [String] {
         all.compactMap {

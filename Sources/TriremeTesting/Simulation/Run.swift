@@ -7,8 +7,6 @@ import TriremeSimulator
 final class Run {
     /// No background fault lasts nearly so long.
     private static let boundSeconds: UInt64 = 10
-    /// How long ``advance(microseconds:)`` waits for work in flight before it skips time all the same.
-    private static let restMicroseconds: UInt64 = 500_000
     /// A jump over less idle time saves nothing.
     private static let leastSkipMicroseconds: UInt64 = 5_000
 
@@ -97,10 +95,12 @@ final class Run {
     func advance(microseconds: UInt64) throws {
         let end = log.wallClock + microseconds
         log.note("\(Duration.microseconds(microseconds)) begin to pass")
+        // How long work in flight is awaited. Without a quorum it may never finish, and time has to pass all the same.
+        let rest: UInt64 = members.hasQuorum ? Self.boundSeconds * 1_000_000 : 200_000
         var isStalled = false
         while log.wallClock < end {
             if !isStalled {
-                let (batches, time) = (agreement.batches, min(Self.restMicroseconds, end - log.wallClock))
+                let (batches, time) = (agreement.batches, min(rest, end - log.wallClock))
                 try run(atMost: time * 1_000) { isAtRest }
                 isStalled = hasWork && agreement.batches == batches && log.wallClock < end
             }
@@ -111,7 +111,7 @@ final class Run {
                 try run(atMost: min(next - now, Self.leastSkipMicroseconds) * 1_000) { false }
             }
         }
-        if !isStalled { try run(atMost: Self.restMicroseconds * 1_000) { nextTimer ?? 0 > end } }
+        if !isStalled { try run(atMost: rest * 1_000) { nextTimer ?? 0 > end } }
     }
     /// It is when a session may expire, too. `nil` while no member has executed everything.
     private var nextTimer: UInt64? { members.all.first(where: isCurrent).flatMap { members[$0]?.host.nextTimer } }

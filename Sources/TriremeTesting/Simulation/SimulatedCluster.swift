@@ -121,16 +121,15 @@ public final class SimulatedCluster<State: ~Copyable> {
     /// - Parameter member: `nil` for all that you have not killed or isolated.
     public func snapshot(_ member: SimulatedMember? = nil) throws {
         let (members, slot) = (run.members, run.agreement.highestSlot)
-        let absent = MemberSet(bits: members.killed.bits | members.isolated.bits)
-        let ids = try member.map { [try find($0)] } ?? members.all.filter { !absent.contains(ReplicaID($0)) }
+        let ids = try member.map { [try find($0)] } ?? members.leftAlone
         run.log.note("the test asks for a snapshot")
         for id in ids {
-            // A background crash makes a member forget the request.
-            weak var asked: Incarnation?
+            // A member forgets the request in a crash, and ignores it while an earlier one waits.
+            var asked: (Generation, snapshotSlot: UInt64) = (.zero, 0)
             try run.wait(for: "member \(id) has no snapshot of slot \(slot)") {
                 guard let running = members[id] else { return false }
-                if running !== asked, running.settledSlot ?? 0 >= slot {
-                    asked = running
+                if asked != (running.generation, running.snapshotSlot), running.settledSlot ?? 0 >= slot {
+                    asked = (running.generation, running.snapshotSlot)
                     members.askForSnapshot(id)
                 }
                 return running.snapshotSlot >= slot
