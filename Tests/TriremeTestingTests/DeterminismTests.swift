@@ -89,7 +89,7 @@ struct DeterminismTests {
         #expect(failed == [false, true, false])
     }
 
-    @Test(arguments: [nil, Tally.Mistake.hashValue, .perBatch])
+    @Test(arguments: [Tally.Mistake.hashValue, nil, .perBatch])
     func `tells the cases of a test apart`(mistake: Tally.Mistake?) {
         // These differ in the second process, which gets ours.
         let commands = [Tally.add(.random(in: 0...1 << 40), to: 1), Tally.command(.trigger)]

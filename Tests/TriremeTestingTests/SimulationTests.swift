@@ -118,6 +118,7 @@ struct SimulationTests {
             try cluster.settle()
             let isolated = SimulatedMember.member(try cluster.isolate(.follower))
             let position = try cluster.send(Tally.add(1, to: 1)).position()
+            try cluster.advance(by: .seconds(1))
             #expect(number(try cluster.query(bytes(1), .local, at: isolated)) == 1)
             try cluster.heal()
             #expect(number(try cluster.query(bytes(1), .atLeast(position), at: isolated)) == 2)
