@@ -1,12 +1,15 @@
 // Real replicas end abruptly and start again, while traders trade and a consumer follows the fills.
-import Exchange
 import Foundation
 import Logging
 import Synchronization
 import Testing
 import Trireme
 
+@testable import Exchange
+
 private final class Venue: Sendable {
+    let trades = Atomic(0)
+    let isClosed = Atomic(false)
     private let configuration: Configuration
     private let running = Mutex<[Int: ServiceReplica<Exchange>]>([:])
     private var directory: String { "/var/tmp/exchange-test-\(configuration.clusterID)" }
@@ -63,12 +66,10 @@ private func follow(_ venue: Venue) async throws -> [Fill] {
     async let seen = follow(venue)
 
     // Each symbol has one trader, so the replies alone say which fills there must be.
-    let isOver = Atomic(false)
-    let pairs = Atomic(0)
     let traders = (0..<8 as Range<UInt32>).map { symbol in
         Task {
             var fills: [Fill] = []
-            while !isOver.load(ordering: .relaxed) {
+            while !venue.isClosed.load(ordering: .relaxed) {
                 guard
                     case .accepted(let maker, 0) = try await session.submit(
                         .place(Order(.sell, 3, of: symbol, at: 100))),
@@ -78,14 +79,14 @@ private func follow(_ venue: Venue) async throws -> [Fill] {
                     break
                 }
                 fills.append(Fill(maker: maker, taker: taker, price: 100, quantity: 3))
-                pairs.add(1, ordering: .relaxed)
+                venue.trades.add(1, ordering: .relaxed)
             }
             return fills
         }
     }
     func letTrade() async throws {
-        let goal = pairs.load(ordering: .relaxed) + 100
-        while pairs.load(ordering: .relaxed) < goal { try await Task.sleep(for: .milliseconds(5)) }
+        let goal = venue.trades.load(ordering: .relaxed) + 100
+        while venue.trades.load(ordering: .relaxed) < goal { try await Task.sleep(for: .milliseconds(5)) }
     }
     for round in 0..<6 {
         try await letTrade()
@@ -95,7 +96,7 @@ private func follow(_ venue: Venue) async throws -> [Fill] {
         try session.use(venue.replicas)
         if round % 2 == 0 { _ = try await replica.raw.snapshot() }
     }
-    isOver.store(true, ordering: .relaxed)
+    venue.isClosed.store(true, ordering: .relaxed)
     var expected: [Fill] = []
     for trader in traders { expected += try await trader.value }
     try await session.submit(.place(Order(.sell, 1, of: 0, at: 100)))

@@ -1,7 +1,8 @@
 // The matching rules, in a simulated cluster whose members crash and lose messages.
-import Exchange
 import Testing
 import TriremeTesting
+
+@testable import Exchange
 
 extension Exchange.Reply {
     fileprivate var id: OrderID {
@@ -53,7 +54,7 @@ private func randomOrder(using random: inout some RandomNumberGenerator) -> Orde
 @Test func eachFillOfAReplyIsOneEvent() throws {
     try simulate({ _ in Exchange() }, partitions: 2, seeds: 1...10) { cluster in
         cluster.invariant("no book is crossed") { exchange in
-            (0...2).allSatisfy { symbol in
+            (UInt32(0)...2).allSatisfy { symbol in
                 guard case .top(let bid?, let ask?) = exchange.answer(.top(symbol: symbol)) else { return true }
                 return bid.price < ask.price
             }
