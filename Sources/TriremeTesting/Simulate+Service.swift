@@ -42,6 +42,15 @@ public func simulate<Service: PartitionedService>(
         .run(reveal: { try $1(Partitions<ServiceMachine<Service>>([$0])[0].service) }, body)
 }
 
+/// The same for partitions that all begin in the same state, so that `make` can be an initializer.
+public func simulate<Service: PartitionedService>(
+    _ make: @escaping () -> Service, partitions: Int, members: Int = 3, seeds: ClosedRange<UInt64> = 1...20,
+    seed: UInt64? = nil, faults: SimulatedFaults = .all, _ body: (SimulatedCluster<Service>) throws -> Void
+) throws {
+    try simulate(
+        { _ in make() }, partitions: partitions, members: members, seeds: seeds, seed: seed, faults: faults, body)
+}
+
 extension SimulatedSession where State: ReplicatedService {
     /// Sends a command, and lets time pass until it has its reply.
     ///

@@ -32,6 +32,15 @@ public func simulate<Machine: PartitionedStateMachine & ~Copyable>(
         .run(reveal: { try $1(Partitions<Machine>([$0])[0]) }, body)
 }
 
+/// The same for partitions that all begin in the same state, so that `make` can be an initializer.
+public func simulate<Machine: PartitionedStateMachine & ~Copyable>(
+    _ make: @escaping () -> Machine, partitions: Int, members: Int = 3, seeds: ClosedRange<UInt64> = 1...20,
+    seed: UInt64? = nil, faults: SimulatedFaults = .all, _ body: (SimulatedCluster<Machine>) throws -> Void
+) throws {
+    try simulate(
+        { _ in make() }, partitions: partitions, members: members, seeds: seeds, seed: seed, faults: faults, body)
+}
+
 extension SimulatedSession where State: StateMachine & ~Copyable {
     /// Sends a command, and lets time pass until it has its reply.
     ///

@@ -50,7 +50,7 @@ struct ServiceKitTests {
     @Test func runsAPartitionedService() throws {
         let commands: [Shelves.Command] = [.put(shelf: 1), .put(shelf: 2), .count, .put(shelf: 1), .count]
         try checkDeterminism({ _ in Shelves() }, partitions: 2, commands: commands, inSecondProcess: false)
-        try simulate({ _ in Shelves() }, partitions: 2, seeds: 1...5) { cluster in
+        try simulate(Shelves.init, partitions: 2, seeds: 1...5) { cluster in
             try #require(try commands.map { try cluster.submit($0) } == [1, 1, 2, 2, 3])
             try #require(cluster.events == [1, 2, 1])
             try #require(try cluster.inspect(partition: 1) { $0.items } == 2)
@@ -63,7 +63,7 @@ struct ServiceKitTests {
             var callback: () -> Void = {}
             mutating func execute(_ command: Int, in context: inout Context) -> Int { command }
         }
-        let error = #expect(throws: TriremeError.self) { try simulate({ Unfit() }) { _ in } }
+        let error = #expect(throws: TriremeError.self) { try simulate(Unfit.init) { _ in } }
         #expect(error?.message.contains("callback") == true)
     }
 }

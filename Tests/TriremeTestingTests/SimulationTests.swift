@@ -19,7 +19,7 @@ struct SimulationTests {
     }
 
     @Test(arguments: [1, 2, 3, 5]) func eachCommandIsExecutedOnceUnderAllFaults(members: Int) throws {
-        try simulate({ Tally() }, members: members, seeds: 1...8) { cluster in
+        try simulate(Tally.maker(), members: members, seeds: 1...8) { cluster in
             let total = try Self.work(cluster)
             try cluster.settle()
             #expect(try cluster.inspect { $0.total } == total, "seed \(cluster.seed)")
@@ -32,13 +32,13 @@ struct SimulationTests {
             (.crash, "crashes"), (.loss, "the network loses"), (.partition, "a partition"), (.pause, "pauses"),
         ]
         for (fault, _) in signs {
-            try simulate({ Tally() }, seed: 1, faults: fault) { cluster in
+            try simulate(Tally.maker(), seed: 1, faults: fault) { cluster in
                 try Self.work(cluster)
                 #expect(signs.filter { sign in cluster.history.contains { $0.contains(sign.1) } }.map(\.0) == [fault])
             }
         }
         var history: [String] = []
-        try simulate({ Tally() }, seeds: 1...10, faults: [.crash, .snapshot]) { cluster in
+        try simulate(Tally.maker(), seeds: 1...10, faults: [.crash, .snapshot]) { cluster in
             try Self.work(cluster)
             try cluster.settle()
             history += cluster.history
@@ -50,7 +50,7 @@ struct SimulationTests {
     @Test func theSameSeedGivesTheSameRun() throws {
         func story(_ seed: UInt64) throws -> [String] {
             var story: [String] = []
-            try simulate({ Tally() }, seed: seed) { cluster in
+            try simulate(Tally.maker(), seed: seed) { cluster in
                 try Self.work(cluster)
                 try cluster.advance(by: .seconds(3))
                 story =
@@ -65,7 +65,7 @@ struct SimulationTests {
     }
 
     @Test func partitionsKeepAnInvariantTogether() throws {
-        try simulate({ _ in Tally() }, partitions: 3, seeds: 1...5) { cluster in
+        try simulate(Tally.maker(), partitions: 3, seeds: 1...5) { cluster in
             try cluster.submit(Tally.add(1_000, to: 0))
             cluster.invariant("transfers keep the sum", of: { $0.total }) { $0.reduce(0, &+) == 1_000 }
             // It passes through the states before the deposit again.
@@ -79,7 +79,7 @@ struct SimulationTests {
     }
 
     @Test func eventsOfPartitionsFollowTheOrderOfTheirCommands() throws {
-        try simulate({ _ in Tally() }, partitions: 3, seed: 1, faults: []) { cluster in
+        try simulate(Tally.maker(), partitions: 3, seed: 1, faults: []) { cluster in
             let accounts: [UInt64] = [2, 1, 101, 1, 0, 2, 0]
             for account in accounts { try cluster.send(Tally.add(0, to: account)) }
             try cluster.settle()
@@ -90,7 +90,7 @@ struct SimulationTests {
     // MARK: Faults by hand
 
     @Test func aKilledSequencerIsReplacedAndCatchesUpFromASnapshot() throws {
-        try simulate({ Tally() }, seeds: 1...3, faults: []) { cluster in
+        try simulate(Tally.maker(), seeds: 1...3, faults: []) { cluster in
             let killed = try cluster.kill(.sequencer)
             for _ in 0..<3 {
                 try cluster.submit(Tally.add(1, to: 1))
@@ -104,7 +104,7 @@ struct SimulationTests {
     }
 
     @Test func aSnapshotIsWrittenAlsoBesideThoseOfTheBackground() throws {
-        try simulate({ Tally() }, seeds: 1...6) { cluster in
+        try simulate(Tally.maker(), seeds: 1...6) { cluster in
             for _ in 0..<8 {
                 try Self.work(cluster, commands: 2)
                 try cluster.snapshot()
@@ -113,12 +113,12 @@ struct SimulationTests {
     }
 
     @Test func anIsolatedMemberAnswersOnlyLocalQueries() throws {
-        try simulate({ Tally() }, seed: 1, faults: []) { cluster in
+        try simulate(Tally.maker(), seed: 1, faults: []) { cluster in
             try cluster.submit(Tally.add(1, to: 1))
             try cluster.settle()
             let isolated = SimulatedMember.member(try cluster.isolate(.follower))
             let position = try cluster.send(Tally.add(1, to: 1)).position()
-            try cluster.advance(by: .seconds(1))
+            #expect(throws: SimulationFailure.self) { try cluster.query(bytes(1), at: isolated) }
             #expect(number(try cluster.query(bytes(1), .local, at: isolated)) == 1)
             try cluster.heal()
             #expect(number(try cluster.query(bytes(1), .atLeast(position), at: isolated)) == 2)
@@ -126,7 +126,7 @@ struct SimulationTests {
     }
 
     @Test func aCallWithoutAQuorumSaysWhyAndFinishesAfterHealing() throws {
-        try simulate({ Tally() }, seed: 1, faults: []) { cluster in
+        try simulate(Tally.maker(), seed: 1, faults: []) { cluster in
             let session = try cluster.openSession()
             try cluster.kill(.member(0))
             try cluster.kill(.member(2))
@@ -142,7 +142,7 @@ struct SimulationTests {
     // MARK: Time
 
     @Test func timersFireAtTheirTimesWhileAYearPasses() throws {
-        try simulate({ Tally() }, seeds: 1...5, faults: []) { cluster in
+        try simulate(Tally.maker(), seeds: 1...5, faults: []) { cluster in
             let due = try [50_000, 60_000_000, 86_400_000_000].map {
                 number(try cluster.submit(Tally.command(.timer, $0)))
             }
@@ -158,7 +158,7 @@ struct SimulationTests {
     }
 
     @Test func sessionsExpireAndCloseUnderFaults() throws {
-        try simulate({ Tally() }, seeds: 1...10) { cluster in
+        try simulate(Tally.maker(), seeds: 1...10) { cluster in
             let (idle, closed) = (try cluster.openSession(idle: .seconds(30)), try cluster.openSession())
             closed.send(Tally.add(1, to: 1))
             try closed.close()
@@ -172,7 +172,7 @@ struct SimulationTests {
     }
 
     @Test(arguments: [true, false]) func aLateCommandExpires(isolates: Bool) throws {
-        try simulate({ Tally() }, seeds: 1...4, faults: []) { cluster in
+        try simulate(Tally.maker(), seeds: 1...4, faults: []) { cluster in
             let session = try cluster.openSession()
             for member in [SimulatedMember.member(0), .member(1)] {
                 _ = try isolates ? cluster.isolate(member) : cluster.kill(member)
@@ -185,7 +185,7 @@ struct SimulationTests {
     }
 
     @Test func commandsHaveTheClustersTimeAfterAJump() throws {
-        try simulate({ Tally() }, seeds: 1...10) { cluster in
+        try simulate(Tally.maker(), seeds: 1...10) { cluster in
             for round in 1...6 {
                 let due = number(try cluster.submit(Tally.command(.timer, 1_000_000)))
                 let before = cluster.now
@@ -196,7 +196,7 @@ struct SimulationTests {
     }
 
     @Test func takesManyCommandsAtOnceAndLargeOnes() throws {
-        try simulate({ Tally() }, seeds: 1...2) { cluster in
+        try simulate(Tally.maker(), seeds: 1...2) { cluster in
             let sent = try (0..<3_000).map { _ in try cluster.send(Tally.add(1, to: 1)) }
             try cluster.submit(Tally.add(1, to: 2) + [UInt8](repeating: 0, count: 100_000))
             #expect(try sent.map { number(try $0.reply()) }.sorted() == Array(1...3_000))
@@ -207,7 +207,7 @@ struct SimulationTests {
 
     @Test func aBrokenInvariantNamesItsSeedAndReplays() throws {
         func run(seed: UInt64?) throws {
-            try simulate({ Tally() }, seeds: 1...50, seed: seed) { cluster in
+            try simulate(Tally.maker(), seeds: 1...50, seed: seed) { cluster in
                 cluster.invariant("no account has over 400") { $0.balances.values.allSatisfy { $0 <= 400 } }
                 // A test cannot swallow the failure.
                 _ = try? Self.work(cluster, commands: 14)
@@ -229,7 +229,7 @@ struct SimulationTests {
     ])
     func findsAPlantedMistake(mistake: Tally.Mistake, reason: String) {
         let failure = #expect(throws: SimulationFailure.self) {
-            try simulate({ Tally(mistake) }, seeds: 1...30, faults: [.crash, .snapshot]) { cluster in
+            try simulate(Tally.maker(mistake), seeds: 1...30, faults: [.crash, .snapshot]) { cluster in
                 try cluster.submit(Tally.command(.timer, 10_000_000))
                 try Self.work(cluster)
                 for command in [Tally.command(.trigger), Tally.add(1, to: 1)] { try cluster.send(command) }
@@ -242,7 +242,7 @@ struct SimulationTests {
     @Test(arguments: ["after the command", "after it has restored a snapshot", "at the end"])
     func invariantsAreChecked(when: String) {
         let failure = #expect(throws: SimulationFailure.self) {
-            try simulate({ _ in Tally() }, partitions: 2, seed: 1, faults: []) { cluster in
+            try simulate(Tally.maker(), partitions: 2, seed: 1, faults: []) { cluster in
                 try cluster.submit(Tally.add(1, to: 1))
                 try cluster.snapshot()
                 cluster.invariant("planted") { $0.total == 0 }
@@ -256,14 +256,14 @@ struct SimulationTests {
     @Test func anErrorOfTheBodyGetsItsSeed() {
         struct Planted: Error {}
         let failure = #expect(throws: SimulationFailure.self) {
-            try simulate({ Tally() }, seeds: 3...9) { if $0.seed == 4 { throw Planted() } }
+            try simulate(Tally.maker(), seeds: 3...9) { if $0.seed == 4 { throw Planted() } }
         }
         #expect(failure?.seed == 4 && failure?.cause is Planted)
     }
 
     @Test func refusesBadArguments() throws {
-        #expect(throws: TriremeError.self) { try simulate({ Tally() }, members: 0) { _ in } }
-        try simulate({ Tally() }, seed: 1) { cluster in
+        #expect(throws: TriremeError.self) { try simulate(Tally.maker(), members: 0) { _ in } }
+        try simulate(Tally.maker(), seed: 1) { cluster in
             #expect(throws: TriremeError.self) { try cluster.kill(.member(3)) }
             #expect(throws: TriremeError.self) { try cluster.inspect(partition: 1) { $0.total } }
             #expect(throws: TriremeError.self) { try cluster.openSession(idle: .zero) }

@@ -28,6 +28,7 @@ struct Tally: PartitionedStateMachine {
     private var timers = Timers()
 
     init(_ mistake: Mistake? = nil) { self.mistake = mistake }
+    static func maker(_ mistake: Mistake? = nil) -> () -> Tally { { Tally(mistake) } }
     var total: UInt64 { balances.values.reduce(0, &+) }
     var newestVersion: Int { mistake == .onlyInVersion2 ? 2 : 1 }
 

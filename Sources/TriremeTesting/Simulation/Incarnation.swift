@@ -81,7 +81,7 @@ final class Incarnation {
     /// Why it has ended, or why it cannot write a snapshot.
     var failure: String? { engine.failure?.description ?? host.snapshotFailure }
     var isSequencer: Bool { engine.core.election.role == .sequencer }
-    var ballot: Ballot { engine.core.acceptor.promise }
+    var ballot: Ballot { engine.core.election.currentBallot }
     /// Whether it executes with the newest versions.
     var isUpToDate: Bool { engine.core.executor.cut.versions == engine.settings.core.knows }
     /// The slot after which it has exactly its state, if it has executed all that it knows as decided.
