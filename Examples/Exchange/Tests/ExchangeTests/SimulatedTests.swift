@@ -18,7 +18,7 @@ private func randomOrder(using random: inout some RandomNumberGenerator) -> Orde
 }
 
 @Test func theBestPriceTradesFirstAndThenTheOldestOrder() throws {
-    try simulate({ _ in Exchange() }, partitions: 2, seeds: 1...3) { cluster in
+    try simulate(Exchange.init, partitions: 2, seeds: 1...3) { cluster in
         let dear = try cluster.submit(.place(Order(.sell, 5, of: 1, at: 102))).id
         let old = try cluster.submit(.place(Order(.sell, 5, of: 1, at: 101))).id
         let young = try cluster.submit(.place(Order(.sell, 5, of: 1, at: 101))).id
@@ -36,7 +36,7 @@ private func randomOrder(using random: inout some RandomNumberGenerator) -> Orde
 }
 
 @Test func anOrderEndsWithItsLifetimeItsSessionOrItsOwnersWord() throws {
-    try simulate({ _ in Exchange() }, partitions: 2, seeds: 1...3) { cluster in
+    try simulate(Exchange.init, partitions: 2, seeds: 1...3) { cluster in
         let trader = try cluster.openSession()
         let ids = try [Duration.seconds(60), nil, nil].map {
             try trader.submit(.place(Order(.buy, 1, of: 1, at: 100, lifetime: $0))).id
@@ -52,7 +52,7 @@ private func randomOrder(using random: inout some RandomNumberGenerator) -> Orde
 }
 
 @Test func eachFillOfAReplyIsOneEvent() throws {
-    try simulate({ _ in Exchange() }, partitions: 2, seeds: 1...10) { cluster in
+    try simulate(Exchange.init, partitions: 2, seeds: 1...10) { cluster in
         cluster.invariant("no book is crossed") { exchange in
             (UInt32(0)...2).allSatisfy { symbol in
                 guard case .top(let bid?, let ask?) = exchange.answer(.top(symbol: symbol)) else { return true }
@@ -75,5 +75,5 @@ private func randomOrder(using random: inout some RandomNumberGenerator) -> Orde
         DeterminismStep<Exchange.Command>.command(.place(randomOrder(using: &random)), session: 1 + $0 % 2)
     }
     try checkDeterminism(
-        { _ in Exchange() }, partitions: 2, steps: orders + [.wait(.seconds(1)), .endSession(1), .endSession(2)])
+        Exchange.init, partitions: 2, steps: orders + [.wait(.seconds(1)), .endSession(1), .endSession(2)])
 }
