@@ -40,9 +40,6 @@ public protocol ReplicatedService: SendableMetatype {
     /// Answers a query from the state as it is. Only the replica that was asked calls this, and nothing is logged.
     func answer(_ query: Query) -> Answer
 
-    /// Tells that a timer of ``ServiceContext/schedule(_:at:)`` is due. Timers fire before the first command of their time or later.
-    mutating func fire(_ timer: UInt64, in context: inout Context)
-
     /// Tells that a session has ended. None of its commands follows. Every partition hears of every session.
     mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context)
 
@@ -65,6 +62,10 @@ public protocol ReplicatedService: SendableMetatype {
     @_documentation(visibility: internal)
     var newestVersion: Int { get }
 
+    /// Passes a timer on to a ``TimedService``. Leave it to the default.
+    @_documentation(visibility: internal)
+    mutating func deliver(timer: UInt64, in context: inout Context)
+
     /// Executes a batch. Leave it to the default, which is compiled into your module with your types, so that a command costs no call.
     @_documentation(visibility: internal)
     mutating func apply(_ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter)
@@ -75,8 +76,9 @@ public protocol ReplicatedService: SendableMetatype {
 }
 
 extension ReplicatedService {
-    /// Ignores the timer.
-    public mutating func fire(_ timer: UInt64, in context: inout Context) {}
+    /// Only a ``TimedService`` has timers.
+    @_documentation(visibility: internal)
+    public mutating func deliver(timer: UInt64, in context: inout Context) {}
     /// Ignores the end of the session.
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {}
     /// The first version.

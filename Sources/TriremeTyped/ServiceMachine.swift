@@ -37,7 +37,9 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public mutating func fire(at moment: Moment, events: inout EventWriter) {
         let runtime = runtime
         while let timer = runtime.timers.takeDue(at: moment.timestamp) {
-            runtime.between(moment, number: timer, session: nil, events: &events) { service.fire(timer, in: &$0) }
+            runtime.between(moment, number: timer, session: nil, events: &events) {
+                service.deliver(timer: timer, in: &$0)
+            }
         }
     }
     /// Tells the service.

@@ -1,7 +1,7 @@
 // The typed service of docs/TEST_KIT.md.
 import Trireme
 
-struct Bank: ReplicatedService {
+struct Bank: TimedService {
     enum Command {
         case deposit(account: Int, amount: Int)
         /// Takes the amount, and gives it back after a minute.

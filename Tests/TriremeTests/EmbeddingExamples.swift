@@ -34,7 +34,7 @@ import TriremeMetrics
         func answer(_ account: Int) -> Int { balances[account] ?? 0 }
     }
 
-    struct Locks: ReplicatedService {
+    struct Locks: TimedService {
         enum Event: Equatable { case freed(lock: UInt64) }
         var holders: [UInt64: UInt64] = [:]
 

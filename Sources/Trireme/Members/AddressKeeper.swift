@@ -63,22 +63,9 @@ final class AddressKeeper: @unchecked Sendable {
         reactor.addresses.seek(member, at: found[attempts % found.count])
     }
 
-    private static func read(_ path: String) -> String {
-        let file = open(path, O_RDONLY | O_CLOEXEC)
-        guard file >= 0 else { return "" }
-        defer { close(file) }
-        var bytes = [UInt8](repeating: 0, count: 16_384)
-        let count = Glibc.read(file, &bytes, bytes.count)
-        return String(decoding: bytes[..<max(0, count)], as: UTF8.self)
-    }
-    /// A failure is tried again with the next review. The replica works without the file.
-    private func write(_ text: String) -> Bool {
-        let file = open(path + ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard file >= 0 else { return false }
-        defer { close(file) }
-        return Glibc.write(file, text, text.utf8.count) == text.utf8.count && fsync(file) == 0
-            && rename(path + ".new", path) == 0
-    }
+    private static func read(_ path: String) -> String { String(decoding: SmallFile(path: path).read(), as: UTF8.self) }
+    /// A failure is tried again with the next review.
+    private func write(_ text: String) -> Bool { SmallFile(path: path).write(Array(text.utf8)) }
 }
 
 /// Does something four times a second on a queue of its own, until it is cancelled or dropped.

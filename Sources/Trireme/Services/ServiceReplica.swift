@@ -17,8 +17,9 @@ public struct ServiceReplica<Service: ReplicatedService>: Sendable {
 
     /// Opens the data directory, recovers from it, and joins the others. The parameters are those of ``Replica``.
     ///
-    /// - Parameter service: in its initial state, the same at every replica; restored from the snapshot where there is one.
-    /// - Throws: also `invalidArgument` when one of the service's types has no encoding.
+    /// - Parameter service: in its initial state, the same at every replica and for ever; restored from the snapshot where there is one.
+    /// - Throws: also `invalidArgument` when one of the service's types has no encoding, and `stateMachine` when its commands, events or
+    ///   initial state have changed in a way that does not fit the data.
     public init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
         service: consuming sending Service, logger: Logger = Logger(label: "trireme"),
@@ -31,9 +32,12 @@ public struct ServiceReplica<Service: ReplicatedService>: Sendable {
                 "partitions is \(configuration.partitions), and the replica was given one service: pass `partition:` with a "
                     + "PartitionedService, or leave partitions out")
         }
+        let history = try ServiceHistory(
+            directory: dataDirectory, coder.wires, initialDigest: coder.wires.state.digest(of: service), logger: logger)
         raw = try await Replica(
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
             stateMachine: ServiceMachine(service, wires: coder.wires), logger: logger, onFailure: onFailure)
+        history.noteStart(logger: logger)
     }
 
     /// The same with a state in parts that execute side by side.
@@ -46,10 +50,19 @@ public struct ServiceReplica<Service: ReplicatedService>: Sendable {
     ) async throws(TriremeError) where Service: PartitionedService {
         let coder = try ServiceCoder<Service>()
         self.coder = coder
+        try configuration.validate()
+        let services = (0..<configuration.partitions).map { Sent(service: partition($0)) }
+        let digest = services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1.service) }
+        let history = try ServiceHistory(directory: dataDirectory, coder.wires, initialDigest: digest, logger: logger)
         raw = try await Replica(
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
-            partition: { ServiceMachine(partition($0), wires: coder.wires) }, logger: logger, onFailure: onFailure)
+            partition: { ServiceMachine(services[$0].service, wires: coder.wires) }, logger: logger,
+            onFailure: onFailure)
+        history.noteStart(logger: logger)
     }
+
+    /// A partition that was sent here, and goes on to the replica.
+    private struct Sent: @unchecked Sendable { let service: Service }
 
     // MARK: Commands
 

@@ -96,6 +96,6 @@ extension Wire {
         if let restored { return restored }
         throw WireError(
             "\(fault.place(in: "\(Value.self)")) in the snapshot does not decode: \(fault.explanation); "
-                + "run the release that wrote it")
+                + "run the release that wrote it, or let the type's init?(representation:) accept what it gives")
     }
 }

@@ -3,7 +3,7 @@ import Testing
 import Trireme
 
 /// Does what a command says, and tells what its context has.
-struct Probe: PartitionedService, Equatable {
+struct Probe: PartitionedService, TimedService, Equatable {
     enum Command: Equatable {
         case add(key: Int, Int)
         case look

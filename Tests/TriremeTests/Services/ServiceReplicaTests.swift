@@ -1,4 +1,5 @@
 // Typed services in real replicas.
+import Foundation
 import Testing
 import Trireme
 
@@ -147,6 +148,8 @@ import Trireme
         try await former.openSession().submit(true)
         _ = try await former.raw.snapshot()
         cluster.stop(0)
+        #expect(await code { try await cluster.start(0, service: Verbose()) } == .stateMachine)
+        try FileManager.default.removeItem(atPath: cluster.directory + "/0/service")
         let replica = try await cluster.start(0, service: Verbose())
         #expect(await code { for try await _ in replica.events(after: nil) { break } } == .unsupportedVersion)
     }

@@ -1,7 +1,7 @@
 // A matching engine with price and time priority. Each partition has the books of some symbols.
 import Trireme
 
-package struct Exchange: PartitionedService, Sendable {
+package struct Exchange: PartitionedService, TimedService, Sendable {
     private struct Resting {
         var order: Order
         var session: UInt64

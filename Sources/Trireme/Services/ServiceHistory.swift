@@ -1,0 +1,67 @@
+// What the programs that have used a data directory said of their service (docs/DISK_FORMAT.md).
+import Logging
+
+/// Refuses a program that would execute the log in another way: a command that no longer decodes is refused without a trace, also one that
+/// was acknowledged.
+struct ServiceHistory {
+    /// The last program with a version.
+    private struct Entry: Equatable {
+        var version: Int
+        var initialDigest: UInt64
+        var command: [UInt8]
+        var event: [UInt8]
+    }
+    private struct Content {
+        var format: UInt32 = 1
+        var entries: [Entry] = []
+    }
+    private let file: SmallFile
+    private var content = Content()
+    private let own: Entry
+
+    /// - Parameter initialDigest: of the state that the service begins with.
+    /// - Throws: where the service does not fit an earlier program's.
+    init<Service>(directory: String, _ wires: ServiceWires<Service>, initialDigest: UInt64, logger: Logger)
+        throws(TriremeError)
+    {
+        file = SmallFile(path: absolute(directory) + "/service")
+        own = Entry(
+            version: Service.newestVersion, initialDigest: initialDigest, command: wires.command.layout,
+            event: wires.event.layout)
+        var change: String?
+        do {
+            let bytes = file.read()
+            if !bytes.isEmpty { content = try Wire().decode(bytes) }
+            // The engine refuses this program if a later version has been in force.
+            for entry in content.entries where entry.version <= own.version && change == nil {
+                change = try wires.command.change(since: entry.command) ?? wires.event.change(since: entry.event)
+                change = change.map { "\($0): keep the type as it was, and add a case for what is new" }
+                if change == nil, entry.initialDigest != initialDigest {
+                    change =
+                        "its initial state is another one: keep that, begin new fields with zero, and set them by a command"
+                }
+            }
+        } catch {
+            logger.warning(
+                "\(file.path) is damaged, so the service's types are not compared with earlier ones; it is written again"
+            )
+            content = Content()
+        }
+        guard let change else { return }
+        throw TriremeError(
+            .stateMachine,
+            "the service does not fit the data in \(directory), since \(change); or delete \(file.path), if every member has a snapshot and "
+                + "nothing of the former kind is in a log or a feed")
+    }
+
+    /// Call this once the replica has the directory.
+    func noteStart(logger: Logger) {
+        guard !content.entries.contains(own) else { return }
+        var content = content
+        content.entries = content.entries.filter { $0.version != own.version } + [own]
+        guard let bytes = try? Wire().encode(content), !file.write(bytes) else { return }
+        logger.warning(
+            "\(file.path) cannot be written, so a later change of the service's types goes unnoticed: make room on the disk"
+        )
+    }
+}

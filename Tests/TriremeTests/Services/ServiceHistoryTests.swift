@@ -1,0 +1,81 @@
+// A replica refuses a program that would execute its log in another way.
+import Foundation
+import Testing
+import Trireme
+
+private protocol Release: Sendable { static var number: Int { get } }
+
+private struct Shop<Command: Release>: ReplicatedService {
+    var stock = 100
+    static var newestVersion: Int { Command.number }
+    mutating func execute(_ command: Command, in context: inout Context) -> Int {
+        stock -= 1
+        return stock
+    }
+}
+
+@Suite(.serialized, .timeLimit(.minutes(1))) struct ServiceHistoryTests {
+    private enum First: Release {
+        case buy(seat: Int, price: Int)
+        case swap([Int: String?])
+        static var number: Int { 1 }
+    }
+    private enum Second: Release {
+        struct Purchase { var place, cents: Int }
+        case refund
+        case swap([Int: String?])
+        case buy(Purchase)
+        static var number: Int { 2 }
+    }
+    private enum Longer: Release {
+        case buy(seat: Int, price: Int, note: String)
+        case swap([Int: String?])
+        static var number: Int { 2 }
+    }
+
+    @Test func theErrorNamesTheChange() throws {
+        enum Moved {
+            case buy(price: Int, seat: Int)
+            case swap([Int: String?])
+        }
+        enum Renamed {
+            case purchase(seat: Int, price: Int)
+            case swap([Int: String?])
+        }
+        enum Retyped {
+            case buy(seat: Int, price: Int)
+            case swap([Int: Int32?])
+        }
+        let layout = try Wire<First>().layout
+        #expect(try Wire<Second>().change(since: layout) == nil)
+        #expect(try Wire<Longer>().change(since: layout) == "Longer.buy had 2 fields, and has 3")
+        #expect(try Wire<Moved>().change(since: layout) == "Moved.buy.seat has moved among its fields")
+        #expect(try Wire<Renamed>().change(since: layout) == "the case Renamed.buy is gone")
+        #expect(try Wire<Retyped>().change(since: layout) == "Retyped.swap[][] was a String, and is an Int32")
+    }
+
+    @Test func aChangedCommandOrInitialStateIsRefusedAndNothingIsLost() async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true, service: Shop<First>()).submit(.buy(seat: 1, price: 2))
+        cluster.stop(0)
+        let longer = await #expect(throws: TriremeError.self) { try await cluster.start(0, service: Shop<Longer>()) }
+        #expect(longer?.code == .stateMachine && longer?.message.contains("Longer.buy had 2 fields") == true)
+        let fuller = await #expect(throws: TriremeError.self) {
+            try await cluster.start(0, service: Shop<First>(stock: 200))
+        }
+        #expect(fuller?.message.contains("initial state") == true)
+
+        try Data("damaged".utf8).write(to: URL(fileURLWithPath: cluster.directory + "/0/service"))
+        #expect(try await cluster.start(0, service: Shop<Second>()).submit(.swap([:])) == 98)
+    }
+
+    @Test func anUpgradeCanBeTakenBackUntilItsVersionIsInForce() async throws {
+        // Member 1 keeps the old program, which holds version 2 back.
+        let cluster = TestCluster()
+        for id in 0..<2 { try await cluster.start(id, format: true, service: Shop<First>()) }
+        cluster.stop(0)
+        try await cluster.start(0, service: Shop<Second>())
+        cluster.stop(0)
+        #expect(try await cluster.start(0, service: Shop<First>()).submit(.swap([:])) == 99)
+    }
+}
