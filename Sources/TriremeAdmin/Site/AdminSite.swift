@@ -42,8 +42,8 @@ package final class AdminSite: Sendable {
     package func attach(_ host: ReplicaHost) { state.withLock { ($0.host, $0.hasStarted) = (host, true) } }
     func listens(at address: HostPort) { state.withLock { $0.ownAddress = address } }
     private var host: ReplicaHost? { state.withLock { $0.host } }
-    /// Whether the replica has ended, and nobody refers to it any more.
-    private var isGone: Bool { state.withLock { $0.hasStarted && $0.host == nil } }
+    /// Whether the replica has ended, and nobody refers to it any more. The reference leaves the lock, since the last one stops the replica.
+    private var isGone: Bool { state.withLock { $0.hasStarted } && host == nil }
 
     func answer(_ path: String) async -> AdminAnswer? {
         switch path {
@@ -215,8 +215,9 @@ package final class AdminSite: Sendable {
     }
 
     private func askOthers() async -> [Int: JSON] {
-        let now = trm_monotonic_nanoseconds()
         let asked = state.withLock { state in
+            // Under the lock, so that no other request has noted a later time.
+            let now = trm_monotonic_nanoseconds()
             if let others = state.others, now - state.othersAskedAt < Self.askNanoseconds { return others }
             let others = Task { await askOthersNow() }
             state.others = others
