@@ -141,6 +141,8 @@ extension ReplicaHost {
             let host = StateMachineHost(machine, sink: Nobody(), execution: execution)
             defer { host.end() }
             try last.execute(in: host)
+            // The vote of an only member is the decision.
+            if quorums.members > 1 { host.endEra(after: last.slot - last.votedSlots) }
             return try last.write(host, to: path)
         } catch let error as StorageError {
             throw TriremeError(RuntimeError(error))

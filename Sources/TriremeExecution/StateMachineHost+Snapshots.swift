@@ -52,9 +52,7 @@ extension StateMachineHost {
         }
         for snapshot in snapshots { if let error = snapshot.error { throw error } }
         let bytes = snapshots[turn].take(into: memory)
-        let isFinished = snapshots.allSatisfy(\.isOver)
-        if isFinished { feedWriter.noteWritten() }
-        return (bytes, isFinished)
+        return (bytes, snapshots.allSatisfy(\.isOver))
     }
     /// The next partition that has more to give.
     private var nextTurn: Int? {
@@ -78,7 +76,13 @@ extension StateMachineHost {
         return Int(crew.account.snapshotBacklogBytes)
     }
 
-    package var snapshotGrowthBytes: Int { hasHolds ? max(0, feeds.keptBytes - feedWriter.formerBytes) : 0 }
+    package var snapshotEntryBytes: (next: UInt64, former: UInt64) {
+        (hasHolds ? UInt64(feeds.keptBytes) : 0, UInt64(feedWriter.formerBytes))
+    }
+    package func omitEntriesFromSnapshot() { feedWriter.omitEntries() }
+    package func snapshotBecameDurable() { feedWriter.noteDurable() }
+    /// The next snapshot founds a new cluster, and its slots after this one may differ from those that this cluster has decided.
+    package func endEra(after slot: UInt64) { feeds.endEra(after: slot) }
 
     /// For a snapshot of this cluster that has the journals. With any other the feeds need the slot.
     package func beginRestore() throws { try beginRestore(slot: 0) }
@@ -94,7 +98,7 @@ extension StateMachineHost {
         guard let piece = try section.restore(piece, isLast: isLast, into: envelopes),
             let piece = try feedReader.restore(piece, isLast: isLast, into: feeds)
         else { return }
-        if isLast { feedWriter.noteRestored(feeds) }
+        if isLast { feedWriter.noteRestored(entryBytes: feedReader.entryBytes) }
         record.enter(MachineCall(.restore))
         defer { record.leave() }
         if state.count == 1 {

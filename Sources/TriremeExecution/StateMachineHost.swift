@@ -130,7 +130,8 @@ package final class StateMachineHost: Application {
         _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, _ slot: UInt64, _ timestamp: UInt64, isOwn: Bool
     ) -> Bool {
         let index = slot == nextPlace.slot ? nextPlace.index : 0
-        nextPlace = OrderPosition(slot: slot, index: index &+ batch.count)
+        // Timers fire before a batch without commands too, and a read's place must tell their events from the next batch's ◆.
+        nextPlace = OrderPosition(slot: slot, index: index &+ max(batch.count, hasHolds ? 1 : 0))
         var job = ExecutionJob(
             payload: payload, count: Int(batch.count), stride: batch.commandStride,
             call: MachineCall(applying: batch, slot: slot), timestamp: timestamp,
@@ -208,6 +209,9 @@ package final class StateMachineHost: Application {
         let expiresAt = replies.expiresAt
         replies.withBytes { answers.answered(replies: $0, expiresAt: expiresAt) }
         replies.removeAll()
+    }
+    package func placeOfRead(within slot: UInt64) -> OrderPosition {
+        slot == nextPlace.slot && nextPlace.index > 0 ? .init(slot: slot, index: nextPlace.index - 1) : .start(of: slot)
     }
     package var hasRoomForReads: Bool { crew?.hasRoom ?? true }
 

@@ -21,8 +21,13 @@ public protocol Application: AnyObject {
     func endSnapshot()
     /// Bytes that execution has set aside for the snapshot and that ``continueSnapshot(into:)`` gives first.
     var snapshotBacklogBytes: Int { get }
-    /// Bytes by which the feeds' journals have grown since the last snapshot. The log's length says nothing of them.
-    var snapshotGrowthBytes: Int { get }
+    /// Bytes of the feeds' entries: that a snapshot would have now, and that the last durable or restored one has. The log's length says
+    /// nothing of them.
+    var snapshotEntryBytes: (next: UInt64, former: UInt64) { get }
+    /// The next snapshot has none of the feeds' entries, since the disk has no room for them.
+    func omitEntriesFromSnapshot()
+    /// The snapshot that was begun last is durable.
+    func snapshotBecameDurable()
     /// The longest that execution has waited for one of these calls, in nanoseconds; 0 where nobody measures.
     var longestSnapshotPause: UInt64 { get }
 
@@ -47,6 +52,8 @@ public protocol Application: AnyObject {
     /// threads execute.
     func answer(_ reads: ReadBatch, to sink: any AnswerSink)
     var hasRoomForReads: Bool { get }
+    /// The place of such a read, in a slot that execution has begun and not finished.
+    func placeOfRead(within slot: UInt64) -> OrderPosition
 
     // MARK: Execution by other threads
 
@@ -136,7 +143,9 @@ public struct EnvelopeCounts: Sendable, Equatable {
 extension Application {
     public func use(version: UInt16) {}
     public func use(level: UInt8) {}
-    public var snapshotGrowthBytes: Int { 0 }
+    public var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
+    public func omitEntriesFromSnapshot() {}
+    public func snapshotBecameDurable() {}
     public func beginRestore(slot: UInt64) throws { try beginRestore() }
     public func skipLost(in slot: UInt64) {}
     public func tell(isRefusing: Bool) {}
@@ -153,6 +162,7 @@ extension Application {
     public var execution: ExecutionReport { ExecutionReport() }
     public var hasRoom: Bool { true }
     public var hasRoomForReads: Bool { true }
+    public func placeOfRead(within slot: UInt64) -> OrderPosition { .end(of: slot) }
     public func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
         preconditionFailure("a gateway has reads, and the application answers none")
     }
@@ -227,8 +237,8 @@ public protocol Gateway: AnyObject {
     func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64
     /// Whether this queue's client has room for more answers.
     func takesAnswers(_ queue: ReadQueue) -> Bool
-    /// The reads with these numbers have seen a state of this slot. `replies` are as for ``ReplySink/executed(count:replies:at:)``.
-    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64)
+    /// The reads with these numbers have seen the state at this place. `replies` are as for ``ReplySink/executed(count:replies:at:)``.
+    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition)
     func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal)
 }
 
@@ -246,7 +256,9 @@ extension Gateway {
     public var readQueues: ReadQueues? { nil }
     public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 { .max }
     public func takesAnswers(_ queue: ReadQueue) -> Bool { true }
-    public func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {}
+    public func answer(
+        _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
+    ) {}
     public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {}
 }
 

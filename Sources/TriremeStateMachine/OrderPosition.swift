@@ -6,7 +6,8 @@
 public struct OrderPosition: Hashable, Comparable, Sendable, BitwiseCopyable {
     /// The slot whose cut ordered the command.
     public var slot: UInt64
-    /// How many commands of that slot come before it. Those that are not executed, such as retries, count too.
+    /// How many commands of that slot come before it. Those that are not executed, such as retries, count too. From cluster
+    /// version 10 on, a batch without commands counts as one.
     public var index: UInt32
 
     /// Puts a position together from parts that you have stored.
@@ -19,5 +20,8 @@ public struct OrderPosition: Hashable, Comparable, Sendable, BitwiseCopyable {
 
     /// The place of a read: after all commands of a slot.
     package static func end(of slot: UInt64) -> Self { Self(slot: slot, index: .max) }
+    /// The place of a read that has the time of a slot, and none of its batches. No command has this index.
+    package static func start(of slot: UInt64) -> Self { Self(slot: slot, index: startIndex) }
+    package static var startIndex: UInt32 { .max - 1 }
     package static var none: Self { Self(slot: 0, index: 0) }
 }

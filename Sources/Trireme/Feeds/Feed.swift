@@ -8,10 +8,10 @@ import TriremeExecution
 /// ```
 ///
 /// The sequence ends when its task is cancelled. It throws `trimmed` where entries are gone, `wrongCluster` for a position that is not in
-/// this cluster's order, `invalidConfiguration` where the replica keeps no such entries, `unavailable` while the replica refuses
-/// its clients because its state differs, and `stopped` after the last entry of a replica that has ended.
+/// this cluster's order, `invalidConfiguration` where the replica keeps no such entries, `unavailable` once the replica has found
+/// that its state differs, and `stopped` after the last entry of a replica that has ended.
 ///
-/// A feed keeps its replica running, as a client does. A slow consumer never delays a command.
+/// A feed keeps its replica running, as a client does. No command waits for a consumer, but a large hold makes snapshots longer.
 public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
     /// An event or a command, with its position.
     public typealias Element = FeedEntry<Value>
@@ -21,8 +21,16 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
 
     let replica: Replica
     let kind: FeedKind
-    let start: FeedPosition?
+    var start: FeedPosition?
     let decode: Decode
+    var isFromOldestKept = false
+
+    /// The same feed without its position. It begins with the oldest entry that the replica keeps when an iterator first reads.
+    public func fromOldestKept() -> Feed {
+        var feed = self
+        (feed.start, feed.isFromOldestKept) = (nil, true)
+        return feed
+    }
 
     /// Each iterator begins at the feed's position.
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
@@ -36,11 +44,15 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
         private var facts: FeedFacts
         /// The reader's moves when `facts` were read.
         private var moves = 0
+        private let endedRefusals: Int
+        /// Of an entry that did not decode. The reader has passed it, so every later call throws too.
+        private var decodingError: TriremeError?
 
         fileprivate init(_ feed: Feed) {
             self.feed = feed
             hub = feed.replica.host.feeds
-            reader = hub.board.reader(of: feed.kind, after: feed.start?.place ?? .start)
+            reader = hub.board.reader(of: feed.kind, after: feed.isFromOldestKept ? nil : feed.start?.place ?? .start)
+            endedRefusals = hub.board.endedRefusals
             facts = hub.board.facts
         }
 
@@ -51,9 +63,10 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                 isStartChecked = true
                 var hasCaughtUp = false
                 while !Task.isCancelled {
+                    if let decodingError { throw decodingError }
                     // Before the reader looks, so that it sees the last entries.
                     let hasEnded = hub.isClosed
-                    if hub.board.isRefusing { throw .divergedFeed }
+                    if isRefused { throw .divergedFeed }
                     switch reader.next() {
                     case .entry(let entry, let bytes):
                         if let element = try element(entry, bytes) { return element }
@@ -61,7 +74,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                         throw .trimmed(feed.kind, oldest: FeedPosition(oldest, in: hub.board.facts))
                     case .atEnd:
                         if hasEnded { throw .ended }
-                        await hub.wait(for: feed.kind, unless: { reader.hasNews || hub.board.isRefusing })
+                        await hub.wait(for: feed.kind, unless: { reader.hasNews || isRefused })
                     case .keepsNothing:
                         // This replica may not have executed a hold yet.
                         if exchange(&hasCaughtUp, with: true) { throw .keepsNothing(feed.kind) }
@@ -76,12 +89,19 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
         /// The next entry; `nil` when the task is cancelled.
         public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
 
+        private var isRefused: Bool { hub.board.hasRefused(since: endedRefusals) }
+
         private mutating func element(_ entry: JournalEntry, _ bytes: UnsafeRawBufferPointer) throws(TriremeError)
             -> Element?
         {
             if moves != reader.moves { (moves, facts) = (reader.moves, hub.board.facts) }
             let position = FeedPosition(entry.place, in: facts)
-            guard let value = try feed.decode(bytes, position, entry.version) else { return nil }
+            let value: Value?
+            do { value = try feed.decode(bytes, position, entry.version) } catch {
+                decodingError = error
+                throw error
+            }
+            guard let value else { return nil }
             return FeedEntry(
                 position: position, timestamp: entry.timestamp, session: entry.session == 0 ? nil : entry.session,
                 version: entry.version, value: value)

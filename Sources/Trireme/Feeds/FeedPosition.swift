@@ -9,7 +9,7 @@ public struct FeedPosition: Hashable, Comparable, Sendable, LosslessStringConver
     public let cluster: ClusterID
     /// The slot of the command.
     public let slot: UInt64
-    /// The command's index in its slot. An event of a timer has the index of the command that follows it.
+    /// The command's index in its slot. An event of a timer has the first index of the batch before which it fired.
     public let index: UInt32
     /// How many entries with this slot and index come before it.
     public let number: UInt32
@@ -21,9 +21,10 @@ public struct FeedPosition: Hashable, Comparable, Sendable, LosslessStringConver
         self.index = index
         self.number = number
     }
-    /// The position after all entries of a command. For the position of a read, that is after all entries that the read has seen.
+    /// The position after all entries of a command. For the position of a read, the entries after it are those that the read has not seen.
     public init(_ position: CommandPosition) {
-        self.init(cluster: position.cluster, slot: position.slot, index: position.index, number: .max)
+        let (slot, index) = position.isStartOfSlot ? (max(position.slot, 1) - 1, .max) : (position.slot, position.index)
+        self.init(cluster: position.cluster, slot: slot, index: index, number: .max)
     }
     /// From the text of ``description``; `nil` for anything else.
     public init?(_ description: String) {
@@ -73,7 +74,7 @@ extension FeedEntry: Equatable where Value: Equatable {}
 
 /// What one replica keeps of a feed at one moment.
 public struct FeedBounds: Hashable, Sendable {
-    /// Read after this position to get all that is kept.
+    /// All entries after this position are kept. The replica may drop some at once, so use ``Feed/fromOldestKept()`` to read them.
     public let oldest: FeedPosition
     /// Read after this position to get only what the replica has not executed yet.
     public let newest: FeedPosition

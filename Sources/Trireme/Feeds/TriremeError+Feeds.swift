@@ -21,7 +21,7 @@ extension TriremeError {
     }
     static let divergedFeed = TriremeError(
         .unavailable,
-        "this replica's state differs from the majority's, so its events may differ too: read at another replica, and resync this one"
+        "this replica's state has differed from the majority's, so its events may differ too: read at another replica, and resync this one"
     )
     static func foreign(_ position: FeedPosition, _ facts: FeedFacts) -> TriremeError {
         guard let era = facts.eras.first(where: { $0.cluster == position.cluster }) else {
@@ -33,8 +33,8 @@ extension TriremeError {
         let end = FeedPosition(.end(of: era.lastSlot), in: facts)
         return TriremeError(
             .wrongCluster,
-            "the position is in slot \(position.slot) of cluster \(era.cluster), and this cluster continues that one's backup of slot "
-                + "\(era.lastSlot), so the entries in between are not in its history: undo their effects, and go on after \(end)"
+            "the position is in slot \(position.slot) of cluster \(era.cluster), and this cluster continues that one only through slot "
+                + "\(era.lastSlot), so the entries in between may not be in its history: undo their effects, and go on after \(end)"
         )
     }
 

@@ -1,17 +1,19 @@
 // Where a command stands in the agreed order, as a client may keep it and show it to any replica.
+import TriremeStateMachine
 
 /// A command's place in the order of one cluster. It is the same at every replica, and no two commands share one.
 ///
 /// Give it to a read as ``ReadStrength/atLeast(_:)`` to see that command at any replica. Its ``description`` can travel in a cookie or a
 /// header, and ``init(_:)`` reads that back.
 ///
-/// The position of a read is the end of the last slot that it has seen.
+/// The position of a read is that of the last command that it has seen, or the start or the end of a slot. Two indexes that no command has
+/// stand for those.
 public struct CommandPosition: Hashable, Comparable, Sendable, LosslessStringConvertible {
     /// The cluster whose order this is. A replica of another cluster refuses the position.
     public let cluster: ClusterID
     /// The slot whose cut ordered the command.
     public let slot: UInt64
-    /// How many commands of that slot come before it.
+    /// How many commands of that slot come before it, as ``OrderPosition/index``.
     public let index: UInt32
 
     /// Puts a position together from parts that you have stored.
@@ -34,6 +36,9 @@ public struct CommandPosition: Hashable, Comparable, Sendable, LosslessStringCon
 
     /// The order of execution. Between positions of different clusters it has no meaning.
     public static func < (a: CommandPosition, b: CommandPosition) -> Bool {
-        (a.slot, a.index, a.cluster.high, a.cluster.low) < (b.slot, b.index, b.cluster.high, b.cluster.low)
+        (a.slot, a.rank, a.cluster.high, a.cluster.low) < (b.slot, b.rank, b.cluster.high, b.cluster.low)
     }
+
+    var isStartOfSlot: Bool { index == OrderPosition.startIndex }
+    private var rank: Int { isStartOfSlot ? -1 : Int(index) }
 }

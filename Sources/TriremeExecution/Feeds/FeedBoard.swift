@@ -7,7 +7,7 @@ package struct FeedFacts: Equatable, Sendable {
     /// A cluster whose order this one continues.
     package struct Era: Equatable, Sendable {
         package let cluster: ClusterID
-        /// That of its backup.
+        /// That of its backup. After `recover`, the last one that is known as decided.
         package let lastSlot: UInt64
     }
     package let cluster: ClusterID
@@ -35,7 +35,8 @@ package final class FeedBoard: Sendable {
     private let known: Mutex<FeedFacts>
     /// A bit for each kind for which a consumer waits.
     private let awaited = Atomic<UInt8>(0)
-    private let refusing = Atomic(false)
+    /// Rises when a refusal begins, and when it ends.
+    private let refusalChanges = Atomic(0)
 
     package init(cluster: ClusterID) { known = Mutex(FeedFacts(cluster: cluster)) }
     deinit { posted.load(ordering: .acquiring)?.release() }
@@ -45,7 +46,8 @@ package final class FeedBoard: Sendable {
 
     // MARK: Consumers
 
-    package func reader(of kind: FeedKind, after place: FeedPlace) -> JournalReader {
+    /// - Parameter place: `nil`: begin with the oldest entry that is kept when the reader first looks.
+    package func reader(of kind: FeedKind, after place: FeedPlace?) -> JournalReader {
         JournalReader(chunks(of: kind), after: place)
     }
     /// At least as new as every entry that was read before this call.
@@ -55,8 +57,12 @@ package final class FeedBoard: Sendable {
             return known
         }
     }
-    /// The replica refuses its clients, since its state differs from the majority's.
-    package var isRefusing: Bool { refusing.load(ordering: .relaxed) }
+    /// How many refusals are over. A consumer notes it before its reader first looks.
+    package var endedRefusals: Int { refusalChanges.load(ordering: .acquiring) / 2 }
+    /// Whether the journals may differ from the majority's, or did since ``endedRefusals`` had this value. A reader may still pin such entries.
+    package func hasRefused(since endedRefusals: Int) -> Bool {
+        refusalChanges.load(ordering: .acquiring) != 2 * endedRefusals
+    }
     /// The place after which all entries are kept, and that of the newest one. `nil` while nothing is kept.
     package func bounds(of kind: FeedKind) -> (oldest: FeedPlace, newest: FeedPlace)? {
         guard let chunk = chunks(of: kind).pinOldest() else { return nil }
@@ -74,7 +80,10 @@ package final class FeedBoard: Sendable {
 
     // MARK: The reactor
 
-    func post(isRefusing: Bool) { refusing.store(isRefusing, ordering: .relaxed) }
+    func post(isRefusing: Bool) {
+        guard isRefusing == refusalChanges.load(ordering: .relaxed).isMultiple(of: 2) else { return }
+        refusalChanges.add(1, ordering: .releasing)
+    }
     func post(_ facts: FeedFacts) {
         posted.exchange(.passRetained(Posted(facts)), ordering: .acquiringAndReleasing)?.release()
     }

@@ -5,12 +5,15 @@ import TriremeStateMachine
 /// Pins the chunks that exist at the snapshot's slot, and lets go of each when it is written. Only the header is copied.
 struct FeedSectionWriter: ~Copyable {
     private var isWanted = false
+    /// Whether the next snapshot leaves the entries out, and whether the one that is being written does.
+    private var omitsNext = false
+    private var omitsEntries = false
     private var header: [UInt8] = []
     /// Newest first.
     private var pinned: [(chunk: JournalChunk, bytes: Int)] = []
     /// Of the header, or else of the last of `pinned`.
     private var given = 0
-    /// Of the entries in the snapshot that is being written, and in the last one that was written or restored.
+    /// Of the entries in the snapshot that is being written, and in the last one that became durable or was restored.
     private var pinnedBytes = 0
     private(set) var formerBytes = 0
 
@@ -19,20 +22,23 @@ struct FeedSectionWriter: ~Copyable {
     /// - Parameter isThere: whether the cluster version has the section.
     mutating func begin(isThere: Bool) {
         end()
-        isWanted = isThere
+        (isWanted, omitsEntries, omitsNext, pinnedBytes) = (isThere, omitsNext, false, 0)
     }
+    mutating func omitEntries() { omitsNext = true }
     /// Every batch before a ``begin(isThere:)`` has finished, and no later one. The last such call counts.
     mutating func batchesFinished(_ feeds: Feeds) {
         guard isWanted else { return }
-        begin(isThere: true)
+        end()
+        isWanted = true
         var writer = SnapshotWriter(capacity: 1)
         // A writer throws only beyond terabytes.
-        try? Self.writeHeader(of: feeds, to: &writer)
+        try? writeHeader(of: feeds, to: &writer)
         header = writer.bytes
+        guard !omitsEntries else { return }
         pinned = (feeds.events.pinAll() + feeds.commands.pinAll()).reversed()
         pinnedBytes = feeds.keptBytes
     }
-    private static func writeHeader(of feeds: Feeds, to writer: inout SnapshotWriter) throws(SnapshotError) {
+    private func writeHeader(of feeds: Feeds, to writer: inout SnapshotWriter) throws(SnapshotError) {
         try writer.write(UInt64(0))
         try writer.write(feeds.facts.cluster.low)
         try writer.write(feeds.facts.cluster.high)
@@ -43,8 +49,8 @@ struct FeedSectionWriter: ~Copyable {
         try writer.write(UInt32(feeds.facts.holds.count))
         for hold in feeds.facts.holds { try hold.write(to: &writer) }
         for journal in [feeds.events, feeds.commands] {
-            try journal.goneThrough.write(to: &writer)
-            try writer.write(UInt64(journal.keptBytes))
+            try (omitsEntries ? journal.last : journal.goneThrough).write(to: &writer)
+            try writer.write(UInt64(omitsEntries ? 0 : journal.keptBytes))
         }
         writer.replaceFirst(UInt64(writer.byteCount - 8))
     }
@@ -74,8 +80,8 @@ struct FeedSectionWriter: ~Copyable {
         for part in pinned { part.chunk.unpin() }
         (isWanted, header, pinned, given) = (false, [], [], 0)
     }
-    mutating func noteWritten() { formerBytes = isWanted ? pinnedBytes : 0 }
-    mutating func noteRestored(_ feeds: Feeds) { formerBytes = feeds.keptBytes }
+    mutating func noteDurable() { formerBytes = pinnedBytes }
+    mutating func noteRestored(entryBytes: Int) { formerBytes = entryBytes }
 }
 
 /// Appends a snapshot's entries to the journals as they come, so this replica's own settings decide what it keeps.
@@ -86,10 +92,12 @@ struct FeedSectionReader {
     /// The start of a header or an entry that the last piece has cut.
     private var gathered: [UInt8] = []
     private var leftBytes = (events: 0, commands: 0)
+    /// Of the entries that were read, kept or not.
+    private(set) var entryBytes = 0
 
     /// - Parameter isThere: whether the snapshot's cluster version has the section. If not, all entries through its slot are gone ◆.
     mutating func begin(_ feeds: Feeds, slot: UInt64, isThere: Bool) {
-        (part, self.slot, gathered) = (isThere ? .header : .over, slot, [])
+        (part, self.slot, gathered, entryBytes) = (isThere ? .header : .over, slot, [], 0)
         guard !isThere else { return }
         feeds.restart(eras: [], holds: [], eventsAfter: FeedPlace.end(of: slot), commandsAfter: FeedPlace.end(of: slot))
     }
@@ -145,6 +153,7 @@ struct FeedSectionReader {
             )
             guard entry.place > journal.last else { throw .malformed("the entries of a feed are out of order") }
             journal.append(entry, bytes.baseAddress! + JournalEntry.headerBytes)
+            entryBytes += bytes.count
             if part == .events { leftBytes.events -= bytes.count } else { leftBytes.commands -= bytes.count }
         }
         part = leftBytes.events > 0 ? .events : leftBytes.commands > 0 ? .commands : .over
@@ -161,8 +170,10 @@ struct FeedSectionReader {
         for _ in 0..<(try reader.read(UInt32.self)) {
             eras.append(FeedFacts.Era(cluster: try cluster(), lastSlot: try reader.read()))
         }
-        // The snapshot is a backup that has founded this cluster.
-        if writer != feeds.facts.cluster { eras.append(FeedFacts.Era(cluster: writer, lastSlot: slot)) }
+        // The snapshot is a backup that has founded this cluster. One that `recover` has written names its own era.
+        if writer != feeds.facts.cluster {
+            if eras.last?.cluster != writer { eras.append(FeedFacts.Era(cluster: writer, lastSlot: slot)) }
+        }
         for _ in 0..<(try reader.read(UInt32.self)) { holds.append(try Hold(from: &reader)) }
         let eventsAfter = try FeedPlace(from: &reader)
         leftBytes.events = Int(clamping: try reader.read(UInt64.self))

@@ -27,6 +27,9 @@ final class Feeds {
     private let wake: @Sendable () -> Void
     private(set) var facts: FeedFacts
     @exclusivity(unchecked) private var emitted: UInt64 = 0
+    /// Whether the replica refuses its clients, and whether it has done so with these journals.
+    private var isOutvoted = false
+    private var hasSuspectEntries = false
 
     init(_ settings: FeedSettings) {
         board = settings.board ?? FeedBoard(cluster: settings.cluster)
@@ -149,8 +152,11 @@ final class Feeds {
         let forCommands = commands.takeNews() && board.takeRequest(for: .commands)
         if forEvents || forCommands { wake() }
     }
+    /// The verdict ends when a resync begins, and the journals are replaced later. Consumers are refused until then ◆.
     func tell(isRefusing: Bool) {
-        board.post(isRefusing: isRefusing)
+        isOutvoted = isRefusing
+        if isRefusing { hasSuspectEntries = true }
+        board.post(isRefusing: hasSuspectEntries)
         for journal in [events, commands] { journal.publish() }
     }
     /// Frees memory that consumers and snapshots have let go.
@@ -161,6 +167,9 @@ final class Feeds {
 
     // MARK: Snapshots
 
+    /// For the snapshot that `recover` writes.
+    func endEra(after slot: UInt64) { facts.eras.append(FeedFacts.Era(cluster: facts.cluster, lastSlot: slot)) }
+
     /// Replaces everything. The snapshot's entries follow.
     func restart(eras: [FeedFacts.Era], holds: [Hold], eventsAfter: FeedPlace, commandsAfter: FeedPlace) {
         self.holds.replace(by: holds)
@@ -169,5 +178,7 @@ final class Feeds {
         board.post(facts)
         events.restart(after: eventsAfter)
         commands.restart(after: commandsAfter)
+        hasSuspectEntries = false
+        board.post(isRefusing: isOutvoted)
     }
 }

@@ -23,10 +23,13 @@ package final class JournalReader {
     @exclusivity(unchecked) private var chunk: JournalChunk?
     @exclusivity(unchecked) private var offset = 0
     @exclusivity(unchecked) private var end = 0
+    /// The first chunk that the reader pins gives it its place.
+    @exclusivity(unchecked) private var takesOldest: Bool
 
-    init(_ chunks: JournalChunks, after place: FeedPlace) {
+    init(_ chunks: JournalChunks, after place: FeedPlace?) {
         self.chunks = chunks
-        self.place = place
+        self.place = place ?? .start
+        takesOldest = place == nil
     }
     deinit { chunk?.unpin() }
 
@@ -38,6 +41,7 @@ package final class JournalReader {
             guard let chunk else {
                 guard let oldest = chunks.pinOldest() else { return .keepsNothing }
                 let after = oldest.after
+                if exchange(&takesOldest, with: false) { place = after }
                 guard enter(oldest) else { return .trimmed(oldest: after) }
                 continue
             }

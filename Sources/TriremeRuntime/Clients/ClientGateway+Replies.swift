@@ -16,8 +16,10 @@ extension ClientGateway {
     }
 
     public func takesAnswers(_ queue: ReadQueue) -> Bool { ports[queue.place]?.overflow.isEmpty ?? false }
-    public func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {
-        if let port = ports[queue.place] { answer(port, numbers, replies: replies, at: .end(of: slot)) }
+    public func answer(
+        _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
+    ) {
+        if let port = ports[queue.place] { answer(port, numbers, replies: replies, at: place) }
     }
     public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
         if let port = ports[queue.place] { fail(port, numbers, .refused(refusal)) }

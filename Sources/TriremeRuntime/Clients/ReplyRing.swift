@@ -179,9 +179,10 @@ public struct ReplyReader {
         left = limit
     }
 
-    /// The place of a command of the last run, if that was executed.
+    /// The place of a command of the last run, if that was executed. The reads of a run share one place.
     @inlinable public func place(of number: UInt64) -> OrderPosition {
-        OrderPosition(slot: slot, index: UInt32(clamping: number &+ indexOffset))
+        let step = number < ReplyRing.firstReadNumber ? number : 0
+        return OrderPosition(slot: slot, index: UInt32(clamping: step &+ indexOffset))
     }
 
     /// A reply's memory is valid until the next call.
@@ -232,7 +233,8 @@ public struct ReplyReader {
         case ReplyRing.jump:
             number = entry.loadUnaligned(fromByteOffset: 8, as: UInt64.self)
             slot = entry.loadUnaligned(fromByteOffset: 16, as: UInt64.self)
-            indexOffset = UInt64(entry.load(fromByteOffset: 4, as: UInt32.self)) &- number
+            indexOffset = UInt64(entry.load(fromByteOffset: 4, as: UInt32.self))
+            if number < ReplyRing.firstReadNumber { indexOffset &-= number }
             position += UInt64(ReplyRing.jumpFootprint)
             return next()
         case ReplyRing.position:

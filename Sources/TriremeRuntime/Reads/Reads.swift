@@ -1,6 +1,7 @@
 // Serves this replica's reads: it has rounds made, hands reads to the state machine, and falls back on the log (PROTOCOL §11).
 // The reactor's thread.
 import TriremeCore
+import TriremeStateMachine
 
 /// Counts since the start.
 public struct ReadCounters: Sendable, Equatable {
@@ -32,7 +33,7 @@ final class Reads: AnswerSink {
         var numbers: Range<UInt64> = 0..<0
         var end = ReadRing.Cursor()
         var rewinds = 0
-        var slot: UInt64 = 0
+        var place = OrderPosition.none
         var begunAt: UInt64 = 0
         /// The agreed time when it began, if answers that have expired by then do not count.
         var clock: UInt64?
@@ -252,8 +253,10 @@ final class Reads: AnswerSink {
     ) {
         precondition(surroundings.isStateWhole, "a read would see a part of a state")
         let (bytes, numbers) = queue.take(before: end)
+        let slot = surroundings.slot
+        let place = slot > rules.executedSlot ? application.placeOfRead(within: slot) : .end(of: slot)
         runs[(firstRun + runCount) % Self.runsMaximum] = Run(
-            queue: queue, numbers: numbers, end: queue.next, rewinds: queue.rewinds, slot: surroundings.slot,
+            queue: queue, numbers: numbers, end: queue.next, rewinds: queue.rewinds, place: place,
             begunAt: rules.now, clock: clock)
         runCount += 1
         runsLeft -= 1
@@ -279,6 +282,6 @@ final class Reads: AnswerSink {
         }
         queue.finish(at: run.end, now: rules.now, times: queues.times)
         tally.answered += UInt64(run.numbers.count)
-        gateway.answer(queue, run.numbers, replies: replies, slot: run.slot)
+        gateway.answer(queue, run.numbers, replies: replies, at: run.place)
     }
 }

@@ -35,13 +35,20 @@ package struct SnapshotTaker {
     private var resumeAt: UInt64 = 0
     private var estimate = SnapshotEstimate()
     private var times = BlockTimes()
+    /// Of the feeds' entries in it.
+    private var entryBytes: UInt64 = 0
     /// The log's end when the last one was taken, and when the one before was, in case this one fails.
     private(set) var takenAt: UInt64 = 0
     private var takenBefore: UInt64 = 0
 
     // What went wrong.
-    /// Bytes for which the disk had no room, and when to look again.
+    /// Bytes for which the disk had no room, without the feeds' entries, and when to look again.
     private var refused: (bytes: UInt64, until: UInt64)?
+    /// The disk has refused a part of one with entries, so the next has none.
+    private var hasRefusedEntries = false
+    /// Whether the next one leaves the entries out, and whether the last one did.
+    private var omitsEntries = false
+    private var hasOmittedEntries = false
     /// From a refusal until a snapshot is durable.
     package private(set) var isDiskFull = false
     private(set) var failures = SnapshotFailures()
@@ -139,26 +146,33 @@ package struct SnapshotTaker {
         }
         return isWanted
     }
-    /// For the least that the snapshot is expected to need.
+    /// For the least that the snapshot is expected to need. The feeds' entries give way, so that no hold stops the cluster.
     private mutating func hasRoomOnDisk<Device: StorageDevice & ~Copyable>(
         now: UInt64, log: borrowing Log<Device>, tally: inout Tally
     ) -> Bool {
         guard now >= refused?.until ?? 0 else { return false }
-        let bytes = max(refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: knownBytes(log)))
+        let bytes = max(refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: stateBytes(log)))
         guard let refusal = log.snapshotRefusal(lengthBytes: bytes) else {
             refused = nil
+            let entries = application.snapshotEntryBytes.next
+            omitsEntries =
+                entries > 0 && (hasRefusedEntries || log.snapshotRefusal(lengthBytes: bytes + entries) != nil)
             return true
         }
         refuse(bytes, refusal, now: now, tally: &tally)
         return false
     }
-    /// The last snapshot's length, and what the feeds have added since.
-    private func knownBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
-        (log.snapshotDescription?.lengthBytes ?? 0) + UInt64(application.snapshotGrowthBytes)
+    /// The last snapshot's length without the feeds' entries.
+    private func stateBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
+        let length = log.snapshotDescription?.lengthBytes ?? 0
+        return length - min(length, application.snapshotEntryBytes.former)
     }
     /// The disk has no room for so many bytes, of an own snapshot or of a fetched one. The operator is told once.
     package mutating func refuse(_ bytes: UInt64, _ refusal: StorageError, now: UInt64, tally: inout Tally) {
-        refused = (bytes, now + Self.retryNanoseconds)
+        let entries = inFlight == nil ? 0 : entryBytes
+        if entries > 0 { hasRefusedEntries = true }
+        // The caller has added an eighth.
+        refused = (bytes - min(bytes, entries + entries / 8), now + Self.retryNanoseconds)
         if !isDiskFull { tally.note(refusal.message) }
         isDiskFull = true
     }
@@ -181,6 +195,7 @@ package struct SnapshotTaker {
         // Without a disk no pace goes on from there.
         core.note(.limitsRelease(log.device.isDurable))
         states.beginSnapshot(slot: slot, versions: cut.versions)
+        settleEntries(tally: &tally)
         do {
             try application.beginSnapshot()
         } catch {
@@ -193,8 +208,17 @@ package struct SnapshotTaker {
         resumeAt = now
         times = BlockTimes()
         schedule = SnapshotSchedule(
-            now: now, room: roomLeft(core, store, log), formerBytes: knownBytes(log))
+            now: now, room: roomLeft(core, store, log), formerBytes: stateBytes(log) + entryBytes)
         return true
+    }
+    private mutating func settleEntries(tally: inout Tally) {
+        let bytes = application.snapshotEntryBytes.next
+        entryBytes = omitsEntries ? 0 : bytes
+        if omitsEntries { application.omitEntriesFromSnapshot() }
+        guard !exchange(&hasOmittedEntries, with: omitsEntries), omitsEntries else { return }
+        tally.note(
+            "the disk has no room for the \(bytes) bytes of kept events and commands, so snapshots leave them out, and after a restore "
+                + "their consumers get the error trimmed: free disk space, or advance or release the holds")
     }
 
     /// Execution has to wait until the snapshot has taken what was set aside for it.
@@ -252,7 +276,7 @@ package struct SnapshotTaker {
                 isTaking = false
                 if let line = failures.succeed(slot: inFlight?.slot ?? 0) { tally.note(line) }
                 estimate.took(
-                    length: schedule.takenBytes, former: log.snapshotDescription?.lengthBytes ?? 0,
+                    length: takenStateBytes, former: stateBytes(log),
                     appended: takenAt - min(takenAt, takenBefore))
                 return log.finishSnapshot(digest: states.endSnapshot())
             }
@@ -278,9 +302,10 @@ package struct SnapshotTaker {
 
     /// The superblock names a snapshot of this slot. Returns its cut where it is the one in flight.
     package mutating func becameDurable(slot: UInt64) -> Cut? {
-        isDiskFull = false
+        (isDiskFull, refused, hasRefusedEntries) = (false, nil, false)
         guard let (taken, cut) = inFlight, taken == slot else { return nil }
         inFlight = nil
+        application.snapshotBecameDurable()
         (isDamaged, isWantedByDamage) = (false, false)
         return cut
     }
@@ -316,14 +341,16 @@ package struct SnapshotTaker {
 
     // MARK: The log's pace
 
-    /// Of the next snapshot: what the durable one has, and what the state has likely gained since that was taken at `offset`.
+    private var takenStateBytes: UInt64 { schedule.takenBytes - min(schedule.takenBytes, entryBytes) }
+    /// Of the next snapshot: the durable one's state, what that has likely gained since it was taken at `offset`, and the feeds' entries.
     private func expectedBlocks<Device: StorageDevice & ~Copyable>(since offset: UInt64, _ log: borrowing Log<Device>)
         -> UInt64
     {
-        let former = log.snapshotDescription?.lengthBytes ?? 0
-        let (end, taken) = inFlight == nil ? (log.endOffset, 0) : (takenAt, schedule.takenBytes)
-        let length = estimate.length(former: former, appended: end - min(end, offset), taken: taken)
-        return max(length, knownBytes(log)) / UInt64(log.snapshotBlockBytes) + 1
+        let (end, taken, entries) =
+            inFlight == nil
+            ? (log.endOffset, 0, application.snapshotEntryBytes.next) : (takenAt, takenStateBytes, entryBytes)
+        let length = estimate.length(former: stateBytes(log), appended: end - min(end, offset), taken: taken)
+        return (length + entries) / UInt64(log.snapshotBlockBytes) + 1
     }
     /// What this load appends while the next snapshot is written.
     func bytesDuringNext<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {

@@ -72,10 +72,13 @@ final class CheckedHost: Application {
     func use(level: UInt8) { host.use(level: level) }
     func skipOwn(batches count: Int) { host.skipOwn(batches: count) }
     func answer(_ reads: ReadBatch, to sink: any AnswerSink) { host.answer(reads, to: sink) }
+    func placeOfRead(within slot: UInt64) -> OrderPosition { host.placeOfRead(within: slot) }
     func beginSnapshot() throws { try host.beginSnapshot() }
     func endSnapshot() { host.endSnapshot() }
     var snapshotBacklogBytes: Int { host.snapshotBacklogBytes }
-    var snapshotGrowthBytes: Int { host.snapshotGrowthBytes }
+    var snapshotEntryBytes: (next: UInt64, former: UInt64) { host.snapshotEntryBytes }
+    func omitEntriesFromSnapshot() { host.omitEntriesFromSnapshot() }
+    func snapshotBecameDurable() { host.snapshotBecameDurable() }
     func beginRestore() throws { try host.beginRestore() }
     func executionTurnEnded() { host.executionTurnEnded() }
 }

@@ -2,6 +2,7 @@
 import Testing
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 
 @Suite struct EngineReadTests {
     private let base = EngineAloneTests()
@@ -49,7 +50,7 @@ import TriremeRuntime
             self.sink = sink
         }
         override func answer(
-            _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64
+            _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
         ) { events.append("answer") }
     }
 

@@ -1,6 +1,7 @@
 // The network and the services that engine tests script.
 import TriremeCore
 import TriremeRuntime
+import TriremeStateMachine
 import TriremeTransport
 
 /// What a scripted network is told to bring, and what was sent through it.
@@ -68,7 +69,11 @@ class Nothing: Application, Gateway {
     func takesAnswers(_ queue: ReadQueue) -> Bool { true }
     func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {}
     func answer(_ reads: ReadBatch, to sink: any AnswerSink) {}
-    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {}
+    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition)
+    {}
+    var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
+    func omitEntriesFromSnapshot() {}
+    func snapshotBecameDurable() {}
 }
 /// A state of so many sevens, which takes some turns.
 final class Sevens: Nothing {

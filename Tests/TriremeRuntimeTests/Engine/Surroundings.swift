@@ -20,7 +20,7 @@ final class Surroundings {
     var batches: BatchCache
     var tally = Tally()
     var now: UInt64 = 1_000_000_000
-    private let disk: ScriptedDisk
+    let disk: ScriptedDisk
     private var effects = Effects()
 
     /// - Parameter covered: batches that a snapshot of slot 5 covers; 0: there is no snapshot.

@@ -14,6 +14,26 @@ import TriremeStorage
         override func endSnapshot() { ends += 1 }
     }
 
+    /// A state of 100 bytes, and the feeds' entries.
+    private final class Holding: Nothing {
+        var kept: UInt64 = 2_000_000
+        private var (former, taken, left, omits) = (UInt64(0), UInt64(0), 0, false)
+        override var snapshotEntryBytes: (next: UInt64, former: UInt64) { (kept, former) }
+        override func omitEntriesFromSnapshot() { omits = true }
+        override func snapshotBecameDurable() { former = taken }
+        override func beginSnapshot() throws {
+            taken = exchange(&omits, with: false) ? 0 : kept
+            left = Int(taken) + 100
+        }
+        override func continueSnapshot(
+            into memory: UnsafeMutableRawBufferPointer
+        ) throws -> (bytes: Int, isFinished: Bool) {
+            let count = min(memory.count, left)
+            left -= count
+            return (count, left == 0)
+        }
+    }
+
     /// A replica that has executed nothing since its snapshot of slot 5.
     private final class Bench {
         let s: Surroundings
@@ -86,6 +106,24 @@ import TriremeStorage
         #expect(!bench.begin())
         bench.s.now += 1
         #expect(bench.begin())
+    }
+
+    @Test func heldEntriesGiveWayToAFullDisk() throws {
+        let application = Holding()
+        let bench = try Bench(application)
+        func length(room: Int?) -> UInt64? {
+            bench.s.disk.room = room
+            _ = bench.taker.noteDamaged()
+            guard bench.begin(), bench.finish() != nil else { return nil }
+            return bench.s.log.snapshotDescription?.lengthBytes
+        }
+        #expect(length(room: nil) == 2_000_100)
+        // The hold is released.
+        application.kept = 1_000
+        #expect(length(room: 200_000) == 1_100 && bench.s.takeNotices().isEmpty)
+        application.kept = 9_000_000
+        #expect([length(room: 200_000), length(room: 200_000)] == [100, 100] && bench.s.takeNotices().count == 1)
+        #expect(length(room: nil) == 9_000_100)
     }
 
     @Test func aDiskCountsAsFullUntilASnapshotIsDurable() throws {

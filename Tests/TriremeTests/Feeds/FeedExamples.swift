@@ -60,7 +60,7 @@ import Trireme
     }
 
     static func audit(_ replica: Replica, write: (String) -> Void) async throws {
-        for try await command in replica.commands(after: replica.feedBounds(of: .commands)?.oldest) {
+        for try await command in replica.commands(after: nil).fromOldestKept() {
             write("\(command.position) at \(command.timestamp): \(command.value)")
         }
     }

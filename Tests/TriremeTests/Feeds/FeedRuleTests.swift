@@ -41,15 +41,16 @@ import TriremeRuntime
         for replica in cluster.replicas { #expect(replica.read().entries.map(\.value) == [[1, 200, 1, 0]]) }
     }
 
-    @Test func theNumberGoesOnFromAnEmptyBatchToTheNextCommand() {
+    @Test(arguments: [false, true]) func anEmptyBatchTakesAnIndexFromTheClusterVersionOfFeedsOn(isOlder: Bool) {
         let cluster = HandCluster(feeds: FeedSettings())
+        for replica in cluster.replicas where isOlder { replica.host.use(level: Versions.feedLevel - 1) }
         cluster.ask(Scribe.command(1, reply: 0, timer: 5))
         cluster.time = 2_000
         cluster[0].client.send(Scribe.command(1, reply: 1))
         cluster.order([HandBatch([], count: 0, form: .plain)] + cluster[0].sealAll())
         cluster.settle()
         for replica in cluster.replicas {
-            #expect(replica.read().entries.map(\.place) == [.init(2, 0), .init(2, 0, 1)])
+            #expect(replica.read().entries.map(\.place) == [.init(2, 0), isOlder ? .init(2, 0, 1) : .init(2, 1)])
         }
     }
 
@@ -63,11 +64,13 @@ import TriremeRuntime
         cluster[0].client.send(second, Envelope(session, 2))
         cluster.run()
         cluster.ask(large, Envelope())
+        let lastPiece = UInt32(cluster.log.count { $0.slot == 4 } - 1)
         for replica in cluster.replicas {
             #expect(
                 replica.read(.commands).entries == [
                     Kept(place: .init(2, 0), value: first, session: session),
-                    Kept(place: .init(3, 2), value: second, session: session), Kept(place: .init(4, 0), value: large),
+                    Kept(place: .init(3, 2), value: second, session: session),
+                    Kept(place: .init(4, lastPiece), value: large),
                 ])
         }
     }
@@ -148,7 +151,7 @@ import TriremeRuntime
         let cluster = HandCluster([(0, 0)], feeds: FeedSettings(commands: 1 << 20))
         cluster[0].host.use(level: Versions.feedLevel - 1)
         cluster.fill(slots: 2)
-        #expect(cluster[0].read().entries.count == 200 && cluster[0].host.snapshotGrowthBytes == 0)
+        #expect(cluster[0].read().entries.count == 200 && cluster[0].host.snapshotEntryBytes == (0, 0))
         let bytes = try cluster[0].snapshot()
         #expect(bytes.count < 400)
         try cluster[0].restore(bytes, slot: 2)
@@ -167,12 +170,56 @@ import TriremeRuntime
         #expect(cluster[0].read(.commands).end == .trimmed(.init(1, 1)))
     }
 
-    @Test func theNextSnapshotIsExpectedToGrowWithTheJournals() throws {
+    @Test func theHostTellsTheBytesOfTheEntriesInTheNextSnapshotAndInTheLast() throws {
         let cluster = HandCluster([(0, 0)], feeds: FeedSettings())
         let empty = try cluster[0].snapshot().count
         cluster.fill(slots: 2)
-        #expect(cluster[0].host.snapshotGrowthBytes == 9_600)
-        #expect(try cluster[0].snapshot().count == empty + 9_600 && cluster[0].host.snapshotGrowthBytes == 0)
+        let bytes = try cluster[0].snapshot()
+        #expect(bytes.count == empty + 9_600 && cluster[0].host.snapshotEntryBytes == (9_600, 0))
+        cluster[0].host.snapshotBecameDurable()
+        #expect(cluster[0].host.snapshotEntryBytes == (9_600, 9_600))
+        cluster[0].feeds = FeedSettings(events: 0)
+        cluster[0].restart()
+        try cluster[0].restore(bytes, slot: 2)
+        #expect(cluster[0].host.snapshotEntryBytes == (0, 9_600))
+    }
+
+    @Test func aSnapshotWithoutItsEntriesSaysThatTheyAreGone() throws {
+        let cluster = HandCluster(feeds: FeedSettings())
+        cluster.fill(slots: 2)
+        for replica in cluster.replicas {
+            replica.host.omitEntriesFromSnapshot()
+            let (short, whole) = (try replica.snapshot(), try replica.snapshot())
+            #expect(whole.count == short.count + 9_600 && replica.read().entries.count == 200)
+            try replica.restore(short, slot: 2)
+            #expect(replica.read() == ([], .trimmed(.init(2, 0, 99))))
+        }
+    }
+
+    @Test func aRecoveredEraEndsBeforeTheSlotsThatWereOnlyVoted() throws {
+        let cluster = HandCluster([(0, 0)], feeds: FeedSettings(cluster: 1))
+        cluster.fill(slots: 3)
+        cluster[0].host.endEra(after: 2)
+        cluster[0].feeds = FeedSettings(cluster: 2)
+        for _ in 0..<2 {
+            try cluster.restartAll()
+            let facts = cluster[0].host.feedBoard.facts
+            #expect((1...3).map { facts.cluster(of: $0).low } == [1, 1, 2])
+            #expect((2...3).map { facts.continues(ClusterID(high: 0, low: 1), slot: $0) } == [true, false])
+        }
+    }
+
+    @Test func divergedEntriesAreRefusedUntilARestoreHasReplacedThem() throws {
+        let cluster = HandCluster([(0, 0)], feeds: FeedSettings())
+        let (bytes, host) = (try cluster[0].snapshot(), cluster[0].host!)
+        let (board, before) = (host.feedBoard, host.feedBoard.endedRefusals)
+        #expect(!board.hasRefused(since: before))
+        host.tell(isRefusing: true)
+        try host.beginRestore(slot: 0)
+        host.tell(isRefusing: false)
+        #expect(board.hasRefused(since: board.endedRefusals))
+        try cluster[0].restore(bytes)
+        #expect(board.hasRefused(since: before) && !board.hasRefused(since: board.endedRefusals))
     }
 
     @Test func aSnapshotThatIsCutShortOrOutOfOrderIsRefused() throws {

@@ -112,6 +112,26 @@ extension [FeedEntry<[UInt8]>] {
         #expect(replica.feedBounds().map { [$0.oldest, $0.newest] } == [oldest, kept[4].position])
     }
 
+    @Test func aFeedFromTheOldestKeptEntryBeginsWhereverThatIsByThen() async throws {
+        let cluster = TestCluster(members: 1)
+        cluster.configuration.feeds.eventBytes = 10_000
+        let replica = try await start(cluster, 0, format: true)
+        var events = replica.events(after: nil).fromOldestKept().makeAsyncIterator()
+        try await submit(50, bytes: 3_000, at: replica)
+        #expect([try #require(try await events.next())].numbers == [46])
+    }
+
+    @Test func anEntryThatDoesNotDecodeIsNotSkipped() async throws {
+        let cluster = TestCluster(members: 1)
+        let replica = try await start(cluster, 0, format: true)
+        try await submit(2, at: replica)
+        var events = replica.feed(.events, after: nil) { (bytes, _, _) throws(TriremeError) -> UInt8? in
+            guard bytes[0] > 1 else { throw TriremeError(.unsupportedVersion, "unknown") }
+            return bytes[0]
+        }.makeAsyncIterator()
+        for _ in 0..<2 { #expect(await failure { try await events.next() }?.code == .unsupportedVersion) }
+    }
+
     @Test func aHoldOutlastsRestartsAndKeepsCommandsThatTheSettingDrops() async throws {
         let cluster = TestCluster()
         cluster.configuration.feeds.eventBytes = 1

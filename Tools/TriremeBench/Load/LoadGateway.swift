@@ -191,7 +191,9 @@ package final class LoadGateway: Gateway, ReplySink {
 
     package var readQueues: ReadQueues? { reads?.queues }
 
-    package func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, slot: UInt64) {
+    package func answer(
+        _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
+    ) {
         reads?.noteAnswers(numbers.count, replies: replies, now: clock())
     }
     package func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
