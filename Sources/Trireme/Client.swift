@@ -166,7 +166,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
         }
     }
     /// Sleeps until a buffer is free, or something else has happened.
-    func awaitRoom() {
+    @usableFromInline func awaitRoom() {
         // With as many outstanding as may be, a free buffer does not help.
         let isFull = base.isFull
         _ = port.sleep(until: .max, wantsBuffer: !isFull) {

@@ -41,8 +41,7 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
     /// Emits an event. Consumers get the events in this order, from any replica.
     @inlinable public mutating func emit(_ event: Service.Event) {
         let runtime = runtime.takeUnretainedValue()
-        runtime.wires.event.encode(event, into: &runtime.buffer)
         events.pointee.cause = cause
-        events.pointee.emit(runtime.buffer.bytes)
+        runtime.wires.event.withBytes(of: event, using: &runtime.buffer) { events.pointee.emit($0) }
     }
 }

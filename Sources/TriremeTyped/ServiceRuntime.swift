@@ -70,9 +70,10 @@ public final class ServiceRuntime<Service: ReplicatedService> {
     @inlinable @inline(__always)
     func write<Value>(_ value: Value, by wire: Wire<Value>, to replies: inout ReplyWriter) {
         guard replies.isWanted else { return }
-        wire.encode(value, into: &buffer)
-        // A value that nests too deep has no bytes, which would say that its command was refused.
-        if buffer.bytes.isEmpty { replies.finishAsMissing() } else { replies.write(buffer.bytes) }
+        wire.withBytes(of: value, using: &buffer) { bytes in
+            // A value that nests too deep has no bytes, which would say that its command was refused.
+            if bytes.isEmpty { replies.finishAsMissing() } else { replies.write(bytes) }
+        }
     }
 
     /// Gives `body` the context of a timer, or of a session's end.

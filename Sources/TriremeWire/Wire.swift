@@ -51,6 +51,16 @@ public struct Wire<Value>: @unchecked Sendable {
         }
     }
 
+    /// Gives `body` the value's bytes. A value whose memory is its encoding is not copied.
+    @inlinable @inline(__always)
+    package func withBytes<Failure>(
+        of value: Value, using buffer: inout WireBuffer, _ body: (UnsafeRawBufferPointer) throws(Failure) -> Void
+    ) throws(Failure) {
+        if _isPOD(Value.self), plan.pointee.isBitwise { return try withUnsafeBytes(of: value, body) }
+        encode(value, into: &buffer)
+        try body(buffer.bytes)
+    }
+
     /// Returns the value that has exactly these bytes.
     ///
     /// - Throws: an error that names the field, the byte and the reason.

@@ -41,6 +41,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
         private let hub: FeedHub
         private let reader: JournalReader
         private var isStartChecked = false
+        private var hasWaited = false
         private var facts: FeedFacts
         /// The reader's moves when `facts` were read.
         private var moves = 0
@@ -74,6 +75,10 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                         throw .trimmed(feed.kind, oldest: FeedPosition(oldest, in: hub.board.facts))
                     case .atEnd:
                         if hasEnded { throw .ended }
+                        if !exchange(&hasWaited, with: true), let start = feed.start {
+                            try await feed.replica.checkReached(start)
+                            continue
+                        }
                         await hub.wait(for: feed.kind, unless: { reader.hasNews || isRefused })
                     case .keepsNothing:
                         // This replica may not have executed a hold yet.

@@ -28,7 +28,7 @@ public struct FeedHold: Sendable {
     @discardableResult
     public func advance(to position: FeedPosition, timeout: Duration? = nil) async throws(TriremeError) -> FeedPosition
     {
-        try await replica.check(position, timeout: timeout)
+        try await replica.checkReached(position, timeout: timeout)
         return try await replica.order(control(.advance, at: position.place), timeout: timeout).position
     }
 

@@ -33,6 +33,18 @@ public struct FeedPosition: Hashable, Comparable, Sendable, LosslessStringConver
         else { return nil }
         self.init(cluster: command.cluster, slot: command.slot, index: command.index, number: number)
     }
+    /// From a stored ``description``. A consumer that took bad text for no position would get all entries again.
+    ///
+    /// - Throws: `invalidArgument` for any other text.
+    public init(stored text: String) throws(TriremeError) {
+        guard let position = FeedPosition(text) else {
+            throw TriremeError(
+                .invalidArgument,
+                "\(String(text.prefix(100)).debugDescription) is no position of a feed; that is a cluster ID and three numbers with colons "
+                    + "between them: store an entry's position.description")
+        }
+        self = position
+    }
     /// Cluster, slot, index and number, with colons between them.
     public var description: String { "\(cluster):\(slot):\(index):\(number)" }
 

@@ -54,7 +54,7 @@ extension Replica {
         guard (1...Hold.nameBytesMaximum).contains(name.utf8.count) else { throw .holdName(bytes: name.utf8.count) }
         let most = host.feeds.limits.holdBytes
         guard bound >= 1, bound <= most else { throw .holdBound(bound, most: most) }
-        if let position { try await check(position, timeout: timeout) }
+        if let position { try await checkReached(position, timeout: timeout) }
         let hold = Hold(name: Array(name.utf8), kind: kind, place: position?.place ?? .start, boundBytes: bound)
         return try await order(HoldControl(.make, hold), timeout: timeout)
     }
@@ -74,6 +74,20 @@ extension Replica {
         // A member that has just joined knows nothing of the backup that has founded its cluster.
         try await catchUpWithHolds(timeout: timeout)
         guard isKnown else { throw .foreign(position, host.feeds.board.facts) }
+    }
+
+    /// Also throws for a position that the order has not reached, which no entry can have had.
+    func checkReached(_ position: FeedPosition, timeout: Duration? = nil) async throws(TriremeError) {
+        try await check(position, timeout: timeout)
+        guard position.slot > board.report.executedSlot else { return }
+        let slot: UInt64
+        do {
+            slot = try await submit(control: HoldControl.nothing.bytes, for: nil, timeout: timeout).position.slot
+        } catch {
+            // The position is probably right, and whatever comes next meets the same trouble.
+            return
+        }
+        guard position.slot <= slot else { throw .unreached(position, slot: slot) }
     }
 
     /// Returns when this replica has executed all that was acknowledged before, or at once where the cluster version has no holds.

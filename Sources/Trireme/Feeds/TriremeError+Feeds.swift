@@ -38,6 +38,13 @@ extension TriremeError {
         )
     }
 
+    static func unreached(_ position: FeedPosition, slot: UInt64) -> TriremeError {
+        TriremeError(
+            .wrongCluster,
+            "the position is in slot \(position.slot), and this cluster has ordered \(slot) slots: use a position from its feed; if it was "
+                + "formatted again under its old ID, begin without one")
+    }
+
     static let noHolds = TriremeError(
         .unsupportedVersion,
         "holds need cluster version \(Versions.feedLevel): run this release on every member, without the setting \"level\""

@@ -30,35 +30,43 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
     ///
     /// - Parameter id: for a command of a session; ``SessionNumbers`` gives them.
     /// - Throws: `overloaded` while there is no room: collect, and try again. Otherwise as the raw client does.
-    @inlinable public mutating func submit(
+    @inlinable @inline(__always)
+    public mutating func submit(
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil, tag: UInt64
     ) throws(TriremeError) {
-        coder.wires.command.encode(command, into: &buffer)
-        guard case (nil, nil) = (id, deadline) else {
-            return try base.submit(buffer.bytes, id: id, deadline: deadline, tag: tag)
+        try coder.wires.command.withBytes(of: command, using: &buffer) { (bytes) throws(TriremeError) in
+            guard case (nil, nil) = (id, deadline) else {
+                return try base.submit(bytes, id: id, deadline: deadline, tag: tag)
+            }
+            try base.submit(bytes, tag: tag)
         }
-        try base.submit(buffer.bytes, tag: tag)
     }
 
     /// Submits one command, and sleeps while the replica has no room. Its tag comes back exactly once.
     ///
     /// - Parameter body: takes the outcomes that arrive meanwhile.
-    @inlinable public mutating func send(
+    @inlinable @inline(__always)
+    public mutating func send(
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil, tag: UInt64,
         _ body: (UInt64, Outcome) -> Void
     ) {
-        let coder = coder
-        coder.wires.command.encode(command, into: &buffer)
-        guard case (nil, nil) = (id, deadline) else {
-            return base.send(buffer.bytes, id: id, deadline: deadline, tag: tag) { body($0, coder.outcome($1)) }
+        while true {
+            do {
+                return try submit(command, id: id, deadline: deadline, tag: tag)
+            } catch {
+                guard error.code == .overloaded else {
+                    collectAll(body)
+                    return body(tag, .refused(error))
+                }
+                if collect(body) == 0 { base.awaitRoom() }
+            }
         }
-        base.send(buffer.bytes, tag: tag) { body($0, coder.outcome($1)) }
     }
 
     /// Takes the outcomes that have arrived, in the order of submission, and returns how many there were.
     ///
     /// - Parameter timeout: how long the thread sleeps if something is outstanding and nothing has arrived.
-    @discardableResult @inlinable
+    @discardableResult @inlinable @inline(__always)
     public mutating func collect(
         limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome) -> Void
     ) -> Int {
@@ -71,22 +79,18 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
         limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome, CommandPosition?) -> Void
     ) -> Int {
         let coder = coder
-        return base.collectWithPositions(limit: limit, waitingAtMost: timeout) { body($0, coder.outcome($1), $2) }
+        return base.collectWithPositions(limit: limit, waitingAtMost: timeout) { tag, outcome, position in
+            // Each way calls `body` itself: an outcome that two ways share goes through memory, which takes as long as all the rest.
+            if case .reply(let bytes) = outcome, let reply = coder.wires.reply.value(from: bytes) {
+                body(tag, .reply(reply), position)
+            } else {
+                body(tag, coder.outcome(withoutReply: outcome), position)
+            }
+        }
     }
 
     /// Sleeps and takes outcomes until nothing is outstanding.
     @inlinable public mutating func collectAll(_ body: (UInt64, Outcome) -> Void) {
         while outstanding > 0 { collect(waitingAtMost: .seconds(1), body) }
-    }
-}
-
-extension ServiceCoder {
-    @inlinable @inline(__always)
-    func outcome(_ raw: Client.Outcome) -> ServiceClient<Service>.Outcome {
-        switch raw {
-        case .reply(let bytes): wires.reply.value(from: bytes).map { .reply($0) } ?? outcome(ofUndecoded: bytes)
-        case .refused(let error): .refused(error)
-        case .unknown(let error): .unknown(error)
-        }
     }
 }

@@ -33,8 +33,15 @@
         )
     }
 
-    /// For a client that no longer has the command.
-    @usableFromInline func outcome(ofUndecoded reply: UnsafeRawBufferPointer) -> ServiceClient<Service>.Outcome {
+    /// For a client, which no longer has the command.
+    @usableFromInline func outcome(withoutReply outcome: Client.Outcome) -> ServiceClient<Service>.Outcome {
+        switch outcome {
+        case .reply(let bytes): self.outcome(ofUndecoded: bytes)
+        case .refused(let error): .refused(error)
+        case .unknown(let error): .unknown(error)
+        }
+    }
+    private func outcome(ofUndecoded reply: UnsafeRawBufferPointer) -> ServiceClient<Service>.Outcome {
         guard !reply.isEmpty else {
             return .refused(
                 TriremeError(

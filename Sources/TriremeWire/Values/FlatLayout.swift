@@ -65,6 +65,8 @@ struct FlatLayout {
     @usableFromInline let code: UInt32
     /// The first piece of every word.
     @usableFromInline let words: UnsafePointer<Piece>
+    /// So many words from the first on follow the code on the wire as they are in memory.
+    @usableFromInline let wholeWords: Int
     @usableFromInline let extras: List<Piece>
     @usableFromInline let bytes: List<Byte>
     @usableFromInline let choices: List<Choice>
@@ -77,7 +79,8 @@ struct FlatLayout {
         output.storeBytes(of: code, as: UInt32.self)
         for index in 0..<size / 8 {
             let word = value.loadUnaligned(fromByteOffset: index &* 8, as: UInt64.self)
-            output.storeBytes(of: word, toByteOffset: Int(words[index].target), as: UInt64.self)
+            let target = index < wholeWords ? 4 &+ index &* 8 : Int(words[index].target)
+            output.storeBytes(of: word, toByteOffset: target, as: UInt64.self)
         }
         if size % 8 != 0 {
             (output + Int(words[size / 8].target)).copyMemory(from: value + (size & ~7), byteCount: size % 8)
@@ -104,8 +107,11 @@ struct FlatLayout {
             word.storeBytes(of: word.load(as: UInt64.self) | bits, as: UInt64.self)
         }
         for index in 0..<(size &+ 7) / 8 {
-            target.storeBytes(
-                of: words[index].load(from: input) | words[index].bits, toByteOffset: index &* 8, as: UInt64.self)
+            let word =
+                index < wholeWords
+                ? input.loadUnaligned(fromByteOffset: 4 &+ index &* 8, as: UInt64.self)
+                : words[index].load(from: input) | words[index].bits
+            target.storeBytes(of: word, toByteOffset: index &* 8, as: UInt64.self)
         }
         return extras.allSatisfy {
             let bits = $0.load(from: input)
@@ -197,6 +203,10 @@ extension FlatLayout {
             }
         }
         (self.byteCount, self.code, self.words) = (byteCount, code ?? 0, immortal(words).baseAddress!)
+        wholeWords =
+            words.enumerated().prefix {
+                $1.mask == .max && $1.source == 4 + $0 * 8 && $1.target == $1.source && $1.bits == 0
+            }.count
         (self.extras, self.bytes, self.choices) = (List(extras), List(bytes), List(choices))
     }
 }

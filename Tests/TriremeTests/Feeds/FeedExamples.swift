@@ -32,7 +32,7 @@ import Trireme
     }
 
     static func publish(from replica: Replica, to database: Database) async throws {
-        let stored = database.storedPosition.flatMap(FeedPosition.init)
+        let stored = try database.storedPosition.map(FeedPosition.init(stored:))
         for try await event in replica.events(after: stored) {
             try await database.commit(row: event.value, position: event.position.description)
         }
@@ -49,7 +49,7 @@ import Trireme
     }
 
     static func publishWithHold(from replica: Replica, to database: Database) async throws {
-        let stored = database.storedPosition.flatMap(FeedPosition.init)
+        let stored = try database.storedPosition.map(FeedPosition.init(stored:))
         let hold = try await replica.hold("billing", after: stored, atMostBytes: 128 << 20)
         var handled = 0
         for try await event in replica.events(after: stored) {
