@@ -54,13 +54,20 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
             do {
                 return try submit(command, id: id, deadline: deadline, tag: tag)
             } catch {
-                guard error.code == .overloaded else {
-                    collectAll(body)
-                    return body(tag, .refused(error))
-                }
-                if collect(body) == 0 { base.awaitRoom() }
+                guard makeRoom(after: error, tag: tag, body) else { return }
             }
         }
+    }
+    /// Returns whether to try again. Otherwise the tag has come back, after all earlier ones.
+    @inlinable @inline(never)
+    mutating func makeRoom(after error: TriremeError, tag: UInt64, _ body: (UInt64, Outcome) -> Void) -> Bool {
+        guard error.code == .overloaded else {
+            collectAll(body)
+            body(tag, .refused(error))
+            return false
+        }
+        if collect(body) == 0 { base.awaitRoom() }
+        return true
     }
 
     /// Takes the outcomes that have arrived, in the order of submission, and returns how many there were.
