@@ -78,7 +78,13 @@ private struct Shelves: PartitionedService {
     typealias Event = Int
     var items = 0
 
-    static func partition(of command: Command) -> Int? { if case .put(let shelf) = command { shelf } else { nil } }
+    static func partition(of command: Command) -> Int? {
+        switch command {
+        case .put(let shelf): shelf
+        case .label("tea"): 0
+        case .label, .count: nil
+        }
+    }
     static func execute(_ command: Command, across partitions: inout ServicePartitions<Shelves>) -> Int? {
         guard case .count = command else { return nil }
         return partitions[0].items + partitions[1].items

@@ -102,12 +102,19 @@ private struct ThreadNames: LogHandler {
                 let fork = unsafeBitCast(dlsym(nil, "fork"), to: (@convention(c) () -> pid_t).self)
                 for io in [Configuration.IO.automatic, .threads] {
                     let replica = try await Stage("fork").start(format: io == .automatic) { $0.io = io }
+                    var (ends, byte) = ((Int32(0), Int32(0)), UInt8(0))
+                    #expect(
+                        withUnsafeMutableBytes(of: &ends) { pipe($0.assumingMemoryBound(to: Int32.self).baseAddress!) }
+                            == 0)
                     let child = fork()
                     if child == 0 {
+                        write(ends.1, &byte, 1)
                         sleep(60)
                         _exit(0)
                     }
                     defer { kill(child, SIGKILL) }
+                    // The child closes its copies when it first runs, which takes a while on a busy machine.
+                    #expect(read(ends.0, &byte, 1) == 1)
                     replica.stop()
                     #expect(!(try CountersReader(path: Stage("fork").directory + "/0/counters").isLive))
                     _ = try await Stage("fork").start { $0.io = io }.submit(Misbehaving.command(.add))

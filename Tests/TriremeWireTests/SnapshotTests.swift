@@ -68,8 +68,8 @@ struct SnapshotTests {
             try convert(Array(UInt8(0)...10), to: ContiguousArray<Counted>.self).map(\.representation) == Array(0...10))
         #expect(
             refusal([UInt8(255)], as: [Counted].self)
-                == "State.field[0] in the snapshot does not decode: the type refuses this value; run the release that wrote it"
-        )
+                == "State.field[0] in the snapshot does not decode: the type refuses this value; run the release that wrote it, "
+                + "or let the type's init?(representation:) accept what it gives")
     }
 
     @Test func nothingIsLostOrInventedSilently() {

@@ -84,16 +84,17 @@ package struct TypedBench: Sendable {
         var client = try replicas[0].client()
         return try time { numbers in
             var sum: UInt64 = 0
-            func take(_ tag: UInt64, _ outcome: ServiceClient<Service>.Outcome) {
-                if case .reply(let reply) = outcome { sum &+= reply }
+            // A nested function in a generic one would put `sum` on the heap, and check each access to it.
+            for number in numbers {
+                client.send(command(Transfer(number)), tag: number) { if case .reply(let reply) = $1 { sum &+= reply } }
             }
-            for number in numbers { client.send(command(Transfer(number)), tag: number, take) }
-            client.collect(take)
+            client.collect { if case .reply(let reply) = $1 { sum &+= reply } }
             return sum
         }
     }
 
     /// Calls `send` with the numbers of the next commands, first to warm up. It returns the sum of the replies that came meanwhile.
+    @inline(never)
     private func time(_ send: (Range<UInt64>) -> UInt64) throws(CLIError) -> Cost {
         var (next, sum) = (UInt64(0), UInt64(0))
         func run(for seconds: Double) {
