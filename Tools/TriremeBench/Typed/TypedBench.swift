@@ -34,8 +34,27 @@ package struct TypedBench: Sendable {
             group: .init(address: "239.77.5.9", port: 24_590), durability: .memory)
         switch layer {
         case .raw: return try await measureRaw(configuration, workspace)
-        case .plainStruct: return try await measure(StructAccounts.init, configuration, workspace) { $0 }
-        case .plainEnum: return try await measure(EnumAccounts.init, configuration, workspace) { .transfer($0) }
+        // The loops are not generic, as a service's own is not: there the compiler would put the closures on the heap.
+        case .plainStruct:
+            return try await measure(StructAccounts(), configuration, workspace) { client, numbers in
+                var sum: UInt64 = 0
+                for number in numbers {
+                    client.send(Transfer(number), tag: number) { if case .reply(let reply) = $1 { sum &+= reply } }
+                }
+                client.collect { if case .reply(let reply) = $1 { sum &+= reply } }
+                return sum
+            }
+        case .plainEnum:
+            return try await measure(EnumAccounts(), configuration, workspace) { client, numbers in
+                var sum: UInt64 = 0
+                for number in numbers {
+                    client.send(.transfer(Transfer(number)), tag: number) {
+                        if case .reply(let reply) = $1 { sum &+= reply }
+                    }
+                }
+                client.collect { if case .reply(let reply) = $1 { sum &+= reply } }
+                return sum
+            }
         }
     }
 
@@ -67,30 +86,21 @@ package struct TypedBench: Sendable {
         }
     }
 
-    @inline(__always)
     private func measure<Service: ReplicatedService & Sendable>(
-        _ service: () -> Service, _ configuration: Configuration, _ workspace: BenchWorkspace,
-        command: (Transfer) -> Service.Command
-    ) async throws -> Cost where Service.Reply == UInt64 {
+        _ service: Service, _ configuration: Configuration, _ workspace: BenchWorkspace,
+        send: (inout ServiceClient<Service>, Range<UInt64>) -> UInt64
+    ) async throws -> Cost {
         var replicas: [ServiceReplica<Service>] = []
         defer { for replica in replicas { replica.stop() } }
         for id in 0..<3 {
             replicas.append(
                 try await ServiceReplica(
-                    configuration, id: id, dataDirectory: workspace.replica(id), format: true, service: service(),
+                    configuration, id: id, dataDirectory: workspace.replica(id), format: true, service: service,
                     logger: Self.logger))
         }
-        try await replicas[0].submit(command(Transfer(0)))
+        _ = try await replicas[0].raw.submit([])
         var client = try replicas[0].client()
-        return try time { numbers in
-            var sum: UInt64 = 0
-            // A nested function in a generic one would put `sum` on the heap, and check each access to it.
-            for number in numbers {
-                client.send(command(Transfer(number)), tag: number) { if case .reply(let reply) = $1 { sum &+= reply } }
-            }
-            client.collect { if case .reply(let reply) = $1 { sum &+= reply } }
-            return sum
-        }
+        return try time { send(&client, $0) }
     }
 
     /// Calls `send` with the numbers of the next commands, first to warm up. It returns the sum of the replies that came meanwhile.
