@@ -58,7 +58,7 @@ package struct HoldControl: Equatable, Sendable {
             else { return nil }
             self.init(outcome, place)
         }
-        /// With its length in front, as replies lie in a buffer.
+        /// With its length in front, as replies are in a buffer.
         func withBytes(_ body: (UnsafeRawBufferPointer) -> Void) {
             withUnsafeBytes(of: (UInt32(20), outcome.rawValue, place), body)
         }

@@ -14,7 +14,7 @@ final class JournalChunk: @unchecked Sendable {
 
     // These change only while the chunk is neither listed nor pinned.
     @exclusivity(unchecked) private(set) var memory = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-    /// No entry lies between this place and the chunk's first one.
+    /// No entry is between this place and the chunk's first one.
     @exclusivity(unchecked) private(set) var after = FeedPlace.start
     // These are valid once ``isSealed`` is true.
     @exclusivity(unchecked) private(set) var last = FeedPlace.start

@@ -67,7 +67,7 @@ package final class JournalReader {
         }
     }
 
-    /// Goes on in a pinned chunk, or unpins it if entries may lie between ``place`` and its first.
+    /// Goes on in a pinned chunk, or unpins it if entries may be between ``place`` and its first.
     private func enter(_ pinned: JournalChunk) -> Bool {
         guard pinned.after <= place else {
             pinned.unpin()
