@@ -137,8 +137,10 @@ $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-a
 test-build: test-setup
 	@said=$$(swift build -c release --build-tests --explicit-target-dependency-import-check error 2>&1) || { echo "$$said"; exit 1; }
 
+# The tests of real replicas run by themselves. Behind suites that compute for minutes, their tasks would wait until their time limits are over.
 unit-test: test-build
-	$(SUITES)
+	$(SUITES) --filter '^TriremeTests\.'
+	$(SUITES) --skip '^TriremeTests\.'
 
 # The suites that do I/O, with epoll and threads instead of io_uring.
 threads-test: test-build
