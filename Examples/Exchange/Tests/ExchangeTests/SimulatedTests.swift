@@ -75,5 +75,5 @@ private func randomOrder(using random: inout some RandomNumberGenerator) -> Orde
         DeterminismStep<Exchange.Command>.command(.place(randomOrder(using: &random)), session: 1 + $0 % 2)
     }
     try checkDeterminism(
-        Exchange.init, partitions: 2, steps: orders + [.wait(.seconds(1)), .endSession(1), .endSession(2)])
+        { _ in Exchange() }, partitions: 2, steps: orders + [.wait(.seconds(1)), .endSession(1), .endSession(2)])
 }
