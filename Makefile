@@ -21,12 +21,14 @@ COMBINED_SEEDS ?= 100
 DISTANT_SEEDS ?= 100
 DISCORDANT_SEEDS ?= 100
 RETRYING_SEEDS ?= 100
+ENCRYPTED_SEEDS ?= 100
+COMPRESSED_SEEDS ?= 100
 # Scripts with type annotations: every new one belongs here.
-TYPED_PYTHON = $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
+TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
-THREADED := TriremeTests\.|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
+THREADED := TriremeTests\.|TriremeAdminTests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
 # Suites that take seconds in a debug build.
 QUICK := TriremeWireTests|TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
 CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
@@ -47,11 +49,11 @@ test-setup:
 	@./run install test
 
 build: setup
-	swift build -c release --product trireme
+	Tools/swift build -c release --product trireme
 
 # `trireme simulate` and `trireme explore` exec a second executable beside trireme.
 simulator: build
-	swift build -c release --product trireme-simulator
+	Tools/swift build -c release --product trireme-simulator
 
 bench: build
 	$(BINARY) bench $(ARGS)
@@ -68,6 +70,8 @@ simulate: simulator
 	$(BINARY) simulate --seed 41 --seeds $(DISTANT_SEEDS) --mix distant
 	$(BINARY) simulate --seed 13 --seeds $(DISCORDANT_SEEDS) --mix discordant
 	$(BINARY) simulate --seeds $(RETRYING_SEEDS) --mix retrying
+	$(BINARY) simulate --seed 21 --seeds $(ENCRYPTED_SEEDS) --mix encrypted
+	$(BINARY) simulate --seed 13 --seeds $(COMPRESSED_SEEDS) --mix compressed
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
 search: simulator
@@ -108,16 +112,16 @@ soak: test-build
 # FILTER=X runs those tests instead, and builds only their targets and what these depend on; `swift test` would build every product too.
 quick: test-setup
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
-	TRIREME_TEST_TARGETS=$$(Tests/targets-for '$(or $(FILTER),$(QUICK))') swift build --scratch-path .build_debug --product triremePackageTests
+	TRIREME_TEST_TARGETS=$$(Tests/targets-for '$(or $(FILTER),$(QUICK))') Tools/swift build --scratch-path .build_debug --product triremePackageTests
 	.build_debug/debug/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(QUICK))'
 
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 race-test: test-setup
-	TRIREME_RACES=1 swift build -c release --build-tests --scratch-path .build_thread
+	TRIREME_RACES=1 Tools/swift build -c release --build-tests --scratch-path .build_thread
 	TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
 	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce'
 memory-test: test-setup
-	swift build -c release --build-tests --sanitize address --scratch-path .build_address
+	Tools/swift build -c release --build-tests --sanitize address --scratch-path .build_address
 	ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 .build_address/release/triremePackageTests.xctest --testing-library swift-testing \
 	  $(if $(FILTER),--filter '$(FILTER)',--skip 'everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
 
@@ -135,7 +139,7 @@ numa-test: build
 $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-address: | test-setup
 
 test-build: test-setup
-	@said=$$(swift build -c release --build-tests --explicit-target-dependency-import-check error 2>&1) || { echo "$$said"; exit 1; }
+	@said=$$(Tools/swift build -c release --build-tests --explicit-target-dependency-import-check error 2>&1) || { echo "$$said"; exit 1; }
 
 # The tests of real replicas run by themselves. Behind suites that compute for minutes, their tasks would wait until their time limits are over.
 unit-test: test-build
@@ -148,14 +152,14 @@ threads-test: test-build
 
 # Real replicas and clients in namespaces, under faults that a seed draws: make chaos ARGS="--seconds 60 --seed S". Root only.
 chaos: test-setup
-	swift build -c release --product trireme
-	swift build -c release --product acknowledged-writes
+	Tools/swift build -c release --product trireme
+	Tools/swift build -c release --product acknowledged-writes
 	Tests/Chaos/run $(ARGS)
 
 # Replicas of an earlier program are replaced by today's, one by one, under load: make upgrade-test [OLDER=COMMIT, or a program's path].
 upgrade-test: test-setup
-	swift build -c release --product trireme
-	swift build -c release --product acknowledged-writes
+	Tools/swift build -c release --product trireme
+	Tools/swift build -c release --product acknowledged-writes
 	Tests/EndToEnd/upgrade.sh $(OLDER)
 
 # Real processes: the bench, and a cluster under redis-benchmark and kill -9.
@@ -217,7 +221,7 @@ test-of-processes: test-setup
 	$(MAKE) tuning-test
 test-beside-them: test-setup
 	Tests/EndToEnd/run networks
-	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10 DISTANT_SEEDS=10 DISCORDANT_SEEDS=10 RETRYING_SEEDS=10
+	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10 DISTANT_SEEDS=10 DISCORDANT_SEEDS=10 RETRYING_SEEDS=10 ENCRYPTED_SEEDS=10 COMPRESSED_SEEDS=10
 
 # The README's two commands, or COMMAND, on a machine with nothing but a Swift toolchain: its head names the variables.
 fresh-machine-test:

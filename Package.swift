@@ -13,6 +13,9 @@ func program(_ name: String, _ package: String) -> Target.Dependency {
     .product(name: name, package: package, condition: .when(traits: ["Programs"]))
 }
 
+/// The only library code that links a cryptographic library. Without the trait, nothing of it is fetched or built.
+let encryption = Target.Dependency.target(name: "TriremeEncryption", condition: .when(traits: ["Encryption"]))
+
 let package = Package(
     name: "trireme",
     products: [
@@ -28,8 +31,11 @@ let package = Package(
         .trait(name: "Metrics", description: "TriremeMetrics, which hands a replica's counters to swift-metrics."),
         .trait(name: "Admin", description: "TriremeAdmin, which serves a replica's live page and /metrics over HTTP."),
         .trait(
+            name: "Encryption", description: "Encrypts the datagrams between members, and backups, with a key file."),
+        .trait(name: "Compression", description: "Compresses batches with the system's LZ4 (liblz4.so.1)."),
+        .trait(
             name: "Programs", description: "The command trireme, the benchmarks, the simulator and all tests.",
-            enabledTraits: ["Admin", "Metrics"]),
+            enabledTraits: ["Admin", "Compression", "Encryption", "Metrics"]),
         .default(enabledTraits: ["Programs"]),
     ],
     dependencies: [
@@ -37,11 +43,13 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
     targets: [
         // What ships.
         .target(name: "CTrireme"),
+        .systemLibrary(name: "CLZ4"),
         .target(name: "TriremeCore", swiftSettings: settings),
         .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeStateMachine", swiftSettings: settings),
@@ -50,8 +58,25 @@ let package = Package(
         .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(
+            name: "CTriremeEncryption",
+            dependencies: [.product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"]))]
+        ),
+        .target(
+            name: "TriremeEncryption",
+            dependencies: ["CTriremeEncryption", "TriremeConfiguration", "TriremeTransport"],
+            swiftSettings: settings),
+        .target(
+            name: "TriremeAccess",
+            dependencies: [
+                "TriremeConfiguration", "TriremeEncryption",
+                .product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"])),
+            ], swiftSettings: settings),
+        .target(
             name: "TriremeRuntime",
-            dependencies: ["CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport"],
+            dependencies: [
+                "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+                .target(name: "CLZ4", condition: .when(traits: ["Compression"])),
+            ],
             swiftSettings: settings),
         .target(
             name: "TriremeExecution",
@@ -66,7 +91,7 @@ let package = Package(
             dependencies: [
                 "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
                 "TriremeRuntime",
-                "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire",
+                "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire", encryption,
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(name: "TriremeAdminTraitCheck", path: "Sources/TraitChecks/Admin"),
@@ -82,6 +107,8 @@ let package = Package(
             dependencies: [
                 "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports", "TriremeRuntime",
                 "TriremeTerminal",
+                .target(name: "TriremeAccess", condition: .when(traits: ["Encryption"])),
+                .product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"])),
             ]
                 + ["NIOCore", "NIOHTTP1", "NIOPosix"].map {
                     .product(name: $0, package: "swift-nio", condition: .when(traits: ["Admin"]))
@@ -96,9 +123,11 @@ let package = Package(
         .target(
             name: "TriremeService",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeRuntime",
+                "CTrireme", "Trireme", "TriremeAccess", "TriremeRuntime",
                 program("NIOCore", "swift-nio"),
                 program("NIOPosix", "swift-nio"),
+                program("NIOSSL", "swift-nio-ssl"),
+                program("NIOTLS", "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(name: "TriremeTerminal", dependencies: ["CTrireme"], swiftSettings: settings),
@@ -112,7 +141,7 @@ let package = Package(
             name: "TriremeServerCommands",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
-                "TriremeAdmin", "TriremeRuntime",
+                "TriremeAccess", "TriremeAdmin", "TriremeEncryption", "TriremeRuntime",
                 "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
@@ -128,11 +157,9 @@ let package = Package(
         // Tools that test and measure it: `trireme bench`, `simulate`, `explore` and `tune` call them.
         .target(name: "CAllocations", path: "Tools/CAllocations"),
         .target(
-            name: "CAuthentication", path: "Tools/CAuthentication", linkerSettings: [.linkedLibrary("sodium")]),
-        .target(
             name: "TriremeBench",
             dependencies: [
-                "CAuthentication", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution",
+                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeEncryption", "TriremeExecution",
                 "TriremeReports",
                 "TriremeRuntime", "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning",
                 program("Histogram", "hdrhistogram-swift"),
@@ -152,7 +179,7 @@ let package = Package(
             name: "TriremeSimulator",
             dependencies: [
                 "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRuntime",
-                "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+                "TriremeStateMachine", "TriremeStorage", "TriremeTransport", encryption,
             ],
             path: "Tools/TriremeSimulator", swiftSettings: settings),
         .executableTarget(
@@ -182,7 +209,15 @@ let package = Package(
             dependencies: ["CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"],
             swiftSettings: unoptimized),
         .testTarget(
-            name: "TriremeTransportTests", dependencies: ["CTrireme", "TriremeCore", "TriremeTransport"],
+            name: "TriremeTransportTests",
+            dependencies: ["CAllocations", "CTrireme", "TriremeCore", "TriremeEncryption", "TriremeTransport"],
+            swiftSettings: unoptimized),
+        .testTarget(
+            name: "TriremeEncryptionTests",
+            dependencies: [
+                "CAllocations", "TriremeConfiguration", "TriremeCore", "TriremeEncryption", "TriremeTransport",
+                "CTrireme", "Trireme", "TriremeBench", "TriremeStorage",
+            ],
             swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeRuntimeTests",
@@ -203,12 +238,18 @@ let package = Package(
             name: "TriremeServiceTests",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeService",
-                "TriremeStorage",
-                "TriremeTransport",
+                "TriremeBench", "TriremeEncryption", "TriremeStorage",
+                "TriremeTransport", "TriremeAccess", "TriremeAdmin",
                 program("NIOCore", "swift-nio"),
                 program("NIOEmbedded", "swift-nio"),
+                program("NIOSSL", "swift-nio-ssl"),
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
+        .testTarget(
+            name: "TriremeAdminTests",
+            dependencies: ["Trireme", "TriremeAccess", "TriremeAdmin"]
+                + ["NIOCore", "NIOHTTP1", "NIOPosix"].map { program($0, "swift-nio") },
+            swiftSettings: unoptimized),
         .testTarget(
             name: "TriremeCLITests",
             dependencies: [
@@ -253,10 +294,12 @@ if Context.environment["TRIREME_FUZZ"] != nil {
             name: "fuzz",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCore", "TriremeService", "TriremeStorage", "TriremeTransport",
+                "TriremeAdmin", "TriremeBench", "TriremeEncryption", "TriremeRuntime",
+                "TriremeAccess", program("NIOSSL", "swift-nio-ssl"),
                 program("NIOCore", "swift-nio"),
                 program("NIOEmbedded", "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
-            ], path: "Tests/Fuzz", exclude: ["Inputs"],
+            ], path: "Tests/Fuzz", exclude: ["Inputs", "run"],
             swiftSettings: settings + [.unsafeFlags(["-parse-as-library"])]))
 }
 

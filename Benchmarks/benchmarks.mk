@@ -8,16 +8,20 @@
 #   make micro-bench [ARGS="…"]     the hot paths, one by one
 #   make micro-bench-check          the same against Benchmarks/Thresholds
 #   make bench-recovery [ARGS="…"]  a log of a gigabyte recovered, beside its disk
+#   make bench-block-requests       block requests of one durable command, on ext4 and on a raw device (root)
 #   make bench-snapshot [SIZE=MiB]  latencies beside snapshots of a large state, and without
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
+#   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
+#   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
+#   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick bench-typed bench-exchange
+  bench-yardstick bench-typed bench-exchange bench-encryption bench-instructions bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/run $(ARGS)
 
@@ -30,11 +34,23 @@ bench-sites: build
 bench-failover: build
 	Benchmarks/compare/failover $(ARGS)
 
+bench-encryption: build
+	Benchmarks/compare/encryption $(ARGS)
+
+bench-instructions: build
+	Benchmarks/compare/instructions $(ARGS)
+
+bench-compression: build
+	Benchmarks/compare/compression $(ARGS)
+
 bench-quorums: build
 	Benchmarks/compare/quorums $(ARGS)
 
 bench-votes: build
 	Benchmarks/compare/votes $(ARGS)
+
+bench-block-requests: build
+	Benchmarks/compare/block-requests $(ARGS)
 
 bench-recovery: build
 	$(BINARY) bench-recovery $(ARGS)

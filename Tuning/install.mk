@@ -26,17 +26,18 @@ install-check:
 install-test: $(STATIC_BINARY)
 	Tests/Install/run
 
-# The linker takes liburing, libnuma and libsodium from the first folder that has them, and this one has no shared ones. Function names stay in the
+# The linker takes liburing, libnuma and liblz4 from the first folder that has them, and this one has no shared ones. LZ4 is linked by the name of its
+# shared library, so its archive takes that name. Function names stay in the
 # binary: crash reports and profilers show them. trireme is written last, so it is up to date only if trireme-simulator is too.
 $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	@./run install bench
 	@mkdir -p $(STATIC_BUILD)/lib
-	@for library in uring numa sodium; do \
+	@for library in uring numa lz4; do \
 		file=$$(clang -print-file-name=lib$$library.a); \
-		if [ -e "$$file" ]; then ln -sf "$$file" $(STATIC_BUILD)/lib/; \
+		if [ -e "$$file" ]; then ln -sf "$$file" $(STATIC_BUILD)/lib/$$([ $$library != lz4 ] || echo liblz4.so.1); \
 		else echo "install: there is no lib$$library.a here, so hosts will need the shared lib$$library"; fi; \
 	done
-	swift build $(STATIC_OPTIONS) --product trireme
-	swift build $(STATIC_OPTIONS) --product trireme-simulator
+	Tools/swift build $(STATIC_OPTIONS) --product trireme
+	Tools/swift build $(STATIC_OPTIONS) --product trireme-simulator
 	strip --strip-debug -o $@-simulator $(STATIC_BUILD)/release/trireme-simulator
 	strip --strip-debug -o $@ $(STATIC_BUILD)/release/trireme

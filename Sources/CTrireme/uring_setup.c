@@ -37,7 +37,7 @@ static int set_up(trm_ring *ring, const trm_ring_options *options) {
             continue;
         struct io_uring_params parameters = {
             .flags = ways[i].setup | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE |
-                     (options->restricted ? IORING_SETUP_R_DISABLED : 0),
+                     (options->restricted ? IORING_SETUP_R_DISABLED : 0) | (options->polled ? IORING_SETUP_IOPOLL : 0),
             .cq_entries = options->cq_entries ? options->cq_entries : 4 * options->entries,
         };
         error = TRM_CALL_NEGATIVE(ring_setup,

@@ -1,14 +1,14 @@
-// The convenient way to a replica: one lock, one continuation a command. Not the data path of a busy service.
+// The convenient way to a replica: one allocation and one continuation a command.
 import CTrireme
 import Synchronization
 import TriremeRuntime
 
 /// Shares one client among any number of tasks.
 ///
-/// `state` is touched only under `lock`. The client's tags are references to submissions.
+/// `state` is touched only under `lock`. Of the tasks, only the owner of `inbox` takes that lock. The client's tags are references to submissions.
 final class AsyncSubmitter: @unchecked Sendable {
     private final class Held {
-        var client: Client
+        @exclusivity(unchecked) var client: Client
         init(_ client: consuming Client) { self.client = client }
     }
     private struct State {
@@ -19,16 +19,24 @@ final class AsyncSubmitter: @unchecked Sendable {
         var timed = Submissions()
         /// The earliest deadline for which a task sleeps; `UInt64.max` for none.
         var alarm = UInt64.max
-        /// No new commands are taken.
-        var isRetired = false
+        /// The reactor reports each free buffer, since the queue waits for one.
+        var wantsBuffers: Bool = false
     }
+    private typealias Answered = (submission: Submission, result: Result<Submission.Reply, TriremeError>)
+    /// How often the inbox's owner drains it before a new task takes over. The owner's own task waits meanwhile.
+    private static let drainsMaximum: Int = 16
+
     private let lock = Mutex(())
-    private var state = State()
+    @exclusivity(unchecked) private var state = State()
+    private let inbox = SubmissionInbox()
+    /// No new commands are taken.
+    private let isRetired: Atomic<Bool> = Atomic(false)
     private let isPosted = Atomic(false)
 
     /// The client can only be made once this object can be told of its replies.
     func attach(_ client: consuming Client) {
         let held = Held(client)
+        held.client.base.port.subscribe(toBuffers: false)
         lock.withLock { _ in state.held = held }
     }
 
@@ -39,14 +47,14 @@ final class AsyncSubmitter: @unchecked Sendable {
     )
         async throws(TriremeError) -> Submission.Reply
     {
+        guard !isRetired.load(ordering: .acquiring) else { throw .ended }
         let deadline = timeout.map { trm_monotonic_nanoseconds() + $0.wholeNanoseconds } ?? .max
-        let submission = Submission(command, envelope, strength: strength, deadline: deadline)
+        let submission = Submission(command, envelope, strength: strength, deadline: deadline, whenFull: whenFull)
         let result = await withTaskCancellationHandler {
-            await withCheckedContinuation { answer in
-                guard submission.begin(answer) else { return }
-                if let refusal = lock.withLock({ _ in take(submission, whenFull) }) {
-                    submission.end(.failure(refusal))
-                }
+            await withUnsafeContinuation { answer in
+                guard submission.begin(answer), inbox.claim(orLeave: submission) else { return }
+                lock.withLock { _ in take(submission) }
+                releaseInbox()
             }
         } onCancel: {
             submission.cancel()
@@ -54,16 +62,29 @@ final class AsyncSubmitter: @unchecked Sendable {
         return try result.get()
     }
 
-    func retire() { lock.withLock { _ in state.isRetired = true } }
+    func retire() { isRetired.store(true, ordering: .releasing) }
     var isBusy: Bool {
-        lock.withLock { _ in !state.queue.isEmpty || state.held?.client.outstanding ?? 0 > 0 }
+        inbox.isOwned || lock.withLock { _ in !state.queue.isEmpty || state.held?.client.outstanding ?? 0 > 0 }
+    }
+
+    /// Takes what other tasks have left in the inbox, and gives it up.
+    private func releaseInbox(drains: Int = AsyncSubmitter.drainsMaximum) {
+        for _ in 0..<drains {
+            if inbox.release() { return }
+            lock.withLock { _ in inbox.drain(take) }
+        }
+        // All submissions wait for this task, whatever priority the owner has.
+        if !inbox.release() { Task.detached(priority: .high) { self.releaseInbox() } }
     }
 
     // MARK: Under the lock
 
+    private func take(_ submission: Submission) {
+        if let refusal = startOrQueue(submission) { submission.end(.failure(refusal)) }
+    }
+
     /// Hands a command over or queues it. Returns why it does neither.
-    private func take(_ submission: Submission, _ whenFull: WhenFull) -> TriremeError? {
-        if state.isRetired { return .ended }
+    private func startOrQueue(_ submission: Submission) -> TriremeError? {
         if submission.deadline < .max {
             if submission.deadline <= trm_monotonic_nanoseconds() {
                 return submission.strength == nil ? .late : .readLate
@@ -71,16 +92,40 @@ final class AsyncSubmitter: @unchecked Sendable {
             state.timed.append(submission)
             setAlarm(submission.deadline)
         }
-        if state.queue.isEmpty || whenFull == .fail {
+        if state.queue.isEmpty || submission.whenFull == .fail {
             do throws(TriremeError) {
                 try start(submission)
                 return nil
             } catch {
-                guard error.code == .overloaded, whenFull == .wait else { return error }
+                guard error.code == .overloaded, submission.whenFull == .wait else { return error }
             }
         }
         state.queue.append(submission)
+        if !state.wantsBuffers { startQueued() }
         return nil
+    }
+
+    /// A buffer comes free with every batch, so the reactor reports it only while the queue waits.
+    private func startQueued() {
+        while let submission = state.queue.first {
+            do throws(TriremeError) {
+                try start(submission)
+            } catch {
+                if error.code == .overloaded {
+                    if state.wantsBuffers { return }
+                    // One more try finds a buffer that came before the reactor saw this.
+                    want(buffers: true)
+                    continue
+                }
+                submission.end(.failure(error))
+            }
+            state.queue.removeFirst()
+        }
+        if state.wantsBuffers { want(buffers: false) }
+    }
+    private func want(buffers: Bool) {
+        state.wantsBuffers = buffers
+        state.held?.client.base.port.subscribe(toBuffers: buffers)
     }
 
     private func start(_ submission: Submission) throws(TriremeError) {
@@ -148,36 +193,33 @@ final class AsyncSubmitter: @unchecked Sendable {
     }
 
     private func replied() {
-        var done: [(Submission, Result<Submission.Reply, TriremeError>)] = []
+        // Tasks then leave their commands in the inbox, and do not wait for the lock.
+        let ownsInbox = inbox.claim()
+        var answered: [Answered] = []
         lock.withLock { _ in
-            guard let held = state.held else { return }
-            let hasEnded = held.client.isStopped
-            held.client.collectWithPositions { tag, outcome, position in
-                switch outcome {
-                case .reply(let bytes): done.append((Self.submission(tag), .success((Array(bytes), position!))))
-                case .refused(let error), .unknown(let error): done.append((Self.submission(tag), .failure(error)))
-                }
-            }
-            guard !hasEnded else {
-                state.queue.removeAll { submission in
-                    done.append((submission, .failure(.ended)))
-                    return true
-                }
-                // The end: nothing is taken from here on. The client holds this object, too.
-                state.held = nil
-                return
-            }
-            while let submission = state.queue.first {
-                do throws(TriremeError) {
-                    try start(submission)
-                } catch {
-                    if error.code == .overloaded { break }
-                    done.append((submission, .failure(error)))
-                }
-                state.queue.removeFirst()
+            collect(into: &answered)
+        }
+        // Few drains, since the replies wait.
+        if ownsInbox { releaseInbox(drains: 2) }
+        for (submission, result) in answered { submission.end(result) }
+    }
+
+    private func collect(into answered: inout [Answered]) {
+        guard let held = state.held else { return }
+        let hasEnded = held.client.isStopped
+        held.client.collectWithPositions { tag, outcome, position in
+            switch outcome {
+            case .reply(let bytes): answered.append((Self.submission(tag), .success((Array(bytes), position!))))
+            case .refused(let error), .unknown(let error): answered.append((Self.submission(tag), .failure(error)))
             }
         }
-        for (submission, result) in done { submission.end(result) }
+        guard hasEnded else { return startQueued() }
+        state.queue.removeAll { submission in
+            answered.append((submission, .failure(.ended)))
+            return true
+        }
+        // The end: nothing is taken from here on. The client holds this object, too.
+        state.held = nil
     }
 
     /// Takes the reference back that the client had.

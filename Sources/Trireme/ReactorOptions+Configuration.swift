@@ -44,7 +44,15 @@ extension ReactorOptions {
         core.gathersVotes = configuration.gathersVotes ?? (members >= Configuration.gatheringMembers)
         core.skipsLost = configuration.skipsLostCommands
         core.knows = Versions(level: Versions.newestLevel, machine: try Self.version(newestVersion))
+        core.knows.compresses = CompressedPayload.isAvailable
         core.offers = core.knows
+        core.offers.compresses = configuration.compression != .off
+        guard core.knows.covers(core.offers) else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "compression is \"\(configuration.compression.rawValue)\", and this program was built without the trait Compression: add it to the dependency on trireme in Package.swift, as traits: [\"Compression\"]"
+            )
+        }
         if let level = configuration.level { core.offers.level = UInt8(level) }
         if let version = configuration.offeredVersion { core.offers.machine = min(core.knows.machine, version) }
         let window = configuration.ownWindowBatches
@@ -60,6 +68,12 @@ extension ReactorOptions {
         // Two members have one link between them.
         engine.way =
             configuration.way == .multicast ? .multicast : configuration.usesRing && members > 2 ? .ring : .unicast
+        engine.compression =
+            switch configuration.compression {
+            case .off: .off
+            case .on: .on
+            case .automatic: .automatic
+            }
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
         engine.refusesWhenDiverged = configuration.onDivergence == .refuse
@@ -105,6 +119,8 @@ extension ReactorOptions {
         if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
         partitions = configuration.partitions
         let own = written[replica]
+        logDevice = own.logDevice
+        pollsLogDevice = own.pollsLogDevice
         introduction = Introduction(
             hostName: HostName.isNeeded(own.address) ? own.address : nil, adminAddress: own.adminAddress)
         self.network.batchBytes = configuration.batchBytes

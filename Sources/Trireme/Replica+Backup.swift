@@ -44,9 +44,20 @@ extension Replica {
     ///   the file cannot be written, `stateMachine` where its snapshot throws, `stopped` where the replica ends or the task is cancelled.
     @discardableResult
     public func backup(to path: String, allowStale: Bool = false) async throws(TriremeError) -> WrittenBackup {
+        try await backup(to: path, allowStale: allowStale, keyFile: nil)
+    }
+    /// Writes an encrypted backup, as ``backup(to:allowStale:)`` writes a plain one. It needs the trait `Encryption`.
+    ///
+    /// - Parameter keyFile: the path of a file from `trireme keygen`. Its newest secret encrypts the backup. With `nil` the backup is plain.
+    /// - Throws: also `invalidConfiguration` where the key file cannot be used.
+    @discardableResult
+    public func backup(
+        to path: String, allowStale: Bool = false, keyFile: String?
+    ) async throws(TriremeError) -> WrittenBackup {
         let path = absolute(path)
         do {
-            let summary = BackupSummary(try await writeBackup(to: path, allowStale: allowStale))
+            let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
+            let summary = BackupSummary(try await writeBackup(to: place, allowStale: allowStale))
             return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID())
         } catch {
             throw Wording.library(directory: path).of(error)
@@ -76,9 +87,9 @@ extension Replica {
         return board.report.snapshotSlot
     }
 
-    private func writeBackup(to path: String, allowStale: Bool) async throws(TriremeError) -> BackupDescription {
+    private func writeBackup(to place: BackupPlace, allowStale: Bool) async throws(TriremeError) -> BackupDescription {
         try host.checkBackupSource()
-        do { try Backup.checkNew(path) } catch { throw TriremeError(RuntimeError(error)) }
+        do { try Backup.checkNew(place.description) } catch { throw TriremeError(RuntimeError(error)) }
         if !allowStale {
             let barrier = host.beginBarrier()
             while try !host.hasPassed(barrier) { try await pause() }
@@ -97,9 +108,9 @@ extension Replica {
                 Result { () throws(StorageError) in
                     let goesOn: Backup.Progress = { _, _ in !cancellation.isSet }
                     guard let image else {
-                        return try Backup.writeNewest(of: dataDirectory, to: .file(path), progress: goesOn)
+                        return try Backup.writeNewest(of: dataDirectory, to: place, progress: goesOn)
                     }
-                    return try Backup.write(image, to: .file(path), progress: goesOn)
+                    return try Backup.write(image, to: place, progress: goesOn)
                 }
             }
         } onCancel: {
@@ -120,8 +131,16 @@ extension Replica {
     ///
     /// - Throws: `damagedLog` where it is damaged, `storage` where it cannot be read.
     public static func verifyBackup(at path: String) async throws(TriremeError) -> BackupSummary {
+        try await verifyBackup(at: path, keyFile: nil)
+    }
+    /// Reads a whole encrypted backup, and checks that a holder of the key file wrote it. It needs the trait `Encryption`.
+    ///
+    /// - Parameter keyFile: the path of a key file that has the backup's secret; `nil` for a plain backup.
+    /// - Throws: `invalidConfiguration` where the key file does not fit, or the backup is not encrypted; `damagedLog` where it was changed.
+    public static func verifyBackup(at path: String, keyFile: String?) async throws(TriremeError) -> BackupSummary {
+        let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
         let result = await awayFromTasks {
-            Result { () throws(StorageError) in try Backup.check(.file(path)) { _, _ in true } }
+            Result { () throws(StorageError) in try Backup.check(place) { _, _ in true } }
         }
         do {
             return BackupSummary(try result.get())
@@ -140,9 +159,20 @@ extension Replica {
     public static func restore(
         _ configuration: Configuration, id: Int, dataDirectory: String, from path: String
     ) async throws(TriremeError) {
+        try await restore(configuration, id: id, dataDirectory: dataDirectory, from: path, keyFile: nil)
+    }
+    /// Restores an encrypted backup, as ``restore(_:id:dataDirectory:from:)`` restores a plain one. It needs the trait `Encryption`.
+    ///
+    /// It refuses a backup that was changed or is not encrypted, and then leaves nothing in `dataDirectory`.
+    ///
+    /// - Parameter keyFile: the path of a key file that has the backup's secret; `nil` for a plain backup.
+    public static func restore(
+        _ configuration: Configuration, id: Int, dataDirectory: String, from path: String, keyFile: String?
+    ) async throws(TriremeError) {
+        let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
         let result = await awayFromTasks {
             Result { () throws(TriremeError) in
-                try ReplicaHost.restore(configuration, replica: id, dataDirectory: dataDirectory, from: .file(path))
+                try ReplicaHost.restore(configuration, replica: id, dataDirectory: dataDirectory, from: place)
             }
         }
         _ = try result.mapError(Wording.library(directory: dataDirectory).of).get()
@@ -160,7 +190,7 @@ extension Backup {
             } catch {
                 guard error.code == .damaged else { throw error }
                 // What has gone into a stream cannot be taken back.
-                if case .stream = place { break }
+                if place.stream != nil { break }
             }
         }
         throw StorageError(
@@ -230,7 +260,8 @@ extension ReplicaHost {
         do {
             return try Backup.restore(
                 place, to: dataDirectory, identity: options.identity, geometry: options.geometry,
-                epoch: options.engine.core.epoch, partitions: configuration.partitions, progress: progress)
+                epoch: options.engine.core.epoch, partitions: configuration.partitions, logDevice: options.logDevice,
+                progress: progress)
         } catch {
             throw TriremeError(RuntimeError(error))
         }

@@ -112,7 +112,8 @@ extension ReplicaHost {
                     identity: LogIdentity(
                         clusterLow: configuration.clusterID.low, clusterHigh: configuration.clusterID.high,
                         replica: ReplicaID(0)),
-                    quorums: quorums, partitions: configuration.partitions))
+                    quorums: quorums, partitions: configuration.partitions),
+                logDevices: configuration.members.map(\.logDevice))
             let member = directory.superblock.identity.replica
             guard member.index < quorums.members else {
                 throw TriremeError(
@@ -122,6 +123,7 @@ extension ReplicaHost {
             }
             var core = CoreConfiguration(quorums: quorums, me: member)
             core.knows.machine = try ReactorOptions.version(machine.newestVersion)
+            core.knows.compresses = CompressedPayload.isAvailable
             var settings = EngineSettings(core: core)
             settings.acceptsLossyRestore = configuration.acceptsLossyRestore
             var last = try LastState(directory, settings, before: beforeSlot ?? .max, progress: progress)

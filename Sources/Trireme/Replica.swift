@@ -86,7 +86,7 @@ public final class Replica: Sendable {
             onFailure: onFailure)
     }
 
-    private init(
+    private convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
         machine: StateMachines,
         logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
@@ -113,7 +113,15 @@ public final class Replica: Sendable {
         } onCancel: {
             start.isCancelled.set()
         }
-        host = try result.mapError(wording.of).get()
+        try self.init(
+            try result.mapError(wording.of).get(), configuration, dataDirectory: dataDirectory, logger: logger)
+    }
+
+    /// For a host that runs already: the benchmark starts its own.
+    package init(_ host: ReplicaHost, _ configuration: Configuration, dataDirectory: String, logger: Logger)
+        throws(TriremeError)
+    {
+        self.host = host
         self.configuration = configuration
         self.logger = logger
         self.dataDirectory = dataDirectory
@@ -130,7 +138,7 @@ public final class Replica: Sendable {
 
     /// Submits one command and waits for its reply.
     ///
-    /// Costs a lock, a continuation, and the wake-up of the thread that resumes the task. A busy thread
+    /// Costs an allocation, a continuation, and the wake-up of the thread that resumes the task. A busy thread
     /// uses ``client(outstanding:durability:)``.
     ///
     /// It ends at once when its task is cancelled. A command that is under way then may be executed or not.

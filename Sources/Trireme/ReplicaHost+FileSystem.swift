@@ -3,20 +3,32 @@ import Logging
 import TriremeStorage
 
 extension ReplicaHost {
-    /// Refuses a data directory in memory for ``Configuration/Durability/disk``: tmpfs accepts every request for durable writes, so nothing
-    /// later would notice. ``Configuration/allowMemoryFileSystem`` permits it, and a warning remains.
+    /// Refuses a data directory or a log device in memory for ``Configuration/Durability/disk``: they accept every request for durable writes, so
+    /// nothing later would notice. ``Configuration/allowMemoryFileSystem`` permits it, and a warning remains.
     static func checkFileSystem(
-        _ configuration: Configuration, dataDirectory: String, logger: Logger
+        _ configuration: Configuration, dataDirectory: String, logDevice: String?, logger: Logger
     ) throws(TriremeError) {
-        guard configuration.durability == .disk, let found = FileSystem.inMemory(beneath: dataDirectory) else { return }
-        guard configuration.allowMemoryFileSystem else {
-            throw TriremeError(
-                .dataDirectory,
-                "data directory \(dataDirectory): its file system is \(found), which is memory, but durability is disk: choose a directory "
-                    + "on a disk, or set durability to memory; allowMemoryFileSystem permits it all the same")
+        guard configuration.durability == .disk else { return }
+        func refuse(_ subject: String, _ found: String, _ refusal: String) throws(TriremeError) {
+            guard configuration.allowMemoryFileSystem else {
+                throw TriremeError(
+                    .dataDirectory,
+                    "\(subject): \(refusal), or set durability to memory; allowMemoryFileSystem permits it all the same"
+                )
+            }
+            logger.warning(
+                "\(subject) is in memory (\(found)): when this machine ends, so does everything that this replica stored"
+            )
         }
-        logger.warning(
-            "data directory \(dataDirectory) is in memory (\(found)): when this machine ends, so does everything that this replica stored"
-        )
+        if let found = FileSystem.inMemory(beneath: dataDirectory) {
+            try refuse(
+                "data directory \(dataDirectory)", found,
+                "its file system is \(found), which is memory, but durability is disk: choose a directory on a disk")
+        }
+        if let logDevice, let found = FileSystem.inMemory(device: logDevice) {
+            try refuse(
+                "log device \(logDevice)", found,
+                "it is \(found), which is memory, but durability is disk: choose a disk")
+        }
     }
 }

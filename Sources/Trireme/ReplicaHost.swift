@@ -20,6 +20,7 @@ package final class ReplicaHost: Sendable {
     let relay: Relay
     let feeds: FeedHub
     private let ending: ReplicaEnding
+    private let keys: ReplicaKeys?
     let limits: Client.Limits
     package var cluster: ClusterID {
         ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
@@ -30,8 +31,9 @@ package final class ReplicaHost: Sendable {
 
     private init(
         reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
-        limits: Client.Limits, feeds: FeedHub
+        limits: Client.Limits, feeds: FeedHub, keys: ReplicaKeys?
     ) {
+        self.keys = keys
         self.feeds = feeds
         self.limits = limits
         self.reactor = reactor
@@ -63,7 +65,9 @@ package final class ReplicaHost: Sendable {
         var chosen = try ReactorOptions(
             configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
             newestVersion: machine.newestVersion, replicasHere: replicasHere, logger: logger)
-        try checkFileSystem(configuration, dataDirectory: dataDirectory, logger: logger)
+        let keys = try ReplicaKeys(configuration, logger: logger)
+        chosen.network.keys = keys?.ring
+        try checkFileSystem(configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: logger)
         if !joins, let refusal = chosen.identity.refusalOfEmptyStart(at: dataDirectory, format: format) {
             throw TriremeError(RuntimeError(refusal))
         }
@@ -134,7 +138,7 @@ package final class ReplicaHost: Sendable {
             let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
-                limits: Client.Limits(configuration), feeds: feeds)
+                limits: Client.Limits(configuration), feeds: feeds, keys: keys)
         } catch {
             relay.close()
             log.close()
@@ -229,6 +233,14 @@ package final class ReplicaHost: Sendable {
     package func handOver(to member: Int) { reactor.send(.handOver(to: ReplicaID(member))) }
     package func askForSnapshot() -> UInt64 { reactor.requests.askForSnapshot() }
     package func allowReadmission() { reactor.send(.readmit) }
+    package func reloadKeys() throws(TriremeError) {
+        guard let keys else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "reloadKeys: encryption is off at this replica; name a key file in keyFile, and restart it")
+        }
+        log.tell(.info(try keys.reload()))
+    }
     package var failure: String? { reactor.failure }
     /// Hands the order to another member if this replica is the sequencer: the others then need not find out that it is gone. Returns when
     /// another member orders, or after so long.
@@ -253,6 +265,8 @@ package final class ReplicaHost: Sendable {
     }
     package var board: ReportBoard { reactor.board }
     package var recentLogLines: RecentLogLines { log.recent }
+    /// Logs a warning from any thread, and never waits for the logger. It does not keep the replica alive.
+    package var warn: @Sendable (String) -> Void { { [log] in log.tell(.warning($0)) } }
     package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     package func stop() {
         for chore in chores { chore.cancel() }

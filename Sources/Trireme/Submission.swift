@@ -5,7 +5,7 @@ import TriremeRuntime
 /// Whoever ends it first resumes the task: the reply, a cancellation, a timeout, or the end of the replica.
 final class Submission: @unchecked Sendable {
     typealias Reply = (reply: [UInt8], position: CommandPosition)
-    typealias Answer = CheckedContinuation<Result<Reply, TriremeError>, Never>
+    typealias Answer = UnsafeContinuation<Result<Reply, TriremeError>, Never>
     private enum Stage {
         static let new: UInt8 = 0
         /// No replica has it yet: nobody executes it.
@@ -15,15 +15,19 @@ final class Submission: @unchecked Sendable {
     }
     private let stage = Atomic(Stage.new)
     /// Written before the first stage ends.
-    private var answer: Answer?
+    @exclusivity(unchecked) private var answer: Answer?
     let command: [UInt8]
     let envelope: Envelope
     /// Of a read.
     let strength: ReadStrength?
     /// When its task waits no longer, on the monotonic clock.
     let deadline: UInt64
+    let whenFull: WhenFull
+    /// Its neighbour in a ``SubmissionInbox``.
+    @exclusivity(unchecked) var link: UInt = 0
 
-    init(_ command: [UInt8], _ envelope: Envelope, strength: ReadStrength?, deadline: UInt64) {
+    init(_ command: [UInt8], _ envelope: Envelope, strength: ReadStrength?, deadline: UInt64, whenFull: WhenFull) {
+        self.whenFull = whenFull
         self.strength = strength
         self.command = command
         self.envelope = envelope

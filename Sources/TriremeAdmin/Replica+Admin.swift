@@ -10,14 +10,15 @@ extension Replica {
     /// await admin.stop()
     /// ```
     ///
-    /// Keep the result: the server ends when nobody refers to it. Anybody who reaches the address can read the pages, and can change nothing.
+    /// Keep the result: the server ends when nobody refers to it. Nobody can change anything through it. Anybody who reaches the address can
+    /// read the pages, unless the configuration has a `usersFile` or a `tls.clientAuthority`. Those and `tls` need the trait `Encryption`.
     /// The replica tells the other members the address, so that their live pages show it too. It keeps a loopback address to
     /// itself, unless it is a member at a loopback address.
     ///
     /// - Parameter address: an IPv4 address of this host and a TCP port. `0.0.0.0` stands for all addresses, and port 0 for any free port.
     ///   `nil`: this member's `adminAddress` in the configuration.
     /// - Throws: `TriremeError` `invalidArgument` when the address is malformed or there is none; `network` when nothing can listen there;
-    ///   `stopped` when the replica has ended.
+    ///   `invalidConfiguration` when `tls` or `usersFile` cannot be used; `stopped` when the replica has ended.
     public func serveAdmin(on address: String? = nil) async throws(TriremeError) -> ReplicaAdmin {
         guard !hasEnded else {
             throw TriremeError(.stopped, "serveAdmin: the replica has ended; call it on a replica that runs")
@@ -26,7 +27,7 @@ extension Replica {
         let wanted = try adminAddress(address, of: report.me)
         let site = AdminSite(
             configuration, replica: report.me, directory: dataDirectory, log: host.recentLogLines,
-            wording: .library(directory: dataDirectory))
+            wording: .library(directory: dataDirectory), gate: try AdminGate(configuration, warn: host.warn))
         site.attach(host)
         let admin: ReplicaAdmin
         do {

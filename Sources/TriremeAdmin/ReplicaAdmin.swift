@@ -7,11 +7,13 @@ import Trireme
 /// server goes on, and `/healthz` and `/readyz` answer 503.
 public final class ReplicaAdmin: Sendable {
     private let server: AdminServer
+    private let gate: AdminGate
     private let sampling: Task<Void, Never>
 
     /// - Throws: the system's error where nothing can listen at the address.
     package init(_ site: AdminSite, at address: HostPort) async throws {
-        server = try await AdminServer(at: address) { await site.answer($0) }
+        server = try await AdminServer(at: address, gate: site.gate) { await site.answer($0) }
+        gate = site.gate
         site.listens(at: server.address)
         sampling = Task.detached {
             while !Task.isCancelled {
@@ -29,6 +31,16 @@ public final class ReplicaAdmin: Sendable {
 
     /// The TCP port of ``address``.
     public var port: Int { Int(server.address.port) }
+
+    /// Reads the files of the configuration's `tls` and `usersFile` again. New connections get the new certificate, and a user who was
+    /// removed is refused from its next request on. It blocks while it reads.
+    ///
+    /// - Throws: `invalidConfiguration` where a file cannot be used. What was read from that file before stays in use.
+    public func reload() throws(TriremeError) {
+        let errors = gate.reload()
+        guard !errors.isEmpty else { return }
+        throw TriremeError(.invalidConfiguration, errors.map(\.message).joined(separator: "; "))
+    }
 
     /// Closes the port and all connections, and returns when the port is free. The replica goes on. A second call does nothing.
     public func stop() async {

@@ -12,56 +12,50 @@ final class KeyValueSource: LoadSource {
 
     private let keys: UInt64
     /// Keys that are written in turn before any other command.
-    private var filling: Range<UInt64>
-    private let valueBytes: Int
-    private let value: UnsafeMutableRawBufferPointer
-    private let key: UnsafeMutableRawBufferPointer
-    private var encoder: KeyValueEncoder
-    private var random: UInt64
-    private var written: UInt64 = 0
+    @exclusivity(unchecked) private var filling: Range<UInt64>
+    /// A SET and a GET as a batch has them, with a key of zeros. Copying them costs much less than encoding.
+    private let set: [UInt8]
+    private let get: [UInt8]
+    @exclusivity(unchecked) private var random: UInt64
+    @exclusivity(unchecked) private var written: UInt64 = 0
 
     init(lane: Int, commandBytes: Int, keys: UInt64 = KeyValueSource.defaultKeys, filling: Range<UInt64> = 0..<0) {
+        func encode(_ operation: KeyValueOperation, _ arguments: [[UInt8]]) -> [UInt8] {
+            var encoder = KeyValueEncoder(bytesMaximum: commandBytes + 64)
+            encoder.begin(operation, count: arguments.count)
+            for argument in arguments { argument.withUnsafeBytes { encoder.add($0) } }
+            var entry = [UInt8](repeating: 0, count: CommandLayout.footprint(encoder.command.count))
+            _ = entry.withUnsafeMutableBytes { CommandLayout.store(encoder.command, at: $0.baseAddress!) }
+            return entry
+        }
         self.keys = keys
         self.filling = filling
-        valueBytes = commandBytes - Self.commandBytesMinimum
-        value = .allocate(byteCount: max(1, valueBytes), alignment: 8)
-        key = .allocate(byteCount: Self.keyBytes, alignment: 8)
-        encoder = KeyValueEncoder(bytesMaximum: commandBytes + 64)
+        let key = Array("key:000000000000".utf8)
+        set = encode(.set, [key, (0..<commandBytes - Self.commandBytesMinimum).map { UInt8(33 + $0 % 90) }])
+        get = encode(.get, [key])
         random = 88_172_645_463_325_252 &* UInt64(lane + 1)
-        for place in 0..<value.count { value[place] = UInt8(truncatingIfNeeded: 33 + place % 90) }
-        for (place, byte) in "key:000000000000".utf8.enumerated() { key[place] = byte }
-    }
-    deinit {
-        value.deallocate()
-        key.deallocate()
     }
 
     var stride: Int { 0 }
-    private var pairBytes: Int {
-        CommandLayout.footprint(Self.commandBytesMinimum + valueBytes) + CommandLayout.footprint(4 + 4 + Self.keyBytes)
-    }
-    func count(fitting bytes: Int) -> Int {
-        filling.isEmpty
-            ? bytes / pairBytes * 2 : bytes / CommandLayout.footprint(Self.commandBytesMinimum + valueBytes)
-    }
+    func count(fitting bytes: Int) -> Int { filling.isEmpty ? bytes / (set.count + get.count) * 2 : bytes / set.count }
 
     func fill(_ target: UnsafeMutableRawPointer, count: Int) -> Int {
-        var offset = 0
-        for _ in 0..<count {
-            let fills = !filling.isEmpty
-            if fills { setKey(filling.removeFirst()) } else { setKey(nextRandom() % keys) }
-            if fills || written % 2 == 0 {
-                encoder.begin(.set, count: 2)
-                encoder.add(UnsafeRawBufferPointer(key))
-                encoder.add(UnsafeRawBufferPointer(rebasing: value[..<valueBytes]))
-            } else {
-                encoder.begin(.get, count: 1)
-                encoder.add(UnsafeRawBufferPointer(key))
+        set.withUnsafeBytes { set in
+            get.withUnsafeBytes { get in
+                var offset = 0
+                for _ in 0..<count {
+                    let isSet = !filling.isEmpty || written % 2 == 0
+                    let entry = isSet ? set : get
+                    (target + offset).copyMemory(from: entry.baseAddress!, byteCount: entry.count)
+                    // The key follows the command's header, and a length for each argument.
+                    let keyEnd = offset + CommandLayout.headerBytes + (isSet ? 12 : 8) + Self.keyBytes
+                    Self.writeDigits(filling.popFirst() ?? nextRandom() % keys, before: target + keyEnd)
+                    offset += entry.count
+                    written &+= 1
+                }
+                return offset
             }
-            offset += CommandLayout.store(encoder.command, at: target + offset)
-            written &+= 1
         }
-        return offset
     }
 
     private func nextRandom() -> UInt64 {
@@ -70,15 +64,15 @@ final class KeyValueSource: LoadSource {
         random ^= random << 17
         return random
     }
-    /// The key in digits, as redis-benchmark writes them.
-    private func setKey(_ key: UInt64) {
-        var number = key
-        for place in stride(from: Self.keyBytes - 1, to: 3, by: -1) {
-            self.key[place] = UInt8(truncatingIfNeeded: 48 + number % 10)
-            number /= 10
+    /// The key in digits, as redis-benchmark writes them. Six at least, so that the loop's end is predictable.
+    private static func writeDigits(_ key: UInt64, before end: UnsafeMutableRawPointer) {
+        var (rest, digits) = (key, 0)
+        while digits < 6 || rest > 0 && digits < 12 {
+            digits += 1
+            (end - digits).storeBytes(of: UInt8(truncatingIfNeeded: 48 &+ rest % 10), as: UInt8.self)
+            rest /= 10
         }
     }
-    private func stride(from: Int, to: Int, by: Int) -> StrideTo<Int> { Swift.stride(from: from, to: to, by: by) }
 }
 
 /// Writes GETs of random keys of a ``KeyValueSource``. It copies one encoded GET and changes the key's last digits, so that the load

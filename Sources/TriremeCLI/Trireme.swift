@@ -12,7 +12,7 @@ package struct TriremeCommand: ParsableCommand {
         version: TriremeVersion.text,
         subcommands: [Bench.self, BenchCores.self, BenchRecovery.self, BenchSnapshot.self, BenchCatchUp.self]
             + [BenchTyped.self] + ServerCommands.operating + SimulatorExecutable.subcommands + ServerCommands.inspecting
-            + [Tune.self, BenchDaemonCommand.self, Keygen.self, BenchReplicaCommand.self, BenchReceiverCommand.self])
+            + [Tune.self, BenchDaemonCommand.self, BenchReplicaCommand.self, BenchReceiverCommand.self])
 
     package init() {}
 

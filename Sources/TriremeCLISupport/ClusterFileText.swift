@@ -17,9 +17,11 @@ package enum ClusterFileText {
             }
             for (name, address) in [
                 ("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress), ("site", member.site),
+                ("logDevice", member.logDevice),
             ] {
                 if let address { parts.append(JSON.Member(name: name, value: .string(address))) }
             }
+            if member.pollsLogDevice { parts.append(JSON.Member(name: "pollLogDevice", value: .bool(true))) }
             members.append(.object(parts))
         }
         var all: [JSON.Member] = [
@@ -45,6 +47,9 @@ package enum ClusterFileText {
         ]
         if configuration.way != .multicast {
             all.append(.init(name: "dissemination", value: .string(configuration.way.rawValue)))
+        }
+        if configuration.compression != .off {
+            all.append(.init(name: "compression", value: .string(configuration.compression.rawValue)))
         }
         if configuration.maximumCommandBytes != Configuration.defaultMaximumCommandBytes {
             all.append(.init(name: "maximumCommandBytes", value: .integer(configuration.maximumCommandBytes)))
@@ -85,6 +90,14 @@ package enum ClusterFileText {
         if configuration.allowSingleCopy { all.append(.init(name: "allowSingleCopy", value: .bool(true))) }
         if configuration.allowMemoryFileSystem {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
+        }
+        if let keyFile = configuration.keyFile { all.append(.init(name: "keyFile", value: .string(keyFile))) }
+        if let encryption = configuration.encryption {
+            all.append(.init(name: "encryption", value: .string(encryption.rawValue)))
+        }
+        if let usersFile = configuration.usersFile { all.append(.init(name: "usersFile", value: .string(usersFile))) }
+        if let paths = configuration.tls?.paths {
+            all.append(.init(name: "tls", value: .object(paths.map { .init(name: $0.name, value: .string($0.path)) })))
         }
         if let quorums = configuration.quorums {
             all.append(.init(name: "quorums", value: quorums.json))

@@ -26,6 +26,12 @@ public struct Configuration: Sendable, Equatable {
         public var benchAddress: String?
         /// The name of its data centre or region, for ``Configuration/sequencer``.
         public var site: String?
+        /// The absolute path of a block device or a partition that holds this member's log, best from /dev/disk/by-id; `nil`: the log is
+        /// in the data directory. Set it before the member's first start, which needs a blank device. Snapshots stay in the directory.
+        public var logDevice: String?
+        /// Whether the replica polls ``logDevice`` for completions and so saves their interrupts. It keeps a CPU busy while writes are in
+        /// flight. Where the device has no poll queues, the replica warns and uses interrupts.
+        public var pollsLogDevice: Bool = false
 
         /// Describes a member. An embedded replica needs only `id` and `address`.
         public init(
@@ -191,6 +197,8 @@ public struct Configuration: Sendable, Equatable {
     /// Whether each member sends a batch once, to the next one, which passes it on: for networks without multicast. What ``dissemination`` says
     /// counts only without it.
     public var usesRing: Bool = false
+    /// Whether this replica compresses its batches. That begins once every member has a value other than `off`, and needs the trait `Compression`.
+    public var compression: Compression = .off
     /// Most bytes of an IP datagram, where the network carries less than the interface says; `nil`: found out by probes.
     public var mtu: Int?
     /// Whether this replica uses io_uring, or epoll and threads, for its disk and its sockets.
@@ -225,6 +233,14 @@ public struct Configuration: Sendable, Equatable {
     public var sessions = Sessions()
     /// How many events and commands this replica keeps for consumers.
     public var feeds = Feeds()
+    /// The file from `trireme keygen` with which members encrypt their datagrams. It needs the package's trait `Encryption`.
+    public var keyFile: String?
+    /// `nil`: `require` with a ``keyFile``; without one, `off` and a warning at the start.
+    public var encryption: Encryption?
+    /// The file from `trireme user add`. With it, clients and operators have to authenticate. It needs the package's trait `Encryption`.
+    public var usersFile: String?
+    /// `nil`: clients and operators connect in plaintext.
+    public var tls: TLS?
     /// How many members a sequencer names, in its round and durably, that alone decide in it; 0: nobody is named, any `Q2` decides
     /// (PROTOCOL §14; Flexible Paxos, section 7). A later sequencer then needs no `Q1`, but a majority with a member of every `Q2` among those. Needs
     /// `Q1` of more than half the members, and classic rounds; a fast round names nobody.

@@ -13,6 +13,8 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case pathAnswer = 7
     /// The sender's host name and admin address, as text (PROTOCOL §10, addresses).
     case introduction = 8
+    /// Proves that its sender holds a secret, and that it runs now. It is always encrypted.
+    case greeting = 9
     case status = 16
     case propose = 17
     case prepare = 18

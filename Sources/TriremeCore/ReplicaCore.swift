@@ -250,7 +250,7 @@ public struct ReplicaCore: ~Copyable {
             election.calmUntil = 0
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
-            .snapshotOffer, .snapshotPull, .digests, .introduction:
+            .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting:
             break
         }
     }

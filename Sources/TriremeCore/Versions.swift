@@ -1,9 +1,9 @@
 // What a cluster speaks and executes: what all its members know, raised by an entry of the order (PROTOCOL §10).
 
-/// The level of messages, records and snapshots, and the version of the state machine. Four bytes; both only rise.
+/// The level of messages, records and snapshots, the version of the state machine, and the capability to compress. Four bytes; all only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 10
+    public static let newestLevel: UInt8 = 11
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -27,15 +27,25 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let envelopeLevel: UInt8 = 9
     /// From this level on the order has holds, and a snapshot has them and the journals of the feeds (PROTOCOL §17).
     public static let feedLevel: UInt8 = 10
+    /// From this level on a status says whether its sender offers compression, and an entry may switch it on (PROTOCOL §10, compression).
+    public static let compressionLevel: UInt8 = 11
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 
     public var level: UInt8
+    /// Whether batches may be compressed. It stands beside the level, since a build of any release may lack LZ4.
+    public var compresses: Bool
     public var machine: UInt16
 
-    @inlinable public init(level: UInt8, machine: UInt16) {
+    @inlinable public init(level: UInt8, machine: UInt16, compresses: Bool = false) {
         self.level = level
+        self.compresses = compresses
         self.machine = machine
+    }
+    /// The level as it is stored, with ``compresses`` in its highest bit. An older release takes that for a level which it does not know ◆.
+    var levelByte: UInt8 { level | (compresses ? 0x80 : 0) }
+    init(levelByte: UInt8, machine: UInt16) {
+        self.init(level: max(1, levelByte & 0x7F), machine: machine, compresses: levelByte & 0x80 != 0)
     }
     /// What every program speaks and executes, also one that tells nothing of it.
     @inlinable public static var first: Self { Self(level: 1, machine: 1) }
@@ -43,16 +53,27 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     @inlinable public mutating func join(_ other: Self) {
         level = max(level, other.level)
         machine = max(machine, other.machine)
+        compresses = compresses || other.compresses
     }
     public mutating func meet(_ other: Self) {
         level = min(level, other.level)
         machine = min(machine, other.machine)
+        compresses = compresses && other.compresses
     }
     public var description: String {
         "level \(level)" + (machine > 1 ? ", version \(machine) of the state machine" : "")
+            + (compresses ? ", with compression" : "")
     }
-    /// Whether neither of `other` is higher.
-    public func covers(_ other: Self) -> Bool { level >= other.level && machine >= other.machine }
+    /// Whether nothing of `other` is higher.
+    public func covers(_ other: Self) -> Bool {
+        level >= other.level && machine >= other.machine && (compresses || !other.compresses)
+    }
+
+    /// Why a binary without LZ4 cannot take part where compression is in force.
+    public static var compressionRefusal: String {
+        "compression is in force in this cluster, and this binary was built without the trait Compression: add it to the dependency on trireme "
+            + "in Package.swift, as traits: [\"Compression\"], and start that build here"
+    }
 
     /// Why a program that knows these cannot take part where others are in force; nil where it can.
     public func refusal(of inForce: Self) -> String? {
@@ -62,17 +83,18 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
             : machine < inForce.machine
                 ? "the cluster executes version \(inForce.machine) of the state machine, and this binary knows version \(machine)"
                 : nil
-        return needed.map { "\($0): start the newer release here" }
+        if let needed { return "\(needed): start the newer release here" }
+        return inForce.compresses && !compresses ? Self.compressionRefusal : nil
     }
 }
 
 extension WireWriter {
     public mutating func put(_ versions: Versions) {
-        put(versions.level)
+        put(versions.levelByte)
         put(versions.machine)
     }
 }
 extension WireReader {
     /// Zeros stand for the first versions: whoever knows no others leaves the bytes out of use.
-    public mutating func takeVersions() -> Versions { Versions(level: max(1, take()), machine: max(1, take())) }
+    public mutating func takeVersions() -> Versions { Versions(levelByte: take(), machine: max(1, take())) }
 }

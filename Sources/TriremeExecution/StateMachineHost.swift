@@ -301,8 +301,9 @@ package final class StateMachineHost: Application {
         drain()
         sink.skipped(batches: count)
     }
-    package func skipLost(in slot: UInt64) {
+    package func skipLost(in slot: UInt64, lane: ReplicaID) {
         drain()
+        envelopes.dropUnfinished(of: lane)
         feeds.noteLoss(in: slot)
     }
     /// Where the events and commands of the batches that have finished are read.

@@ -41,8 +41,8 @@ public protocol Application: AnyObject {
     /// The next `count` own batches, in the order of sealing, were executed by others and came with a snapshot: nobody here has
     /// their replies.
     func skipOwn(batches count: Int)
-    /// A batch of this slot is lost, and execution passes over it on the operator's word.
-    func skipLost(in slot: UInt64)
+    /// Execution passes over a batch of this slot: a lost one, on the operator's word, or one that does not expand.
+    func skipLost(in slot: UInt64, lane: ReplicaID)
     /// The replica begins or ceases to refuse its clients, since its state differs from the majority's. Consumers of the feeds hear so too.
     func tell(isRefusing: Bool)
     /// A turn has ended: consumers of the feeds that have news are woken, once.
@@ -147,7 +147,7 @@ extension Application {
     public func omitEntriesFromSnapshot() {}
     public func snapshotBecameDurable() {}
     public func beginRestore(slot: UInt64) throws { try beginRestore() }
-    public func skipLost(in slot: UInt64) {}
+    public func skipLost(in slot: UInt64, lane: ReplicaID) {}
     public func tell(isRefusing: Bool) {}
     public func executionTurnEnded() {}
     public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
@@ -184,6 +184,8 @@ public struct Submission {
     public var stride: Int
     public var form: BatchForm
     var hasLocalDeadlines = false
+    /// Of the payload before it was compressed; `nil`: it is not.
+    package var originalBytes: Int?
     var isEmpty: Bool { count == 0 && form == .plain }
     public init(buffer: UInt32, payloadBytes: Int, count: Int, stride: Int, form: BatchForm = .plain) {
         self.form = form

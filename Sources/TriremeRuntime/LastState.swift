@@ -112,6 +112,7 @@ public struct LastState: ~Copyable {
             byteCount: Limits.batchBytesMaximum, alignment: Limits.pageBytes)
         defer { frame.deallocate() }
         var executedBytes: UInt64 = 0
+        let expander = BatchExpander(knows: recovered.core.configuration.knows)
         while recovered.core.executor.slot < slot, let step = recovered.core.nextExecution() {
             guard case .batches(let slot, let lane, let generation, let first, let last, let timestamp) = step else {
                 application.use(recovered.core.executor.cut.versions)
@@ -127,7 +128,14 @@ public struct LastState: ~Copyable {
                     continue
                 }
                 let payload = try directory.read(batch, at: cell.pointee.offset, into: frame)
-                application.apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: false)
+                switch batch.isCompressed
+                    ? expander.expand(batch, payload: payload) : .expanded(batch, payload: payload)
+                {
+                case .expanded(let batch, let payload):
+                    application.apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: false)
+                case .malformed: application.skipLost(in: slot, lane: batch.lane)
+                case .failed(let reason): throw StorageError(.damaged, reason)
+                }
                 executedBytes += UInt64(batch.payloadBytes)
                 progress("executing the log", executedBytes, payloadBytes)
             }

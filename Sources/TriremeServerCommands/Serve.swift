@@ -5,6 +5,7 @@ import Dispatch
 import Glibc
 import Logging
 import Trireme
+import TriremeAccess
 import TriremeAdmin
 import TriremeCLISupport
 import TriremeCore
@@ -19,7 +20,7 @@ struct Serve: ParsableCommand {
         discussion: """
             Answers RESP2 and RESP3 (redis-cli, redis-benchmark, any Redis client) at the address and respPort that the cluster file \
             gives this member, each command after it was executed in order. Ends on Ctrl-C or SIGTERM. `trireme status DIR` \
-            shows what it does.
+            shows what it does. SIGHUP reads the files again that keyFile, usersFile and tls name.
 
             Use --format for the first start of a new member, and repeat an interrupted first start with it. Never use it for a \
             member that has run before: a replica that has lost its directory has also forgotten its votes. Start that one once with \
@@ -91,13 +92,17 @@ struct Serve: ParsableCommand {
                 "\(config): members.\(replica).respPort is missing; serve needs the TCP port for this replica's clients"
             )
         }
+        let access = try Access(configuration)
         warn(configuration)
+        access.warnings.forEach(tell)
         let placement = try chosenPlacement(&configuration)
         let manager = ServiceManager.ofThisProcess
         var logger = Logger(label: "trireme")
-        if quiet { logger.logLevel = .warning }
-        let admin = try startAdmin(configuration, &logger)
+        // The lines about remote changes are notices.
+        if quiet { logger.logLevel = .notice }
+        let admin = try startAdmin(configuration, access, &logger)
         defer { if let server = admin?.server { blocking { await server.stop() } } }
+        let signals = ServeSignals(signals, configuration, access: access, isManaged: manager.isPresent, logger: logger)
         var watch = StartWatch(replica: replica, manager: manager, isQuiet: quiet)
         let figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
         let host: ReplicaHost
@@ -112,10 +117,12 @@ struct Serve: ParsableCommand {
             return
         }
         defer { host.stop() }
+        signals.attach(host)
         admin?.site.attach(host)
         member.address = IPv4.description(host.board.report.members[replica].address)
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
         var settings = RespConfiguration()
+        settings.access = access
         settings.figures = figures
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
         settings.agreedTime = { host.agreedTime }
@@ -144,8 +151,9 @@ struct Serve: ParsableCommand {
         tell(manager.ready(status: "replica \(replica) serves RESP at \(member.address):\(server.port)"))
         defer { tell(manager.stopping()) }
         if !quiet { Terminal.say("replica \(replica) pid \(getpid()) resp \(member.address):\(server.port)") }
-        let control = ReplicaControl(host, configuration, directory: data)
-        while signals.wait(milliseconds: 0) == .none {
+        let control = ReplicaControl(host, configuration, directory: data, logger: logger)
+        admin?.site.control.attach(control)
+        while signals.goesOn() {
             control.serve(milliseconds: 100)
             if let failure = host.failure { throw TriremeError(.stopped, failure) }
         }
@@ -158,13 +166,15 @@ struct Serve: ParsableCommand {
 
     /// Where the cluster's file gives this member an address for it.
     private func startAdmin(
-        _ configuration: Configuration, _ logger: inout Logger
+        _ configuration: Configuration, _ access: Access, _ logger: inout Logger
     ) throws -> (site: AdminSite, server: ReplicaAdmin)? {
         guard let address = configuration.members[replica].adminAddress.flatMap(HostPort.init) else { return nil }
         let log = RecentLogLines()
-        let site = AdminSite(configuration, replica: replica, directory: data, log: log, wording: .command)
+        let listening = log.listening(to: logger)
+        let gate = AdminGate(access) { listening.warning("\($0)") }
+        let site = AdminSite(configuration, replica: replica, directory: data, log: log, wording: .command, gate: gate)
         guard let server = try ReplicaAdmin.start(site, at: address, mustListen: !quiet) else { return nil }
-        logger = log.listening(to: logger)
+        logger = listening
         return (site, server)
     }
 
@@ -187,11 +197,6 @@ struct Serve: ParsableCommand {
 
     /// What an operator should know before trusting it.
     private func warn(_ configuration: Configuration) {
-        if configuration.interface != "lo" {
-            Terminal.complain(
-                "trireme serve: datagrams are neither encrypted nor authenticated: whoever can send on \(configuration.interface) can pretend to be a "
-                    + "member; keep everybody else off that network")
-        }
         guard configuration.durability == .memory else { return }
         Terminal.complain(
             format

@@ -5,7 +5,7 @@ package enum ServerCommands {
     /// Those that run replicas, talk to them, or prepare their data directories.
     package static let operating: [any ParsableCommand.Type] = [
         Serve.self, Cluster.self, Status.self, Member.self, BackupCommand.self, RestoreCommand.self,
-        RecoverCommand.self,
+        RecoverCommand.self, Keygen.self, UserCommand.self,
     ]
     /// Those that only read files and compute.
     package static let inspecting: [any ParsableCommand.Type] = [LogCommand.self, QuorumsCommand.self]

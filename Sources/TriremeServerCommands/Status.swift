@@ -1,6 +1,5 @@
 // `trireme status`: what a running replica counts, read from the page that it keeps in its directory.
 import ArgumentParser
-import CTrireme
 import Glibc
 import Trireme
 import TriremeAdmin
@@ -18,7 +17,7 @@ struct Status: ParsableCommand {
             DIR is a replica's directory (serve --data), or that of a local cluster (cluster --data). The first lines say whether \
             the replica serves its clients, or why not, who orders, and how the other members look from there. Then come its \
             counters; a replica that has ended leaves its last ones. For a replica that runs, the last table says what the stages \
-            of its turns did since the start. --json has all of this.
+            of its turns did since the start. --json has all of this. With --at it asks one replica at its admin address.
             """)
 
     @Argument(help: ArgumentHelp("A replica's or a cluster's directory.", valueName: "dir"))
@@ -34,10 +33,15 @@ struct Status: ParsableCommand {
     var ready = false
     @Flag(help: "Show the first lines and update them each second, until Ctrl-C.")
     var watch = false
+    @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
     func validate() throws {
-        if directory.isEmpty && !explain {
+        if directory.isEmpty && remote.at == nil && !explain {
             throw ValidationError("a replica's or a cluster's directory is missing: trireme status DIR")
+        }
+        if !directory.isEmpty && remote.at != nil { throw ValidationError("give a directory or --at, not both") }
+        if directory.hasPrefix("https://") || directory.hasPrefix("http://") {
+            throw ValidationError("a URL is not a directory: put --at before it")
         }
         if watch && (json || ready) {
             throw ValidationError("--watch is for people and never ends: take it out, or --json and --ready")
@@ -50,8 +54,10 @@ struct Status: ParsableCommand {
             return
         }
         do {
-            if watch { try showForEver() }
-            let pages = try Self.pages(in: directory)
+            let replica = try remote.at.map { _ in try remote.link(otherwise: nil) }
+            func read() throws -> [StatusPage] { try replica.map { [try $0.page()] } ?? Self.pages(in: directory) }
+            if watch { return try showForEver(read) }
+            let pages = try read()
             if ready && !json {
                 for line in Self.reportLines(pages) { Terminal.say(line) }
             } else if json {
@@ -61,7 +67,7 @@ struct Status: ParsableCommand {
                 for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
                 for line in Self.lines(pages) { Terminal.say(line) }
                 for line in pages.flatMap(\.warnings) { Terminal.say(line) }
-                for line in Self.stageLines(pages, now: trm_realtime_nanoseconds()) { Terminal.say(line) }
+                for line in Self.stageLines(pages) { Terminal.say(line) }
             }
             guard ready, pages.isEmpty || pages.contains(where: { $0.report?.readiness != .ready }) else { return }
             throw ExitCode(1)
@@ -88,11 +94,11 @@ struct Status: ParsableCommand {
     }
     /// `nil` where the program that wrote the page does not say, or has ended.
     private static func executionLine(_ page: StatusPage) -> String? {
-        let partitions = Int(page["partitions"])
+        let partitions = Int(clamping: page["partitions"])
         guard partitions > 0, page.report?.readiness != .ended, page.report?.readiness != .starting else { return nil }
         var line =
             "execution is "
-            + ExecutionChoice.describe(partitions: partitions, threads: Int(page["executionThreads"]))
+            + ExecutionChoice.describe(partitions: partitions, threads: Int(clamping: page["executionThreads"]))
         let timed = page["timedCommands"]
         if timed > 0 {
             let nanoseconds = Double(page["executionNanoseconds"]) / Double(timed)
@@ -104,7 +110,7 @@ struct Status: ParsableCommand {
     static func lines(_ pages: [StatusPage]) -> [String] {
         guard let first = pages.first else { return ["no replica has run here yet"] }
         var rows = [["replica"] + pages.map { $0.name ?? "" }]
-        rows.append(["process"] + pages.map { $0.reader.isLive ? "\($0.reader.processID)" : "ended" })
+        rows.append(["process"] + pages.map { $0.isLive ? "\($0.processID)" : "ended" })
         for entry in first.entries
         where !StageTable.isOfStages(entry.name) && !ReplicaReport.holds(entry.name) {
             rows.append(
@@ -121,9 +127,9 @@ struct Status: ParsableCommand {
     }
 
     /// A table for each replica that runs, with rates over all of its life.
-    static func stageLines(_ pages: [StatusPage], now: UInt64) -> [String] {
-        pages.filter { $0.reader.isLive && now > $0.reader.startNanoseconds }.flatMap { page -> [String] in
-            let seconds = Double(now - page.reader.startNanoseconds) / 1e9
+    static func stageLines(_ pages: [StatusPage]) -> [String] {
+        pages.filter { $0.isLive && $0.readNanoseconds > $0.startNanoseconds }.flatMap { page -> [String] in
+            let seconds = Double(page.readNanoseconds - page.startNanoseconds) / 1e9
             let table = StageTable(Counted(page.entries)).lines(seconds: seconds)
             guard !table.isEmpty else { return [] }
             let name = page.name.map { "replica \($0), " } ?? ""

@@ -12,6 +12,9 @@ public enum FileSystem {
         return nil
     }
 
+    /// What a block device is, if it keeps its content in memory, such as "a RAM disk".
+    public static func inMemory(device path: String) -> String? { KernelDevice(path)?.memoryKind }
+
     /// The path, or its nearest parent that exists.
     public static func existing(_ path: String) -> String {
         var path = path

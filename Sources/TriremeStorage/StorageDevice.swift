@@ -27,6 +27,8 @@ public struct StorageCompletion: Sendable {
 public protocol StorageDevice: ~Copyable {
     /// Whether what is written survives the process. `false` for `durability: memory`.
     var isDurable: Bool { get }
+    /// Where the segments are on a raw device; nil where they are files.
+    var layout: DeviceLayout? { get }
     /// Starts a durable write of `pieces` one after another at `offset`. The pieces stay untouched until the completion;
     /// the array of pieces itself is copied.
     mutating func write(
@@ -60,6 +62,8 @@ public protocol StorageDevice: ~Copyable {
     mutating func flushNow() throws(StorageError)
     /// The same for the superblock alone, between its pairs of copies.
     mutating func flushSuperblockNow() throws(StorageError)
+    /// A start has accepted the log, and writes to it next.
+    mutating func noteStartNow() throws(StorageError)
 }
 
 /// A read that was begun ahead of a scan.
@@ -89,6 +93,8 @@ extension StorageDevice where Self: ~Copyable {
     }
     public mutating func dropReading(_ read: StorageRead) {}
     public mutating func endStart() {}
+    public var layout: DeviceLayout? { nil }
+    public mutating func noteStartNow() throws(StorageError) {}
     public mutating func flushSuperblockNow() throws(StorageError) { try flushNow() }
 }
 

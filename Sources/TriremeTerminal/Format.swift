@@ -1,6 +1,9 @@
 // Numbers and tables for people.
 
 package enum Format {
+    /// An `Int` holds it. Another host may send any number.
+    private static let largest: Double = 9e18
+
     /// With thousands apart: 11,204,512.
     package static func grouped(_ value: some BinaryInteger) -> String {
         var digits = String(value)
@@ -13,7 +16,7 @@ package enum Format {
     }
 
     package static func fixed(_ value: Double, _ places: Int) -> String {
-        guard value.isFinite else { return "-" }
+        guard abs(value) < largest else { return "-" }
         var scale = 1.0
         for _ in 0..<places { scale *= 10 }
         let scaled = (abs(value) * scale).rounded()
@@ -34,7 +37,7 @@ package enum Format {
 
     /// Three significant digits: 12,300; 4.56; 0.0789.
     package static func significant(_ value: Double) -> String {
-        guard value.isFinite else { return "-" }
+        guard abs(value) < largest else { return "-" }
         let size = abs(value)
         if size >= 100 { return grouped(Int(value.rounded())) }
         if size >= 10 { return fixed(value, 1) }

@@ -1,4 +1,4 @@
-// Between messages and the bytes of datagrams, in both directions: headers, checksums and fragments. It has no socket and
+// Between messages and the bytes of datagrams, in both directions: headers, checksums, fragments and encryption. It has no socket and
 // no clock, so the UDP network and the simulator run the same code. Owned by the thread that owns the network.
 import TriremeCore
 
@@ -23,6 +23,8 @@ public struct Framing: ~Copyable {
         case batch(Batch)
         /// The fragment that completes a batch carries it, and the buffer then belongs to the caller.
         case fragment(from: ReplicaID, completes: (batch: Batch, buffer: ProvidedBuffer)?)
+        /// It concerns the encryption alone. The caller sends the answer to where the greeting came from.
+        case greeting(answer: DueGreeting?)
         /// Names a member, but does not come from its address. Only an intact membership is passed on, since it may
         /// prove that the member has moved.
         case unknownSender(claims: ReplicaID, membership: UnsafeRawBufferPointer?)
@@ -32,6 +34,8 @@ public struct Framing: ~Copyable {
 
     /// How batches are cut from now on. It may change in the middle of a batch, since slices of any plans fit together.
     public var plan: FragmentPlan
+    /// Nil: this replica has no key. Set it before the first message.
+    package var encryption: DatagramEncryption?
     private var origin: DatagramOrigin
     private var verifier: DatagramVerifier
     private var assembler = FragmentAssembler()
@@ -104,10 +108,7 @@ public struct Framing: ~Copyable {
         while offset < frameBytes, fragments < plan.fragmentsPerSend {
             let slice = min(plan.sliceBytes, frameBytes - offset)
             let prefix = fragmentHeaders + fragments * WireFormat.fragmentHeaderBytes
-            FragmentHeader(
-                lane: batch.lane, generation: batch.generation, sequence: batch.sequence, offset: offset,
-                sliceBytes: slice, frameBytes: frameBytes
-            ).write(to: prefix, from: origin)
+            writeHeader(ofFragment: batch, offset: offset, sliceBytes: slice, to: prefix)
             append(prefix, WireFormat.fragmentHeaderBytes)
             let ofHeader = max(0, min(Limits.headerBytes - offset, slice))
             if ofHeader > 0 { append(header + offset, ofHeader) }
@@ -119,20 +120,70 @@ public struct Framing: ~Copyable {
         return (bytes, fragments)
     }
 
+    func writeHeader(ofFragment batch: BatchDescriptor, offset: Int, sliceBytes: Int, to bytes: UnsafeMutableRawPointer)
+    {
+        FragmentHeader(
+            lane: batch.lane, generation: batch.generation, sequence: batch.sequence, offset: offset,
+            sliceBytes: sliceBytes, frameBytes: Limits.headerBytes + Int(batch.payloadBytes)
+        ).write(to: bytes, from: origin)
+    }
+
     // MARK: The way in
 
     /// Verifies and decodes the first message of a datagram. Call it again with the rest until nothing is left.
     ///
     /// - Parameters:
-    ///   - datagram: not empty. It is changed and restored while checksums are computed.
+    ///   - datagram: not empty. An encrypted message is decrypted in place. A plain one is changed and restored while checksums are computed.
     ///   - source: the sender's IPv4 address, in host byte order.
     ///   - free: buffers to assemble batches in.
     ///   - spare: is pushed onto `free` if, and only if, the result is a fragment. It may hold the datagram itself.
     ///   - counters: get the outcome of assembly, which the result does not show. The caller counts the rest.
-    /// - Returns: the message and the bytes that it used. A refusal uses all: its length cannot be trusted.
+    /// - Returns: the message and the bytes that it used. A refusal other than a replay uses all: its length cannot be trusted.
     public mutating func receive(
         _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack,
         spare: ProvidedBuffer? = nil, counters: inout TransportCounters
+    ) -> (message: Message, bytes: Int) {
+        let view = UnsafeRawBufferPointer(datagram)
+        guard datagram.count >= Limits.datagramHeaderBytes else {
+            return (.refused(.length, claims: nil), datagram.count)
+        }
+        let isEncrypted = EncryptedMessage.secret(of: view.bytes) != 0
+        guard isEncrypted || encryption?.isRequired == true else {
+            return receivePlain(datagram, from: source, free: &free, spare: spare, counters: &counters)
+        }
+        let sender = ReplicaID(DatagramHeader.sender(view.bytes))
+        func refuse(_ reason: Refusal) -> (Message, Int) { (.refused(reason, claims: sender), datagram.count) }
+        let header = DatagramHeader(reading: view.bytes)
+        if let reason = verifier.refusalOfForm(header) ?? verifier.refusalOfOrigin(header) { return refuse(reason) }
+        let isFromItsAddress = addresses.accepts(source, from: sender, at: origin.me)
+        guard sender != origin.me || !isFromItsAddress else { return refuse(.sender) }
+        guard isEncrypted else { return refuse(.plaintext) }
+        guard let encryption else { return refuse(.unknownKey) }
+        guard let message = EncryptedMessage(first: datagram) else { return refuse(.length) }
+        // Zeros follow a question about the path.
+        let whole = header.kind == DatagramKind.pathQuestion.rawValue ? datagram.count : message.count
+        guard message.source == source else { return refuse(.address) }
+        if let reason = encryption.decrypt(message) {
+            // Somebody may have sent a copy of this message alone, ahead of the datagram. What follows it is still new.
+            return reason == .replay ? (.refused(reason, claims: sender), whole) : refuse(reason)
+        }
+        if header.kind == DatagramKind.greeting.rawValue {
+            let body = UnsafeRawBufferPointer(
+                start: message.bytes + message.count - Int(header.payloadBytes), count: Int(header.payloadBytes))
+            guard let greeting = Greeting(reading: body.bytes) else { return refuse(.malformed) }
+            return (
+                .greeting(answer: encryption.take(greeting, in: message, isFromItsAddress: isFromItsAddress)),
+                datagram.count
+            )
+        }
+        let result = receivePlain(message.restore(), from: source, free: &free, spare: spare, counters: &counters)
+            .message
+        return (result, whole)
+    }
+
+    private mutating func receivePlain(
+        _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack, spare: ProvidedBuffer?,
+        counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let (bytes, view) = (datagram.baseAddress!, UnsafeRawBufferPointer(datagram))
         let count = DatagramHeader.messageBytes(view.bytes)
@@ -150,8 +201,7 @@ public struct Framing: ~Copyable {
             let sender = ReplicaID(DatagramHeader.sender(view.bytes))
             return (.unknownSender(claims: sender, membership: membership(in: bytes, count)), count)
         case .refused(let reason):
-            let sender = count < Limits.datagramHeaderBytes ? nil : ReplicaID(DatagramHeader.sender(view.bytes))
-            return (.refused(reason, claims: sender), datagram.count)
+            return (.refused(reason, claims: ReplicaID(DatagramHeader.sender(view.bytes))), datagram.count)
         }
     }
 

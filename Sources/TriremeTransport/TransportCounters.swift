@@ -1,6 +1,6 @@
 // What a network has done and refused, counted. Owned by the reactor's thread; plain words, so that a counters page may copy it.
 
-/// Why a datagram was dropped, in the order in which it is asked (ARCHITECTURE, datagrams).
+/// Why a datagram was dropped, (ARCHITECTURE, datagrams).
 public enum Refusal: Int, CaseIterable, Sendable {
     /// Shorter than its header, longer than its buffer, or not of the length that it says.
     case length
@@ -20,6 +20,18 @@ public enum Refusal: Int, CaseIterable, Sendable {
     case malformed
     /// Right, but no buffer was free to keep it in.
     case noBuffer
+    /// Not encrypted, and this replica requires that.
+    case plaintext
+    /// Encrypted with a secret whose number this replica does not have.
+    case unknownKey
+    /// Encrypted for other members.
+    case recipient
+    /// Its sender's process has not proven to this one that it runs now.
+    case unknownStart
+    /// Accepted before, or too old to tell.
+    case replay
+    /// Forged, changed, or encrypted with another secret of the same number.
+    case authentication
 
     /// What a counter of such datagrams says.
     public var sentence: String {
@@ -36,6 +48,15 @@ public enum Refusal: Int, CaseIterable, Sendable {
         case .kind: "Datagrams refused: of a kind that this version does not know."
         case .malformed: "Datagrams refused: with fields that no sender writes."
         case .noBuffer: "Datagrams dropped: right, but no buffer was free."
+        case .plaintext: "Datagrams refused: not encrypted, and this replica requires encryption."
+        case .unknownKey:
+            "Datagrams refused: encrypted with a secret that this replica lacks. It also rises while keys are rotated."
+        case .recipient: "Datagrams refused: encrypted for another member."
+        case .unknownStart:
+            "Datagrams refused: of a process that has not proven that it runs now. A few are normal after each start."
+        case .replay:
+            "Datagrams refused: accepted before, or too old. A network that duplicates datagrams raises it, too."
+        case .authentication: "Datagrams refused: forged, changed, or encrypted with a wrong key."
         }
     }
 }
@@ -91,7 +112,7 @@ public struct TransportCounters: Sendable {
     public var multicastLosses: UInt64 = 0
     /// Times that groups were joined anew, since members were heard by unicast only.
     public var groupsRejoined: UInt64 = 0
-    public var refusals: InlineArray<12, UInt64> = InlineArray(repeating: 0)
+    public var refusals: InlineArray<18, UInt64> = InlineArray(repeating: 0)
 
     public init() {}
 

@@ -30,6 +30,13 @@ bench "one lane" --lanes one --durability memory
 bench "key-value" --service kv
 bench "clients in threads" --clients threads --durability memory
 bench "clients in threads, open loop" --clients threads --service kv --rate 5000
+bench "clients in tasks" --clients tasks --payload random --durability memory
+bench "clients in tasks, open loop" --tasks 64 --service kv --rate 2000 --durability memory
+bench "orders" --payload orders --durability memory
+grep -q '"name": "orders"' "$WORK/result.json" || die "the report does not name the payload"
+grep -q '"ratio": [1-9]\.[1-9]' "$WORK/result.json" || die "the report does not have the payload's ratio"
+seq -f 'order %g buys 100 ACME at the market' 1 7 100000 >"$WORK/commands.txt"
+bench "own commands" --commands "$WORK/commands.txt" --clients threads --durability memory
 # The bench fails if the cluster has not seen the sessions.
 bench "one session" --sessions 1 --durability memory
 bench "many sessions" --sessions 10000 --durability memory

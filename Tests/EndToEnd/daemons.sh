@@ -37,6 +37,11 @@ kill -9 $pid
 wait $pid 2>/dev/null || true
 is_clean() { [ -z "$(find "$WORK" -maxdepth 2 -name 'run-*')" ]; }
 eventually 20 is_clean || die "the daemons kept files of a controller that vanished"
-measure --seconds 1 --json "$WORK/next.json" >"$WORK/next.log" 2>&1 || die "no run after one that vanished: $(tail -n 3 "$WORK/next.log")"
+# This run passes through a relay, which must not see the cluster file or the requests.
+python3 "$ROOT/Tests/EndToEnd/relay.py" "$WORK/capture" $BASE_PORT,$((BASE_PORT + 1)),$((BASE_PORT + 2)) \
+    "$TRIREME" bench --cluster "$WORK/hosts.json" --token "$WORK/token" --warmup 0.2 --seconds 1 --json "$WORK/next.json" >"$WORK/next.log" 2>&1 \
+    || die "no run after one that vanished: $(tail -n 3 "$WORK/next.log")"
+[ "$(stat -c %s "$WORK/capture")" -gt 10000 ] || die "the run did not pass through the relay"
+! grep -aqE "$ID|clusterFile|beginMeasuring" "$WORK/capture" || die "the connection to a daemon shows plaintext"
 grep -q '^commands/s' <("$TRIREME" bench diff "$WORK/result.json" "$WORK/next.json") || die "bench diff shows no figures"
-say "daemons: one run at a time, and nothing is left of a controller that vanished"
+say "daemons: one run at a time, no plaintext, and nothing is left of a controller that vanished"

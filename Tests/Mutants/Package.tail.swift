@@ -13,7 +13,7 @@ package.products = []
 do {
     var needed: Set<String> = [
         "seeds", "explorations", "walks", "TriremeCoreTests", "TriremeStorageTests", "TriremeRuntimeTests",
-        "TriremeServiceTests", "TriremeSimulatorTests", "TriremeTests",
+        "TriremeServiceTests", "TriremeSimulatorTests", "TriremeTests", "TriremeTransportTests", "TriremeAdminTests",
     ]
     var packages: Set<String> = []
     var before = -1

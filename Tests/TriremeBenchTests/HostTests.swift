@@ -1,4 +1,4 @@
-// Measuring other hosts: who may do it, what goes over, and which hosts are refused.
+// Measuring other hosts: what goes over, and which hosts are refused.
 import Foundation
 import Testing
 import TriremeBench
@@ -18,75 +18,6 @@ import TriremeCLISupport
         } catch {
             return "\(error)"
         }
-    }
-
-    // MARK: Tokens
-
-    @Test func aTokenIsItsOwnersAlone() throws {
-        try withFolder { folder in
-            let path = folder + "/token"
-            let token = BenchToken.random()
-            try token.write(to: path)
-            let mode = try FileManager.default.attributesOfItem(atPath: path)[.posixPermissions] as? Int
-            #expect(mode == 0o600)
-            #expect(try BenchToken(path: path) == token)
-            #expect(refusal { try BenchToken.random().write(to: path) }.hasPrefix("\(path) exists"))
-            #expect(try BenchToken(path: path) == token)
-            chmod(path, 0o640)
-            #expect(
-                refusal { _ = try BenchToken(path: path) } == "other users can read the token \(path): chmod 600 it")
-        }
-    }
-
-    /// As editors and other systems save it.
-    @Test func aTokenSurvivesAnEditor() throws {
-        try withFolder { folder in
-            let path = folder + "/token"
-            let token = BenchToken.random()
-            try token.write(to: path)
-            let text = try String(contentsOfFile: path, encoding: .utf8)
-            for saved in [
-                "\u{FEFF}" + text, text.replacing("\n", with: "\r\n"), text.uppercased(), " " + text + "\n\n",
-            ] {
-                try Data(saved.utf8).write(to: URL(fileURLWithPath: path))
-                #expect(try BenchToken(path: path) == token)
-            }
-            for wrong in [
-                "", "0123", text + "00", String(repeating: "x", count: 64), String(repeating: "0", count: 5_000),
-            ] {
-                try Data(wrong.utf8).write(to: URL(fileURLWithPath: path))
-                #expect(refusal { _ = try BenchToken(path: path) }.contains("64 hexadecimal digits are needed"))
-            }
-        }
-    }
-
-    /// Both sides wait for each other, which the threads of tasks must not do.
-    private func onThreadOfItsOwn(_ body: @escaping @Sendable () throws -> Void) async -> String {
-        await withCheckedContinuation { done in
-            Thread.detachNewThread { done.resume(returning: self.refusal(body)) }
-        }
-    }
-    /// What both sides say when each proves that it holds its token.
-    private func meet(daemon: BenchToken, controller: BenchToken) async -> (daemon: String, controller: String) {
-        var ends: [Int32] = [0, 0]
-        socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends)
-        let (one, other) = (ends[0], ends[1])
-        async let served = onThreadOfItsOwn {
-            try HostConnection(one, peer: "the controller").challenge(daemon, milliseconds: 300_000)
-        }
-        let asked = await onThreadOfItsOwn {
-            try HostConnection(other, peer: "the daemon").answerChallenge(controller, milliseconds: 300_000)
-        }
-        return (await served, asked)
-    }
-
-    @Test func bothSidesProveThatTheyHoldTheToken() async throws {
-        let token = BenchToken.random()
-        let alike = await meet(daemon: token, controller: token)
-        #expect(alike == ("", ""))
-        let different = await meet(daemon: token, controller: .random())
-        #expect(different.daemon == "the controller does not hold the token of this daemon")
-        #expect(different.controller.hasPrefix("the daemon refuses this run: it has another token"))
     }
 
     // MARK: Pages

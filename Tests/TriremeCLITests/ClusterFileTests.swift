@@ -110,6 +110,22 @@ import TriremeService
         #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
     }
 
+    @Test func logDevicesAreReadBackAndChecked() throws {
+        var configuration = try parse(Self.file())
+        func refusal() -> String { self.refusal(ClusterFileText.json(configuration).text) }
+        configuration.members[1].pollsLogDevice = true
+        #expect(refusal().contains("pollLogDevice but no logDevice"))
+        configuration.members[1].logDevice = "nvme0n1"
+        #expect(refusal().contains("an absolute path is needed"))
+        configuration.members[1].logDevice = "/dev/disk/by-id/a"
+        configuration.members[2].logDevice = "/dev/disk/by-id/a"
+        #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
+        configuration.members[2].address = configuration.members[1].address
+        #expect(refusal().contains("give each its own device"))
+        configuration.durability = .memory
+        #expect(refusal().contains("writes no log"))
+    }
+
     @Test func whoeverNamesMembersNeedsLargeQ1() {
         func refusal(_ quorums: String, _ announced: Int, _ ordering: String = "classic") -> String {
             self.refusal(

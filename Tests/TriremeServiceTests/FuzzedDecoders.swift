@@ -4,6 +4,7 @@ import CTrireme
 import Foundation
 import NIOCore
 import Trireme
+import TriremeAccess
 import TriremeCore
 import TriremeService
 import TriremeStorage
@@ -12,14 +13,36 @@ import TriremeTransport
 enum FuzzedDecoder: String, CaseIterable {
     case datagram, resp, record, snapshot, commands
     case clusterFile = "cluster-file"
+    case encryptedBackup = "encrypted-backup"
+    case encryptedDatagram = "encrypted-datagram"
+    case keyFile = "key-file"
+    case daemonFrames = "daemon-frames"
+    case usersFile = "users-file"
+    case respLogin = "resp-login"
+    case admin
+    case compressedBatch = "compressed-batch"
 
     /// Where to begin: what is taken apart far enough for its parts to be changed.
     var examples: [[UInt8]] {
         switch self {
         case .datagram: exampleDatagrams()
         case .resp: [Array((array("SET", "key", "1") + array("INCR", "key") + "GET key\r\n").utf8)]
+        case .respLogin:
+            [Array((array("AUTH", "read", "wrong") + "HELLO 3 AUTH a b SETNAME c\r\nRESET\r\nSET a 1\n").utf8)]
+        case .usersFile:
+            ["hmac-sha256", "pbkdf2-sha256:9"].map {
+                Array(
+                    "# x\nada read \($0):\(String(repeating: "0", count: 32)):\(String(repeating: "f", count: 64))\n"
+                        .utf8)
+            }
         case .record, .snapshot: []
+        case .admin: AdminHarness.examples
         case .commands: [Array(0...200)]
+        case .encryptedBackup: [exampleEncryptedBackup]
+        case .encryptedDatagram: [exampleEncryptedDatagrams]
+        case .compressedBatch: [exampleCompressedBatch]
+        case .keyFile: [Array(exampleKeyFile.utf8)]
+        case .daemonFrames: [exampleDaemonFrames]
         case .clusterFile:
             [
                 Array(
@@ -32,9 +55,17 @@ enum FuzzedDecoder: String, CaseIterable {
     func take(_ bytes: [UInt8]) {
         switch self {
         case .datagram: takeDatagrams(bytes)
+        case .compressedBatch: takeCompressedBatch(bytes)
         case .resp: takeRequests(bytes)
+        case .respLogin: takeRequestsWithoutSecret(bytes)
+        case .usersFile: _ = try? UsersFile(text: String(decoding: bytes, as: UTF8.self), path: "users")
         case .commands:
             if let fault = ExtremeCommands.run(bytes, version: 2 + bytes.count % 3) { preconditionFailure(fault) }
+        case .encryptedBackup: takeEncryptedBackup(bytes)
+        case .encryptedDatagram: takeEncryptedDatagrams(bytes)
+        case .keyFile: takeKeyFile(bytes)
+        case .daemonFrames: takeDaemonFrames(bytes)
+        case .admin: AdminHarness.take(bytes)
         case .record: takeRecord(bytes)
         case .snapshot: takeSnapshot(bytes)
         case .clusterFile: _ = try? ClusterFile.parse(Data(bytes))
@@ -161,6 +192,27 @@ private func takeRequests(_ bytes: [UInt8]) {
         }
         server.eventLoop.run()
         while server.sink.execute() > 0 { server.eventLoop.run() }
+        _ = try? client.received()
+        _ = try? client.channel.finish(acceptAlreadyClosed: true)
+    }
+}
+
+private let users: HandAccess = HandAccess()
+nonisolated(unsafe) private let serverWithUsers: RespHarness = {
+    for name in ["read", "write", "administer", "default"] { users.remove(name) }
+    return users.harness()
+}()
+
+/// A client's bytes at a server that has no user. Nothing may reach the replica, whether checks are fast or slow.
+private func takeRequestsWithoutSecret(_ bytes: [UInt8]) {
+    for isWhole in [true, false] {
+        guard let client = try? serverWithUsers.connect() else { return }
+        users.isSlow = isWhole == (bytes.count % 2 == 0)
+        for part in isWhole ? [bytes] : bytes.prefix(500).map({ [$0] }) {
+            _ = try? client.channel.writeInbound(ByteBuffer(bytes: part))
+        }
+        while users.finishChecks() { serverWithUsers.eventLoop.run() }
+        precondition(serverWithUsers.sink.pending.isEmpty, "a command came through without a secret")
         _ = try? client.received()
         _ = try? client.channel.finish(acceptAlreadyClosed: true)
     }

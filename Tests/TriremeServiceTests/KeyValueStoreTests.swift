@@ -136,6 +136,24 @@ struct Script: Sendable, CustomTestStringConvertible {
                 == "-ERR the reply would exceed the limit of 100 bytes\r\n")
     }
 
+    /// The shards double onto shared huge pages, and then again, which frees the first pages.
+    @Test func aLargeIndexKeepsItsKeys() {
+        let (set, get) = (encode(.set, ["12345678", "v"]), encode(.get, ["12345678"]))
+        func command(_ template: [UInt8], _ key: Int, at offset: Int) -> [UInt8] {
+            var command = template
+            command.withUnsafeMutableBytes { $0.storeBytes(of: key, toByteOffset: offset, as: Int.self) }
+            return command
+        }
+        var store = KeyValueStore()
+        for first in stride(from: 0, to: 220_000, by: 1_000) {
+            let sets = CommandBatch((first..<first + 1_000).map { command(set, $0, at: 12) }, isOwn: false)
+            var replies = ReplyWriter(for: sets)
+            store.apply(sets, replies: &replies)
+        }
+        let (count, found) = (store.count, store.run((0..<2_200).map { command(get, $0 * 100, at: 8) }))
+        #expect(count == 220_000 && Set(found) == ["$1\r\nv\r\n"])
+    }
+
     @Test func memoryIsBounded() {
         var limits = KeyValueLimits()
         limits.memoryBytes = 10_000

@@ -25,7 +25,7 @@ private func run(_ program: String, _ arguments: [String], input: String = "") t
 
 /// A connection without a library behind it.
 private final class Socket {
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+    let descriptor = socket(AF_INET, streamSocket, 0)
 
     init(port: Int) throws {
         var address = sockaddr_in()
@@ -169,7 +169,7 @@ struct LocalServerTests {
             replica.pause(true)
             let client = try Socket(port: server.port)
             client.send("SET a 1\r\nGET a\r\n")
-            shutdown(client.descriptor, Int32(SHUT_WR))
+            shutdown(client.descriptor, shutWriting)
             while replica.pendingCommands < 2 { try await Task.sleep(for: .milliseconds(1)) }
             // The event loop has seen the end by the time that it has answered others twice.
             for _ in 0..<2 { _ = try run("redis-cli", ["-p", "\(server.port)", "PING"]) }
@@ -188,7 +188,7 @@ struct LocalServerTests {
                 client.descriptor, SOL_SOCKET, SO_SNDTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
             let (value, rounds) = (String(repeating: "v", count: 40_000), 750)
             client.send(String(repeating: array("SET", "k", value) + array("GET", "k"), count: rounds))
-            shutdown(client.descriptor, Int32(SHUT_WR))
+            shutdown(client.descriptor, shutWriting)
             let replies = client.receiveAll()
             // Not as an expectation of two texts of 30 MB, which would be printed.
             let isExpected = replies == String(repeating: "+OK\r\n$40000\r\n\(value)\r\n", count: rounds)

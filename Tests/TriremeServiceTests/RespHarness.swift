@@ -122,7 +122,7 @@ final class RespHarness {
 
     func connect(id: UInt64 = 7) throws -> Client {
         let channel = EmbeddedChannel(loop: eventLoop)
-        try channel.pipeline.syncOperations.addHandler(loop.makeConnection(id: id))
+        try loop.accept(channel, id: id)
         channel.pipeline.fireChannelActive()
         return Client(self, channel)
     }
@@ -179,3 +179,7 @@ func array(_ arguments: [String]) -> String {
 /// The reply to a command that is too long for ``HandSink``.
 let oversize =
     "-ERR command exceeds the limit of 4096 bytes: maximumCommandBytes in the cluster file sets that\r\n"
+
+// SOCK_STREAM and SHUT_WR. A release build of this target does not find those names once it imports NIOSSL.
+let streamSocket: Int32 = 1
+let shutWriting: Int32 = 1

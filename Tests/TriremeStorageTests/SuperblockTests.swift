@@ -41,7 +41,8 @@ struct SuperblockTests {
         let before = copies(disk)
         let refusal = found(disk).refusal
         #expect(refusal?.code == .version)
-        #expect(refusal?.message.hasPrefix("superblock: it has version 9, and this binary reads version 1") == true)
+        #expect(
+            refusal?.message.hasPrefix("superblock: it has version 9, and this binary reads up to version 2") == true)
         #expect(copies(disk) == before)
     }
 

@@ -70,6 +70,22 @@ import Trireme
         #expect(try await balance(20, at: new.replicas[1]!) == 5)
     }
 
+    @Test func aBackupIsEncryptedWithAKeyFile() async throws {
+        let old = TestCluster(members: 1)
+        try await old.start(0, format: true)
+        _ = try await old.replicas[0]!.submit(command(1, 5))
+        let (file, key) = (old.directory + "/backup", old.directory + "/key")
+        try String(repeating: "a", count: 64).write(toFile: key, atomically: false, encoding: .utf8)
+        chmod(key, 0o600)
+        let written = try await old.replicas[0]!.backup(to: file, keyFile: key)
+        #expect(await refusal { _ = try await Replica.verifyBackup(at: file) }.hasSuffix("its key file with keyFile:"))
+        let new = TestCluster(members: 1, clusterID: written.newClusterID)
+        try await Replica.restore(
+            new.configuration, id: 0, dataDirectory: new.directory + "/0", from: file, keyFile: key)
+        try await new.start(0)
+        #expect(try await balance(1, at: new.replicas[0]!) == 5)
+    }
+
     @Test func aDamagedBackupIsRefused() async throws {
         let old = TestCluster(members: 1)
         try await old.start(0, format: true)

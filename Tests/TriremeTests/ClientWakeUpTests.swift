@@ -26,6 +26,17 @@ import TriremeRuntime
         #expect(wakeUps(forBytes: 8) == 1)
     }
 
+    @Test(arguments: [false, true]) func aFreeBufferIsReportedOnlyToASubscriber(subscribes: Bool) throws {
+        let count = Count()
+        let reactor = HandReactor()
+        let port = try #require(
+            reactor.gateway.makePort(capacity: 64, wantsBuffers: !subscribes) { count.value.add(1, ordering: .relaxed) }
+        )
+        port.subscribe(toBuffers: subscribes)
+        reactor.turn()
+        #expect(count.value.load(ordering: .relaxed) == (subscribes ? 1 : 0))
+    }
+
     /// The client's wake-up does nothing while the reactor is awake, so the reactor has to look before it sleeps.
     @Test func roomForWaitingRepliesKeepsTheReactorAwake() throws {
         let reactor = HandReactor()

@@ -138,7 +138,9 @@ private final class Counter: PartitionedStateMachine {
                 where (line.contains("--") || line.contains("trireme ")) && line.contains("\"") && !line.contains("//")
                 {
                     checked += 1
-                    let translated = Wording.library().of(String(line))
+                    // An embedder's operator runs the system's programs as they are.
+                    let own = line.replacing(/(blkdiscard|wipefs|blockdev)( --[a-z]+)+/, with: "")
+                    let translated = Wording.library().of(String(own))
                     #expect(
                         !translated.contains(/--[a-z]|trireme (serve|member|backup|restore|recover)/),
                         "\(file): \(translated)")

@@ -69,6 +69,40 @@ private func balance(_ reply: [UInt8]) -> Int64 {
         }
     }
 
+    /// They meet in the inbox. Without a quorum they fill the client's buffers, so that some wait for room.
+    @Test(.timeLimit(.minutes(2))) func manyTasksAtOnceGetOneReplyEach() async throws {
+        let cluster = TestCluster(durability: .memory)
+        cluster.configuration.batchBytes = 4_096
+        try await cluster.start(0, format: true)
+        let replica = cluster.replicas[0]!
+        let balances: [Int64] = try await withThrowingTaskGroup(of: Int64.self) { group in
+            for _ in 0..<4_000 { group.addTask { balance(try await replica.submit(command(7, 1))) } }
+            for id in 1..<3 { try await cluster.start(id, format: true) }
+            return try await group.reduce(into: []) { $0.append($1) }
+        }
+        #expect(balances.sorted() == Array(1...4_000))
+    }
+
+    @Test(.timeLimit(.minutes(2))) func tasksThatAreCancelledOrTimeOutLeaveTheOthersTheirReplies() async throws {
+        let cluster = TestCluster(durability: .memory)
+        for id in 0..<3 { try await cluster.start(id, format: true) }
+        let replica = cluster.replicas[0]!
+        let tasks = (0..<3_000).map { number in
+            let task = Task {
+                balance(
+                    try await replica.submit(
+                        command(number % 3 == 0 ? 7 : 8, 1), timeout: number % 3 == 1 ? .microseconds(200) : nil))
+            }
+            if number % 3 == 2 { task.cancel() }
+            return task
+        }
+        var balances: [Int64] = []
+        for (number, task) in tasks.enumerated() {
+            if number % 3 == 0 { balances.append(try await task.value) } else { _ = await task.result }
+        }
+        #expect(balances.sorted() == Array(1...1_000))
+    }
+
     /// Without disks nobody keeps a log. The others write their state down for a replica that starts again, and its vote counts again.
     @Test(.timeLimit(.minutes(1))) func aReplicaInMemoryGetsTheStateOfTheOthers() async throws {
         let cluster = TestCluster(durability: .memory)

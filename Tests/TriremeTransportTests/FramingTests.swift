@@ -93,6 +93,7 @@ private final class Link {
         case .batch(let batch): return result(batch, start)
         case .fragment(_, let (batch, buffer)?): return result(batch, buffer.address)
         case .fragment: return .incomplete
+        case .greeting: return .incomplete
         case .unknownSender(let member, let membership):
             #expect(member == ReplicaID(1))
             return .unknownSender(membership: membership.map(Array.init))

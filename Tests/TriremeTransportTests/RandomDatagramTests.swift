@@ -55,7 +55,12 @@ import TriremeTransport
                     taken.batches += 1
                     #expect(batch.lane.index < 3 || batch.lane.index == Limits.snapshotLane)
                     let packed = batch.commandStride * Int(batch.count)
-                    #expect(batch.form == .plain ? batch.stride == 0 || packed == body : packed < body)
+                    if batch.isCompressed {
+                        // Its count is checked when it is expanded.
+                        #expect(body > BatchForm.compressedHeaderBytes)
+                    } else {
+                        #expect(batch.form == .plain ? batch.stride == 0 || packed == body : packed < body)
+                    }
                     advisor.arrived(
                         from: from, bytes: count,
                         sentAt: BatchHeader.sentAt(UnsafeRawBufferPointer(start: base, count: count).bytes),

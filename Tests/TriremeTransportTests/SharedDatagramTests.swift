@@ -164,6 +164,16 @@ import TriremeTransport
         #expect(node.network.counters.batchesCopied == 1)
     }
 
+    @Test func aBatchBehindAControlMessageIsCopiedToAnAlignedBuffer() throws {
+        let place = Loopback.place()
+        let node = try Node(Loopback.options(0, of: 2, at: place))
+        let batch = TestBatch(lane: 1, sequence: 1, bytes: 64)
+        Self.send(HeaderTests.control([1]) + batch.frame(from: HeaderTests.sender), toPort: place.port)
+        try #require(turn([node]) { node.batches == 1 })
+        guard case .batch(_, _, _, let content, let isAligned) = node.batchesSeen[0] else { return }
+        #expect(content == batch.payload && isAligned)
+    }
+
     /// Behind a message that is refused nothing is read, since its length cannot be trusted.
     @Test func aDatagramIsReadUpToTheFirstMessageThatIsDamaged() throws {
         let place = Loopback.place()

@@ -137,8 +137,9 @@ import TriremeTuning
 
     @Test func unitsNameProfiles() throws {
         let folder = tuningFolder.appending(path: "systemd").path
-        // What a benchmark starts is placed as each run says.
-        for file in try FileManager.default.contentsOfDirectory(atPath: folder) where file != "trireme-bench@.service" {
+        // What a benchmark starts is placed as each run says. The drop-in for a log device is no profile.
+        let others: Set<String> = ["trireme-bench@.service", "log-device.conf"]
+        for file in try FileManager.default.contentsOfDirectory(atPath: folder) where !others.contains(file) {
             let named = try lines("systemd/\(file)").compactMap {
                 $0.wholeMatch(of: /Environment=TRIREME_PLACEMENT=(\w+)/)
             }

@@ -63,3 +63,25 @@ tests:
             exp_annotations:
               summary: "Replica a finds another state at member 2."
               description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."
+  - name: a certificate that expires, and a refused key file
+    interval: 15s
+    input_series:
+      - {series: 'trireme_certificate_remaining_seconds{job="trireme", instance="a"}', values: '86400x20'}
+      - {series: 'trireme_certificate_remaining_seconds{job="trireme", instance="b"}', values: '5000000x20'}
+      - {series: 'trireme_member_key_trouble{job="trireme", instance="a", member="0"}', values: '4x20'}
+      - {series: 'trireme_member_key_trouble{job="trireme", instance="a", member="1"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TriremeCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: a}
+            exp_annotations:
+              summary: "The certificate of replica a expires within 14 days."
+              description: "Renew it, and send the replica SIGHUP."
+      - eval_time: 3m
+        alertname: TriremeKeyTrouble
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: a, member: "0"}
+            exp_annotations:
+              summary: "Replica a finds a wrong, missing or refused key at member 0."
+              description: "trireme status there says what to do."

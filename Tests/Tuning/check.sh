@@ -66,9 +66,10 @@ tmpfiles_and_sysusers() {
 
 units() {
     local root=$WORK/units unit drop
-    mkdir -p "$root/etc/systemd/system" "$root/usr/bin" "$root/usr/lib/systemd/system"
+    mkdir -p "$root/etc/systemd/system" "$root/bin" "$root/usr/bin" "$root/usr/lib/systemd/system"
     cp /lib/systemd/system/*.target "$root/usr/lib/systemd/system/"
     cp "$TRIREME" "$root/usr/bin/trireme"
+    cp /bin/kill "$root/bin/"
     unit=$root/etc/systemd/system/trireme@.service
     cp "$TUNING/systemd/trireme@.service" "$unit"
     local verify=(systemd-analyze verify --man=no --generators=no --root="$root" trireme@0.service)

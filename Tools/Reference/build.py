@@ -28,7 +28,7 @@ def run(*command: str | Path) -> str:
 
 def extract(names: list[str], folder: Path) -> None:
     """Writes MODULE.symbols.json, and MODULE@OTHER.symbols.json for its extensions of another module's types."""
-    built = Path(run("swift", "build", "--show-bin-path").strip())
+    built = Path(run("Tools/swift", "build", "--show-bin-path").strip())
     target = json.loads(run("swiftc", "-print-target-info"))["target"]["triple"]
     # A C module has a map of its own, or one that SwiftPM has written.
     maps = [
@@ -102,7 +102,7 @@ def main() -> None:
     # The product that gives each module; the main one where several do.
     products: dict[str, str] = {}
     for product in sorted(modules.products(), key=lambda name: name != MAIN):
-        run("swift", "build", "--target", product)
+        run("Tools/swift", "build", "--target", product)
         for module in modules.visible(product):
             products.setdefault(module, product)
     with tempfile.TemporaryDirectory() as work:

@@ -6,7 +6,9 @@ import TriremeTerminal
 package struct BenchOptions: Sendable {
     package var replicas = 3
     package var durability = Configuration.Durability.disk
+    /// Of a file's commands: their mean, rounded.
     package var commandBytes = 64
+    package var payload: BenchPayload = .padding
     package var batchBytes = 61_440
     package var windowBatches: Int?
     package var service = "counter"
@@ -17,6 +19,9 @@ package struct BenchOptions: Sendable {
     /// How much that is; `nil`: found out before the run.
     package var labour: Labour?
     package var clients = BenchClients.inprocess
+    /// Tasks of each replica with clients; `nil`: ``defaultTasks``.
+    package var tasks: Int?
+    package static let defaultTasks: Int = 1_024
     /// Sessions of the whole cluster, which get the commands in turn; `nil`: commands have none.
     package var sessions: Int?
     /// The share of operations that are reads.
@@ -30,12 +35,16 @@ package struct BenchOptions: Sendable {
     package var seconds = 10.0
     package var warmUpSeconds = 2.0
     package var data: String?
+    package var devices: BenchDevices = BenchDevices()
     /// Size of a replica's log. A small one is made sooner, and more often followed by a snapshot.
     package static let logSegments = 16
     /// `nil`: as the hosts' file says.
     package var logMebibytes: Int? = 1_024
     package var interface = "lo"
     package var dissemination = Configuration.Way.multicast
+    /// The replicas encrypt their datagrams, with a key that is made for the run.
+    package var encrypts: Bool = false
+    package var compression: Configuration.Compression = .off
     package var io = Configuration.IO.automatic
     package var ordering = Configuration.Ordering.classic
     package var announcedMembers = 0
@@ -63,18 +72,28 @@ package struct BenchOptions: Sendable {
 
     package init() {}
 
+    /// What the header of a batch, and that of a command where it has one, leave room for.
+    static func commandBytesMaximum(batchBytes: Int) -> Int { batchBytes - 128 - 4 }
+    var meanCommandBytes: Double { payload.file?.meanBytes ?? Double(commandBytes) }
+
+    /// The run sends the commands of this file.
+    package mutating func readCommands(from path: String) throws(CLIError) {
+        payload = .file(try CommandFile(path: path, batchBytes: batchBytes).read(), name: path)
+        commandBytes = Int(meanCommandBytes.rounded())
+    }
+
     /// What can be checked before anything is started. The cluster's own rules follow when its configuration is made.
     package func validate(_ service: BenchService) throws(CLIError) {
-        guard commandBytes >= service.commandBytesMinimum else {
+        guard payload.kind == .file || commandBytes >= service.commandBytesMinimum else {
             throw CLIError(
                 "--command-bytes is \(commandBytes); a command of the \(service.name) service has at least "
                     + "\(service.commandBytesMinimum) bytes")
         }
+        try devices.validate(replicas: replicas, isDurable: durability == .disk)
         if let logMebibytes, !(64...65_536).contains(logMebibytes) || logMebibytes % Self.logSegments != 0 {
             throw CLIError("--log is \(logMebibytes) MiB; a multiple of 16 from 64 to 65536 is needed")
         }
-        // Header of the batch, and of the command where it has one.
-        guard commandBytes <= batchBytes - 128 - 4 else {
+        guard commandBytes <= Self.commandBytesMaximum(batchBytes: batchBytes) else {
             throw CLIError(
                 "--command-bytes is \(commandBytes); a batch of \(batchBytes) bytes holds at most \(batchBytes - 132): lower "
                     + "it, or raise --batch-bytes (at most 61440)")
@@ -94,6 +113,8 @@ package struct BenchOptions: Sendable {
         }
         try validateReads()
         try validateSessions()
+        try validateTasks()
+        try payload.validate(self, service)
         try fault?.validate(self)
         if sweep {
             guard commandsPerSecond == nil else {
@@ -123,6 +144,16 @@ package struct BenchOptions: Sendable {
         }
     }
 
+    private func validateTasks() throws(CLIError) {
+        guard tasks == nil || clients == .tasks else {
+            throw CLIError("--tasks needs clients in tasks: leave --clients \(clients.rawValue) out")
+        }
+        if let tasks, !(1...100_000).contains(tasks) { throw CLIError("--tasks is \(tasks); it must be 1 to 100000") }
+        guard clients != .tasks || unloggedPercent == 0 else {
+            throw CLIError("--clients tasks sends commands only: leave --reads out, or use --clients threads")
+        }
+    }
+
     private func validateReads() throws(CLIError) {
         guard (0...100).contains(readPercent) else {
             throw CLIError("--reads is \(readPercent); it must be a whole number from 0 to 100")
@@ -145,18 +176,21 @@ package struct BenchOptions: Sendable {
             "commandBytes": .integer(commandBytes), "batchBytes": .integer(batchBytes),
             "windowBatches": .integer(
                 windowBatches ?? Configuration.defaultWindowBatches(durability)),
+            "payload": .string(payload.kind.rawValue),
             "service": .string(service), "partitions": .integer(partitions), "execution": .string(execution.rawValue),
             "commandMicroseconds": .number(commandMicroseconds), "clients": .string(clients.rawValue),
+            "tasks": clients == .tasks ? .integer(tasks ?? Self.defaultTasks) : .null,
             "sessions": sessions.map(JSON.integer) ?? .null,
             "rate": commandsPerSecond.map(JSON.number) ?? "max", "lanes": .string(oneLane ? "one" : "all"),
             "readPercent": .integer(readPercent), "readPath": .string(readPath.rawValue),
             "quorums": quorums?.json ?? .null,
             "seconds": .number(seconds), "warmupSeconds": .number(warmUpSeconds), "interface": .string(interface),
+            "logDevices": .array(devices.paths.map(JSON.string)), "pollLogDevice": .bool(devices.polls),
             "logMebibytes": .integer(
                 logMebibytes ?? hosts.map { $0.configuration.segmentMebibytes * $0.configuration.segments } ?? 0),
             "dissemination": .string(dissemination.rawValue), "io": .string(io.rawValue),
-            "ordering": .string(ordering.rawValue),
-            "announcedMembers": .integer(announcedMembers),
+            "ordering": .string(ordering.rawValue), "encryption": .string(encrypts ? "on" : "off"),
+            "compression": .string(compression.rawValue), "announcedMembers": .integer(announcedMembers),
             "pollMicroseconds": pollMicroseconds.map(JSON.integer) ?? .null,
             "kill": fault?.json(.kill) ?? .null, "stop": fault?.json(.stop) ?? .null,
             "slow": fault?.json(.slow) ?? .null,

@@ -78,11 +78,17 @@ package struct Counter: PartitionedStateMachine, ~Copyable {
         hash = running
     }
 
-    /// Commands of several lengths. Not what a benchmark sends: without prefetch.
+    /// Commands of several lengths. Only `--commands` sends those.
     private mutating func applyUneven(_ batch: borrowing CommandBatch) {
         var running = hash
         var commands = batch.commands
+        var later = batch.commands
+        for _ in 0..<Self.ahead {
+            guard let command = later.next() else { break }
+            if command.byteCount >= CounterCommand.bytesMinimum { prefetch(command, at: 0) }
+        }
         while let command = commands.next() {
+            if let next = later.next(), next.byteCount >= CounterCommand.bytesMinimum { prefetch(next, at: 0) }
             guard command.byteCount >= CounterCommand.bytesMinimum else { continue }
             if table.isWalking { addPreserving(command, at: 0, &running) } else { add(command, at: 0, &running) }
         }

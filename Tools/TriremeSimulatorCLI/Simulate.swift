@@ -23,7 +23,9 @@ struct Simulate: ParsableCommand {
             has all of the protocol's mechanisms in each run, and processes that thaw beside a successor. The distant mix has long \
             round trips and slow disks, and demands a failover within a bound that follows from them. The discordant mix has a wrong \
             clock that jumps, long stops, and a replica whose state changes by itself. In the retrying mix clients with sessions retry \
-            at other replicas, and use deadlines, timers and large commands.
+            at other replicas, and use deadlines, timers and large commands. In the encrypted mix keys are switched on and \
+            rotated, while an intruder replays, changes and forges datagrams. In the compressed mix batches are compressed, and some \
+            builds lack LZ4.
 
             Some runs of the wide, the mixed and the announced mix have a fault profile that lasts: settings that change between starts, a disk that stays full \
             for twenty restarts, another cluster with the same clusterID, and so on. With --circumstance every run has it.
@@ -45,7 +47,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant or retrying (default: standard; --soak: all in turn).",
+            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant, retrying, encrypted or compressed (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(

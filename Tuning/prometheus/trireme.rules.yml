@@ -90,3 +90,16 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} refuses datagrams of unknown senders ({{ $labels.reason }})."
           description: "Another cluster has the same group and port, or somebody sends as a member. trireme status names the last address."
+      - alert: TriremeKeyTrouble
+        expr: trireme_member_key_trouble > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.instance }} finds a wrong, missing or refused key at member {{ $labels.member }}."
+          description: "trireme status there says what to do."
+      - alert: TriremeCertificateExpires
+        expr: trireme_certificate_remaining_seconds < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of replica {{ $labels.instance }} expires within 14 days."
+          description: "Renew it, and send the replica SIGHUP."

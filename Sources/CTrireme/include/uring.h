@@ -39,11 +39,12 @@ typedef struct trm_ring_options {
     bool writev_fixed;         ///< use WRITEV_FIXED (6.15) where the kernel has it
     bool restricted;           ///< let the kernel refuse every operation that the shim does not use
     uint32_t io;               ///< TRM_IO_AUTOMATIC, TRM_IO_URING or TRM_IO_THREADS
+    bool polled;               ///< IOPOLL: only for direct reads and writes of a device with poll queues. Needs TRM_IO_URING
 } trm_ring_options;
 
 /// The options that Trireme means: everything that the kernel has.
 static inline trm_ring_options trm_ring_default_options(uint32_t entries) {
-    trm_ring_options options = {entries, 0, true, true, true, true, TRM_IO_AUTOMATIC};
+    trm_ring_options options = {entries, 0, true, true, true, true, TRM_IO_AUTOMATIC, false};
     return options;
 }
 
@@ -148,6 +149,10 @@ int trm_ring_submit(trm_ring *ring);
 /// system call when there is nothing to do. Negative: wait without limit. Returns how many
 /// submissions were taken, or -errno; passing of the time and a signal are no errors.
 int trm_ring_submit_and_wait(trm_ring *ring, unsigned wait_for, int64_t timeout_nanoseconds);
+
+/// For a polled ring: submits, and asks the device once for completions. One system call, which never sleeps. Returns how
+/// many submissions were taken, or -errno.
+int trm_ring_poll_device(trm_ring *ring);
 
 typedef struct trm_completion {
     uint64_t token;

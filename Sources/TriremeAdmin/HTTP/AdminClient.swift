@@ -1,64 +1,176 @@
-// Asks the admin server of another member. One request a connection.
+// Asks an admin server, for another member or for a command. One request a connection.
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import Synchronization
 import Trireme
 
-package enum AdminClient {
-    package static let timeoutMilliseconds: Int64 = 500
-    private static let bodyMaximum = 1 << 20
+#if Encryption
+    import NIOSSL
+    import TriremeAccess
+#endif
 
-    /// The body of a page; `nil` where the other one does not answer in time, or not with 200.
-    package static func get(
-        _ path: String, from address: HostPort, timeoutMilliseconds: Int64 = timeoutMilliseconds
-    ) async -> [UInt8]? {
-        let group = AdminServer.group
-        let timeout = TimeAmount.milliseconds(timeoutMilliseconds)
-        let answer = group.next().makePromise(of: [UInt8]?.self)
+package struct AdminClient: Sendable {
+    package struct Response: Sendable {
+        package var status: Int = 0
+        package var headers: HTTPHeaders = [:]
+        package var body: [UInt8] = []
+        /// Why the server has ended a stream early.
+        package var failure: String?
+    }
+    /// Takes a piece of a long body, and may block.
+    package typealias Sink = @Sendable (UnsafeRawBufferPointer) throws -> Void
+    private typealias Connection = NIOAsyncChannel<HTTPClientResponsePart, HTTPClientRequestPart>
+
+    private static let bodyMaximum: Int = 1 << 20
+
+    private let host: String
+    private let port: Int
+    /// They are sent only to a server whose certificate is verified, so never in plaintext.
+    package var credentials: BasicCredentials?
+    /// For the connection, and then for the answer, or for each piece of a stream.
+    package var timeoutMilliseconds: Int64 = 500
+    #if Encryption
+        private var tls: NIOSSLContext?
+        private var name: String?
+        private var needsName: Bool = false
+    #endif
+
+    /// Without TLS.
+    package init(host: String, port: Int) {
+        self.host = host
+        self.port = port
+    }
+
+    #if Encryption
+        /// - Parameters:
+        ///   - name: a host name that the certificate may have in place of `host`, where that is an IP address.
+        ///   - needsName: `host` comes from a lookup of `name`, so the certificate must have the name.
+        package init(host: String, port: Int, tls: NIOSSLContext, name: String? = nil, needsName: Bool = false) {
+            self.init(host: host, port: port)
+            self.tls = tls
+            self.name = name
+            self.needsName = needsName
+        }
+    #endif
+
+    /// The body of a page over plain HTTP; `nil` where the server does not answer in time, or not with 200.
+    package static func get(_ path: String, from address: HostPort, timeoutMilliseconds: Int64 = 500) async -> [UInt8]?
+    {
+        var client = AdminClient(host: address.host, port: Int(address.port))
+        client.timeoutMilliseconds = timeoutMilliseconds
+        guard let response = try? await client.send(path), response.status == 200 else { return nil }
+        return response.body
+    }
+
+    /// - Parameters:
+    ///   - body: makes the request a POST.
+    ///   - sink: takes the body of a 200 in the response's place. The server sends no faster than it returns.
+    package func send(
+        _ path: String, headers: HTTPHeaders = [:], body: String? = nil, into sink: Sink? = nil
+    ) async throws(AdminFailure) -> Response {
+        var head = HTTPRequestHead(version: .http1_1, method: body == nil ? .GET : .POST, uri: path, headers: headers)
+        head.headers.add(contentsOf: [("Host", "\(host):\(port)"), ("Connection", "close")])
+        if let body { head.headers.add(name: "Content-Length", value: "\(body.utf8.count)") }
+        #if Encryption
+            if tls != nil, let credentials { head.headers.add(name: "Authorization", value: credentials.header) }
+        #endif
+        let parts: [HTTPClientRequestPart] =
+            [.head(head)] + (body.map { [.body(.byteBuffer(ByteBuffer(string: $0)))] } ?? []) + [.end(nil)]
+        let connection: Connection
+        do { connection = try await connect() } catch { throw AdminFailure(connecting: error) }
+        let watchdog = Watchdog(channel: connection.channel, timeout: .milliseconds(timeoutMilliseconds))
         do {
-            let channel = try await ClientBootstrap(group: group).connectTimeout(timeout)
-                .channelInitializer { channel in
-                    channel.eventLoop.makeCompletedFuture {
-                        try channel.pipeline.syncOperations.addHTTPClientHandlers()
-                        try channel.pipeline.syncOperations.addHandler(Reader(answer))
-                    }
-                }
-                .connect(host: address.host, port: Int(address.port)).get()
-            let late = channel.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
-            let head = HTTPRequestHead(
-                version: .http1_1, method: .GET, uri: path,
-                headers: ["Host": "\(address)", "Connection": "close"])
-            channel.write(HTTPClientRequestPart.head(head), promise: nil)
-            try await channel.writeAndFlush(HTTPClientRequestPart.end(nil))
-            let body = try await answer.futureResult.get()
-            late.cancel()
-            return body
+            return try await connection.executeThenClose { inbound, _ in
+                defer { connection.channel.abort() }
+                // TLS holds these back until it has verified the server. A failure shows on the inbound side, with its cause.
+                for part in parts { connection.channel.write(part, promise: nil) }
+                connection.channel.flush()
+                return try await Self.read(inbound, into: sink, watchdog)
+            }
         } catch {
-            answer.succeed(nil)
-            return nil
+            throw watchdog.hasFired ? .stalled(milliseconds: timeoutMilliseconds) : AdminFailure(exchanging: error)
         }
     }
 
-    private final class Reader: ChannelInboundHandler {
-        typealias InboundIn = HTTPClientResponsePart
-        private let answer: EventLoopPromise<[UInt8]?>
-        private var isGood = false
-        private var body: [UInt8] = []
+    private func connect() async throws -> Connection {
+        try await ClientBootstrap(group: AdminServer.group).connectTimeout(.milliseconds(timeoutMilliseconds))
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 64 << 10))
+            .connect(host: host, port: port) { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    #if Encryption
+                        if let tls { try channel.pipeline.syncOperations.addHandler(try handler(tls)) }
+                    #endif
+                    try channel.pipeline.syncOperations.addHTTPClientHandlers()
+                    return try Connection(wrappingChannelSynchronously: channel)
+                }
+            }
+    }
 
-        init(_ answer: EventLoopPromise<[UInt8]?>) { self.answer = answer }
-
-        func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-            switch unwrapInboundIn(data) {
-            case .head(let head): isGood = head.status == .ok
-            case .body(let part):
-                body += part.readableBytesView
-                if body.count > AdminClient.bodyMaximum { context.close(promise: nil) }
-            case .end:
-                answer.succeed(isGood ? body : nil)
-                context.close(promise: nil)
+    private static func read(
+        _ inbound: NIOAsyncChannelInboundStream<HTTPClientResponsePart>, into sink: Sink?, _ watchdog: Watchdog
+    ) async throws -> Response {
+        var response = Response()
+        var timer = watchdog.start()
+        defer { timer.cancel() }
+        for try await part in inbound {
+            switch part {
+            case .head(let head): (response.status, response.headers) = (Int(head.status.code), head.headers)
+            case .body(let piece):
+                if let sink, response.status == 200 {
+                    timer.cancel()
+                    try piece.withUnsafeReadableBytes(sink)
+                    timer = watchdog.start()
+                } else {
+                    response.body += piece.readableBytesView
+                    guard response.body.count <= bodyMaximum else { throw AdminFailure.foreign }
+                }
+            case .end(let trailers):
+                response.failure = trailers?.first(name: AdminProtocol.failureTrailer)
+                return response
             }
         }
-        func channelInactive(context: ChannelHandlerContext) { answer.succeed(nil) }
-        func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
+        throw AdminFailure.closed
+    }
+
+    private final class Watchdog: Sendable {
+        private let channel: any Channel
+        private let timeout: TimeAmount
+        private let fired: Atomic<Bool> = Atomic(false)
+
+        init(channel: any Channel, timeout: TimeAmount) {
+            self.channel = channel
+            self.timeout = timeout
+        }
+        var hasFired: Bool { fired.load(ordering: .acquiring) }
+
+        func start() -> Scheduled<Void> {
+            channel.eventLoop.scheduleTask(in: timeout) {
+                self.fired.store(true, ordering: .releasing)
+                self.channel.abort()
+            }
+        }
     }
 }
+
+#if Encryption
+    extension AdminClient {
+        private func handler(_ tls: NIOSSLContext) throws -> NIOSSLClientHandler {
+            let isAddress = (try? SocketAddress(ipAddress: host, port: port)) != nil
+            guard let host = isAddress ? (needsName ? name : nil) : host else {
+                return try NIOSSLClientHandler(context: tls, serverHostname: name)
+            }
+            // NIOSSL also accepts a certificate for the IP address that the name has led to. A forged DNS answer chooses that address.
+            return try ._makeSSLClientHandler(context: tls, serverHostname: host) { certificate, channel in
+                channel.eventLoop.makeCompletedFuture {
+                    guard Self.certificate(certificate, names: host.lowercased()) else { throw AdminFailure.otherName }
+                }
+            }
+        }
+
+        private static func certificate(_ certificate: NIOSSLCertificate, names host: String) -> Bool {
+            let host = host.hasSuffix(".") ? String(host.dropLast()) : host
+            return !TLSFiles.names(of: certificate).isDisjoint(with: [host, "*" + host.drop { $0 != "." }])
+        }
+    }
+#endif

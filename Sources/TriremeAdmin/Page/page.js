@@ -158,9 +158,17 @@ function lost() {
   }
 }
 
+function refused() {
+  byId("headline").textContent = "This replica does not admit you any more";
+  byId("replicas").classList.add("gone");
+  byId("survival").textContent = "Reload the page to log in again.";
+}
+
 async function ask() {
   try {
-    const answer = await fetch("/cluster", { signal: AbortSignal.timeout(3000) });
+    // A browser refuses a relative address on a page whose own address has a user in it.
+    const answer = await fetch(`${location.origin}/cluster`, { signal: AbortSignal.timeout(3000) });
+    if (answer.status === 401 || answer.status === 403) return refused();
     show(await answer.json());
   } catch {
     lost();

@@ -1,6 +1,5 @@
 // What a replica tells at its admin address: for Prometheus, for a load balancer, for scripts and for people.
 import CTrireme
-import FoundationEssentials
 import Synchronization
 import Trireme
 import TriremeReports
@@ -14,13 +13,12 @@ package final class AdminSite: Sendable {
         var hasStarted = false
         var ownAddress: HostPort?
         var samples: [LiveSample] = []
-        /// The last look at the other members, or the one in flight: however many browsers ask, they are asked once a second.
-        var others: Task<[Int: JSON], Never>?
-        var othersAskedAt: UInt64 = 0
     }
     private static let samplesKept = 6
-    private static let askNanoseconds: UInt64 = 800_000_000
 
+    package let gate: AdminGate
+    package let control: ControlRoute
+    private let others: OtherMembers
     private let configuration: Configuration
     private let replica: Int
     private let directory: String
@@ -29,8 +27,17 @@ package final class AdminSite: Sendable {
     private let state = Mutex(State())
 
     package init(
-        _ configuration: Configuration, replica: Int, directory: String, log: RecentLogLines, wording: Wording
+        _ configuration: Configuration, replica: Int, directory: String, log: RecentLogLines, wording: Wording,
+        gate: AdminGate
     ) {
+        self.gate = gate
+        others = OtherMembers(gate: gate)
+        let absence =
+            switch wording {
+            case .command: "the replica is starting or ending: try again when it is ready"
+            case .library: "an embedded replica takes no commands here: its service calls the methods of Replica"
+            }
+        control = ControlRoute(gate: gate, absence: absence)
         self.log = log
         self.wording = wording
         self.configuration = configuration
@@ -45,7 +52,17 @@ package final class AdminSite: Sendable {
     /// Whether the replica has ended, and nobody refers to it any more. The reference leaves the lock, since the last one stops the replica.
     private var isGone: Bool { state.withLock { $0.hasStarted } && host == nil }
 
-    func answer(_ path: String) async -> AdminAnswer? {
+    func answer(_ request: AdminRequest) async -> AdminAnswer? {
+        switch (request.path, request.caller) {
+        case ("/healthz", let caller): health(isKnown: caller != nil)
+        case ("/readyz", let caller): readiness(isKnown: caller != nil)
+        case (_, nil): nil
+        case (AdminProtocol.controlPath, _): await control.answer(request)
+        case (let path, let caller?): await answer(path, to: caller)
+        }
+    }
+
+    private func answer(_ path: String, to caller: AdminCaller) async -> AdminAnswer? {
         switch path {
         case "/": AdminAnswer(type: "text/html; charset=utf-8", body: PackageResources.page_html)
         case "/page.css":
@@ -53,24 +70,29 @@ package final class AdminSite: Sendable {
         case "/page.js": AdminAnswer(type: "text/javascript; charset=utf-8", body: PackageResources.page_js)
         case "/metrics":
             AdminAnswer(type: "text/plain; version=0.0.4; charset=utf-8", body: Array(MetricFamily.text(metrics).utf8))
-        case "/healthz": health
-        case "/readyz": readiness
+        case AdminProtocol.countersPath:
+            page.map { AdminAnswer(type: "application/json", body: $0.bytesToSend) }
+                ?? .text("the replica has no counters page: it is starting, or its disk is full\n", status: 503)
         case "/status": .json(status.text + "\n")
-        case "/cluster": .json(await cluster().text + "\n")
+        case "/cluster": .json(await cluster(for: caller).text + "\n")
         default: nil
         }
     }
 
     // MARK: One word
 
-    private var health: AdminAnswer {
+    /// A reason may name paths and members, so an unknown caller gets none.
+    private func health(isKnown: Bool) -> AdminAnswer {
         guard let host else { return isGone ? .text("the replica has ended\n", status: 503) : .text("ok\n") }
         guard host.hasEnded else { return .text("ok\n") }
+        guard isKnown else { return .text("the replica has ended\n", status: 503) }
         return .text("the replica has ended: \(host.failure.map(wording.of) ?? "it was told to")\n", status: 503)
     }
-    private var readiness: AdminAnswer {
-        guard let report else { return .text("\(reasonWithoutReport)\n", status: 503) }
-        return report.readiness == .ready ? .text("ready\n") : .text("\(wording.of(report.reason))\n", status: 503)
+    private func readiness(isKnown: Bool) -> AdminAnswer {
+        let report = report
+        guard report?.readiness != .ready else { return .text("ready\n") }
+        guard isKnown else { return .text("not ready\n", status: 503) }
+        return .text("\(report.map { wording.of($0.reason) } ?? reasonWithoutReport)\n", status: 503)
     }
 
     /// `nil` until the replica has started, and once it is gone. The counters page may still be that of the process before.
@@ -99,6 +121,10 @@ package final class AdminSite: Sendable {
             MetricFamily(
                 name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
                 samples: [.init(value: report?.readiness == .ready ? 1 : 0)]),
+            MetricFamily(
+                name: "trireme_certificate_remaining_seconds",
+                help: "Until this replica's TLS certificate expires; infinite without TLS.", kind: .gauge,
+                samples: [.init(value: gate.certificateSecondsLeft.map { Double($0) } ?? .infinity)]),
         ] + families
     }
 
@@ -174,16 +200,22 @@ package final class AdminSite: Sendable {
 
     // MARK: All members
 
-    private func cluster() async -> JSON {
+    private func cluster(for caller: AdminCaller) async -> JSON {
         let mine = status
-        let others = await askOthers()
+        let findings = await others.ask(configuration.members.compactMap(place), for: caller)
         let report = report
         let members = configuration.members.map { member -> JSON in
-            let status = member.id == replica ? mine : others[member.id] ?? .null
+            var (status, failure): (JSON?, String) = (member.id == replica ? mine : nil, OtherMembers.silence)
+            switch findings[member.id] {
+            case .status(let found): status = found
+            case .failure(let found): failure = found
+            case nil: break
+            }
             let isHeard = report?.members.indices.contains(member.id) == true && report!.members[member.id].isHeard
             return .members([
-                "id": .integer(member.id), "page": address(member).map { .string("http://\($0)") } ?? .null,
-                "reason": .string(reason(member, isHeard: isHeard)), "status": status,
+                "id": .integer(member.id), "page": address(member).map { .string("\(gate.scheme)://\($0)") } ?? .null,
+                "reason": .string(status == nil ? reason(member, isHeard: isHeard, failure: failure) : "it answers"),
+                "status": status ?? .null,
             ])
         }
         return .members([
@@ -197,9 +229,9 @@ package final class AdminSite: Sendable {
         ])
     }
     /// Why there is no status of a member.
-    private func reason(_ member: Configuration.Member, isHeard: Bool) -> String {
+    private func reason(_ member: Configuration.Member, isHeard: Bool, failure: String) -> String {
         guard isHeard else { return "silent: this replica does not hear it" }
-        guard address(member) == nil else { return "heard, but its admin address does not answer" }
+        guard address(member) == nil else { return "heard, but its admin address \(failure)" }
         return switch wording {
         case .command: "heard; it has no adminAddress in the cluster file"
         case .library: "heard; it has not called serveAdmin with an address that other members reach"
@@ -210,40 +242,18 @@ package final class AdminSite: Sendable {
         let host = host
         let told = member.id == replica ? state.withLock { $0.ownAddress } : host?.adminAddress(of: member.id)
         guard let address = told ?? member.adminAddress.flatMap(HostPort.init) else { return nil }
-        let present = host.map { IPv4.description($0.board.report.members[member.id].address) } ?? member.address
-        return address.address == 0 ? HostPort("\(present):\(address.port)") : address
+        return address.address == 0 ? HostPort("\(presentAddress(member)):\(address.port)") : address
     }
-
-    private func askOthers() async -> [Int: JSON] {
-        let asked = state.withLock { state in
-            // Under the lock, so that no other request has noted a later time.
-            let now = trm_monotonic_nanoseconds()
-            if let others = state.others, now - state.othersAskedAt < Self.askNanoseconds { return others }
-            let others = Task { await askOthersNow() }
-            state.others = others
-            state.othersAskedAt = now
-            return others
-        }
-        return await asked.value
+    private func presentAddress(_ member: Configuration.Member) -> String {
+        report.map { IPv4.description($0.members[member.id].address) } ?? member.address
     }
-    private func askOthersNow() async -> [Int: JSON] {
-        await withTaskGroup(of: (Int, JSON?).self) { group in
-            for member in configuration.members where member.id != replica {
-                guard let address = address(member) else { continue }
-                group.addTask {
-                    let body = await AdminClient.get("/status", from: address)
-                    return (member.id, body.flatMap { Self.status(of: member.id, in: $0) })
-                }
-            }
-            var found: [Int: JSON] = [:]
-            for await (id, status) in group { found[id] = status }
-            return found
-        }
-    }
-    /// `nil` where another member has answered: a loopback address leads to a different one on each host.
-    private static func status(of member: Int, in body: [UInt8]) -> JSON? {
-        struct Sender: Decodable { let replica: Int }
-        guard (try? JSONDecoder().decode(Sender.self, from: Data(body)))?.replica == member else { return nil }
-        return try? JSONDecoder().decode(JSON.self, from: Data(body))
+    private func place(_ member: Configuration.Member) -> OtherMembers.Place? {
+        guard member.id != replica, let address = address(member) else { return nil }
+        let name = IPv4.parse(member.address) == nil ? member.address : nil
+        let isPresent = address.host == presentAddress(member)
+        let isInFile = address.host == member.adminAddress.flatMap(HostPort.init)?.host
+        return OtherMembers.Place(
+            id: member.id, address: address, name: name, isLookedUp: name != nil && isPresent && !isInFile,
+            isListed: isPresent || isInFile)
     }
 }

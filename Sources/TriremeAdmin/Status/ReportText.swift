@@ -1,4 +1,5 @@
 // The head of `trireme status`: whether a replica serves, who orders, and how the members look from there.
+import TriremeCore
 import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
@@ -13,8 +14,9 @@ package enum ReportText {
             + report.members.enumerated().map { row($0, $1, isMe: $0 == report.me) }
         lines += Format.table(rows).map { "  " + $0 }
         lines.append("  " + report.waySentence)
-        lines += (troubles(report) + timeouts(report)).map { "  " + $0 }
+        lines += (KeyAdvice.lines(report) + troubles(report) + timeouts(report)).map { "  " + $0 }
         lines.append("  " + versions(report))
+        if let obstacle = compressionObstacle(report) { lines.append("  compression is not in force: " + obstacle) }
         return lines
     }
 
@@ -75,6 +77,20 @@ package enum ReportText {
         return text
     }
 
+    /// Why compression is not in force, where a member wants it.
+    private static func compressionObstacle(_ report: ReplicaReport) -> String? {
+        guard !report.versions.compresses, report.members.contains(where: \.knows.compresses) else { return nil }
+        guard report.versions.level >= Versions.compressionLevel else {
+            return "it needs level \(Versions.compressionLevel)"
+        }
+        let obstacles = report.members.enumerated().compactMap { id, member in
+            !member.isHeard
+                ? "replica \(id) is not heard"
+                : member.knows.compresses ? nil : "replica \(id) does not offer it (set compression there)"
+        }
+        return obstacles.isEmpty ? "the members are about to agree on it" : obstacles.joined(separator: "; ")
+    }
+
     private static func role(_ report: ReplicaReport) -> String {
         let sequencer = report.sequencer.map { "replica \($0), the sequencer" } ?? "no sequencer"
         switch report.role {
@@ -110,11 +126,14 @@ package enum ReportText {
                 "id": .integer(id), "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
                 "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
                 "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
+                "offersCompression": .bool(member.knows.compresses),
                 "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
                 "isDeaf": .bool(member.isDeaf), "isVoting": .bool(member.isVoting),
                 "clockOffsetNanoseconds": member.clockOffsetNanoseconds.map { .integer(Int($0)) } ?? .null,
                 "lastEqualSlot": .unsigned(member.state.lastEqualSlot),
                 "firstUnequalSlot": .unsigned(member.state.firstUnequalSlot),
+                "secret": .integer(Int(member.keys.inUse)), "oldestSecret": .integer(Int(member.keys.oldest)),
+                "newestSecret": .integer(Int(member.keys.newest)), "requiresEncryption": .bool(member.keys.isRequired),
             ])
         }
         return [

@@ -35,7 +35,7 @@ extension StatusPage {
         }
         let segments = self["damagedSegments"]
         let snapshots = self["damagedSnapshots"]
-        if segments + snapshots > 0 {
+        if segments > 0 || snapshots > 0 {
             lines.append(
                 "\(subject) found damage in \(Format.grouped(segments)) segments of its log and in \(Format.grouped(snapshots)) "
                     + "snapshots, and rewrites what it needs of them: its disk loses data")

@@ -4,23 +4,31 @@ import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
 
-package struct StatusPage {
+package struct StatusPage: Sendable {
     /// The replica's directory within a cluster's; `nil` when it was named itself.
     package let name: String?
-    package let reader: CountersReader
+    package let processID: Int32
+    /// When the process started, and when the page was read: nanoseconds since 1970, by the replica's clock.
+    package let startNanoseconds: UInt64
+    package let readNanoseconds: UInt64
     package let entries: [(name: String, value: UInt64)]
-    private let isLive: Bool
-    private let isHung: Bool
-    private let stuck: StuckCall?
+    package let isLive: Bool
+    let isHung: Bool
+    let stuck: StuckCall?
+}
 
+extension StatusPage {
     package init(name: String?, path: String) throws(CountersPageError) {
         self.name = name
-        reader = try CountersReader(path: path + "/counters")
+        let reader = try CountersReader(path: path + "/counters")
         // Before the values are read, or those of an ended process could pass for its successor's.
         isLive = reader.isLive
         isHung = reader.isHung()
         stuck = CallNotes.stuckCall(in: path)
         entries = reader.entries
+        processID = reader.processID
+        startNanoseconds = reader.startNanoseconds
+        readNanoseconds = trm_realtime_nanoseconds()
     }
 
     /// In a sentence.
@@ -36,7 +44,7 @@ package struct StatusPage {
 
     /// What an operator has to act upon, one sentence each.
     package var warnings: [String] {
-        let stranger = StrangerWarning.line(subject, { self[$0] }, now: trm_realtime_nanoseconds())
+        let stranger = StrangerWarning.line(subject, { self[$0] }, now: readNanoseconds)
         return damageWarnings + (stranger.map { [$0] } ?? [])
     }
 
@@ -52,9 +60,9 @@ package struct StatusPage {
     package var json: [JSON.Member] {
         var members: [JSON.Member] = []
         if let name { members.append(.init(name: "replica", value: .integer(Int(name) ?? 0))) }
-        members.append(.init(name: "processID", value: .integer(Int(reader.processID))))
-        members.append(.init(name: "isLive", value: .bool(reader.isLive)))
-        members.append(.init(name: "startNanoseconds", value: .unsigned(reader.startNanoseconds)))
+        members.append(.init(name: "processID", value: .integer(Int(processID))))
+        members.append(.init(name: "isLive", value: .bool(isLive)))
+        members.append(.init(name: "startNanoseconds", value: .unsigned(startNanoseconds)))
         if let report { members += ReportText.json(report) }
         for (name, value) in entries where !ReplicaReport.holds(name) {
             let isNumber = name != "stateHash" && name != "strangerAddress"

@@ -19,6 +19,7 @@ struct Bench: ParsableCommand {
               trireme bench --durability memory --replicas 5
               trireme bench --rate 1000 --seconds 30 --json result.json
               trireme bench --service kv --reads 90
+              trireme bench --payload orders
               trireme bench --limits
               trireme bench --sweep --seconds 5 --report curve.html
               trireme bench --cluster cluster.json
@@ -41,8 +42,18 @@ struct Bench: ParsableCommand {
         help: ArgumentHelp(
             "What an acknowledged command is stored on: disk or memory (default: disk).", valueName: "where"))
     var durability: Configuration.Durability?
-    @Option(help: ArgumentHelp("Bytes of a command.", valueName: "bytes"))
-    var commandBytes = 64
+    @Option(help: ArgumentHelp("Bytes of a command (default: 64).", valueName: "bytes"))
+    var commandBytes: Int?
+    @Option(
+        help: ArgumentHelp(
+            "What a command holds: padding (default), which repeats; orders of an exchange; or random bytes.",
+            valueName: "kind"))
+    var payload: Payload?
+    @Option(
+        help: ArgumentHelp(
+            "Send your own commands, one on each line of this file. In a file named *.hex the lines are hexadecimal.",
+            valueName: "file"))
+    var commands: String?
     @Option(help: ArgumentHelp("Bytes of a batch at most: whole pages of 4096 (default: 61440).", valueName: "bytes"))
     var batchBytes: Int?
     @Option(help: ArgumentHelp("Maximum batches in flight for each replica (default: 16).", valueName: "batches"))
@@ -64,9 +75,14 @@ struct Bench: ParsableCommand {
     var commandCost = 0.0
     @Option(
         help: ArgumentHelp(
-            "Where the clients are: inprocess (default), in the replica's own thread, or threads, which use the library as a service does.",
+            "Where the clients are: inprocess (default), in the replica's own thread; threads, which use the library's Client; or tasks, which await submit.",
             valueName: "where"))
     var clients: BenchClients?
+    @Option(
+        help: ArgumentHelp(
+            "Tasks of each replica with clients; with --rate, the most at a time (default: 1024). Implies --clients tasks.",
+            valueName: "n"))
+    var tasks: Int?
     @Option(
         help: ArgumentHelp(
             "Send the commands in so many sessions, in turn; each replica with clients has one at least. Implies --clients threads.",
@@ -96,6 +112,13 @@ struct Bench: ParsableCommand {
     var data: String?
     @Option(
         help: ArgumentHelp(
+            "A blank block device for a replica's log, once for each replica. The bench overwrites it.",
+            valueName: "path"))
+    var logDevice: [String] = []
+    @Flag(help: "Poll the completions of those devices.")
+    var pollLogDevice: Bool = false
+    @Option(
+        help: ArgumentHelp(
             "Size of a replica's log on disk; a small one is made sooner (default: 1024).", valueName: "MiB"))
     var log: Int?
     @Option(help: ArgumentHelp("Network interface for multicast (default: lo).", valueName: "name"))
@@ -113,6 +136,16 @@ struct Bench: ParsableCommand {
         help: ArgumentHelp(
             "Whether votes go to the sequencer first (default: with many members).", valueName: "off|on"))
     var gatherVotes: Switch?
+    @Option(
+        help: ArgumentHelp(
+            "Whether datagrams are encrypted, with a key that is made for the run (default: off).", valueName: "off|on")
+    )
+    var encryption: Switch?
+    @Option(
+        help: ArgumentHelp(
+            "Whether batches are compressed: off (default), on, or automatic: while a disk or a link is the bottleneck.",
+            valueName: "when"))
+    var compression: Configuration.Compression?
     @Option(
         help: ArgumentHelp(
             "How long a replica polls before it sleeps; 0: never (default: by the number of CPUs).",
@@ -170,19 +203,31 @@ struct Bench: ParsableCommand {
     var hgrm: String?
 
     enum Switch: String, ExpressibleByArgument, CaseIterable { case off, on }
+    enum Payload: String, ExpressibleByArgument, CaseIterable { case padding, orders, random }
     enum Lanes: String, ExpressibleByArgument, CaseIterable { case all, one }
 
     func validate() throws {
         guard seal == "off" else {
             throw ValidationError("--seal \(seal) is not part of this version yet: leave it out")
         }
+        guard commands == nil || payload == nil && commandBytes == nil else {
+            throw ValidationError(
+                "--commands has the commands themselves: leave \(payload == nil ? "--command-bytes" : "--payload") out")
+        }
         _ = try options()
         _ = try chosenService()
     }
 
     func run() throws {
+        var options = try options()
+        do {
+            if let commands { try options.readCommands(from: commands) }
+        } catch {
+            Terminal.complain("trireme bench: \(error)")
+            throw ExitCode(2)
+        }
         let signals = SignalWatch()
-        throw ExitCode(BenchRun(try options(), service: try chosenService(), signals: signals).run())
+        throw ExitCode(BenchRun(options, service: try chosenService(), signals: signals).run())
     }
 
     /// The hosts to measure, if they are not this machine.
@@ -192,7 +237,8 @@ struct Bench: ParsableCommand {
             return nil
         }
         for (name, isGiven) in [
-            ("--data", data != nil), ("--interface", interface != nil),
+            ("--data", data != nil), ("--log-device", !logDevice.isEmpty), ("--poll-log-device", pollLogDevice),
+            ("--interface", interface != nil),
             ("--network-namespaces", networkNamespaces != nil),
         ] where isGiven {
             throw ValidationError("\(name) is of a run on this machine: leave it out, or --cluster")
@@ -243,14 +289,16 @@ struct Bench: ParsableCommand {
             )
         }
         options.durability = durability ?? file?.durability ?? options.durability
-        options.commandBytes = commandBytes
+        options.commandBytes = commandBytes ?? options.commandBytes
+        options.payload = payload == .orders ? .orders : payload == .random ? .random : .padding
         options.batchBytes = batchBytes ?? file?.batchBytes ?? options.batchBytes
         options.windowBatches = window ?? file?.windowBatches
         options.service = service
         options.partitions = partitions ?? file?.partitions ?? options.partitions
         options.execution = execution ?? file?.execution ?? options.execution
         options.commandMicroseconds = commandCost
-        options.clients = clients ?? (sessions == nil ? .inprocess : .threads)
+        options.clients = clients ?? (tasks != nil ? .tasks : sessions == nil ? .inprocess : .threads)
+        options.tasks = tasks
         options.sessions = sessions
         guard let readPercent = Int(reads) else {
             throw ValidationError("--reads is \"\(reads)\"; it must be a whole number from 0 to 100")
@@ -261,6 +309,7 @@ struct Bench: ParsableCommand {
         options.seconds = seconds
         options.warmUpSeconds = warmup
         options.data = data
+        options.devices = BenchDevices(paths: logDevice, polls: pollLogDevice)
         options.logMebibytes = log ?? (file == nil ? options.logMebibytes : nil)
         options.interface = interface ?? file?.interface ?? options.interface
         options.limits = limits
@@ -269,6 +318,8 @@ struct Bench: ParsableCommand {
         options.reportPath = report
         options.hgrmPath = hgrm
         options.dissemination = dissemination ?? file?.way ?? options.dissemination
+        options.encrypts = encryption.map { $0 == .on } ?? (file?.keyFile != nil && file?.encryption != .off)
+        options.compression = compression ?? file?.compression ?? options.compression
         options.io = io ?? file?.io ?? options.io
         options.ordering = ordering ?? file?.ordering ?? options.ordering
         options.gathersVotes = gatherVotes.map { $0 == .on } ?? file?.gathersVotes
@@ -301,4 +352,5 @@ struct Bench: ParsableCommand {
 }
 
 extension BenchClients: ExpressibleByArgument {}
+extension PayloadKind: ExpressibleByArgument {}
 extension BenchReadPath: ExpressibleByArgument {}

@@ -24,6 +24,12 @@ struct BenchDaemonCommand: ParsableCommand {
     var data: String
     @Option(
         help: ArgumentHelp(
+            "A blank block device for the replica's log. Each durable run overwrites it.", valueName: "path"))
+    var logDevice: String?
+    @Flag(help: "Poll the completions of that device.")
+    var pollLogDevice: Bool = false
+    @Option(
+        help: ArgumentHelp(
             "What trireme keygen has written, the same at every host (default: bench.token beside the cluster file).",
             valueName: "file"))
     var token: String?
@@ -48,29 +54,10 @@ struct BenchDaemonCommand: ParsableCommand {
                 readClusterFile: { try ClusterFile.load($0) })
             daemon.replicasHere = replicasHere
             daemon.parent = parent
+            daemon.devices = BenchDevices(paths: logDevice.map { [$0] } ?? [], polls: pollLogDevice)
             try daemon.run(signals) { Terminal.say("replica \(replica) can be measured through \($0)") }
         } catch {
             throw fail("bench-daemon", error)
-        }
-    }
-}
-
-struct Keygen: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        abstract: "Make a token for trireme bench-daemon and trireme bench --cluster.",
-        discussion: """
-            Writes a new secret to a file that its owner alone can read. Copy the file to every host, by a way that nobody else sees. \
-            The token itself never crosses the network.
-            """)
-
-    @Argument(help: ArgumentHelp("The file to make.", valueName: "file"))
-    var path: String
-
-    func run() throws {
-        do {
-            try BenchToken.random().write(to: path)
-        } catch {
-            throw fail("keygen", error)
         }
     }
 }

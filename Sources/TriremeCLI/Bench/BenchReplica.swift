@@ -19,6 +19,8 @@ struct BenchReplicaCommand: ParsableCommand {
     @Option var offset = 0.0
     @Option var clients: BenchClients = .inprocess
     @Option var sessions = 0
+    @Option var tasks: Int = BenchOptions.defaultTasks
+    @Option var payload: PayloadKind = .padding
     @Option var readPath: BenchReadPath?
     @Option var lanes = 1
     @Option var labour = 0
@@ -39,6 +41,8 @@ struct BenchReplicaCommand: ParsableCommand {
             replica.networkNamespace = networkNamespace
             replica.clients = clients
             replica.sessions = sessions
+            replica.tasks = tasks
+            replica.payload = try BenchPayload(payload, commandsPath: BenchWorkspace.commands(beside: config))
             replica.readPath = readPath
             replica.lanes = lanes
             replica.isQuiet = quiet

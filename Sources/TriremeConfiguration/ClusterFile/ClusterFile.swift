@@ -15,7 +15,7 @@ package enum ClusterFile {
         do throws(TriremeError) {
             let bytes = try SmallFile.read(path)
             do throws(TriremeError) {
-                return try read(bytes)
+                return try read(bytes, folder: path.lastIndex(of: "/").map { String(path[...$0]) } ?? "")
             } catch {
                 throw TriremeError(error.code, "\(path): \(error.message)", cause: error.cause)
             }
@@ -26,10 +26,10 @@ package enum ClusterFile {
 
     /// Reads and checks a file's contents.
     package static func parse(_ data: some Sequence<UInt8>) throws(TriremeError) -> Configuration {
-        try read(Array(data))
+        try read(Array(data), folder: "")
     }
 
-    private static func read(_ bytes: [UInt8]) throws(TriremeError) -> Configuration {
+    private static func read(_ bytes: [UInt8], folder: String) throws(TriremeError) -> Configuration {
         let tree = try SettingsParser.parse(SettingsEncoding.utf8(bytes))
         guard case .object(var top) = tree else {
             throw invalid("the file holds no JSON object; one with the cluster's settings is needed")
@@ -47,13 +47,15 @@ package enum ClusterFile {
             throw invalid("\(twice) is set twice, by this name and within an object: take one of them out")
         }
         let members = Set(settings.filter { $0.path.first == "members" }.map { $0.path[1] }).count
-        var configuration = try read(ClusterSettings(settings), members: members)
+        var configuration = try read(ClusterSettings(settings), members: members, folder: folder)
         if let quorums { configuration.quorums = try QuorumSettings.parse(quorums, members: members) }
         try configuration.validate()
         return configuration
     }
 
-    private static func read(_ file: ClusterSettings, members: Int) throws(TriremeError) -> Configuration {
+    private static func read(_ file: ClusterSettings, members: Int, folder: String) throws(TriremeError)
+        -> Configuration
+    {
         let identity = file.string("clusterID") ?? ""
         guard let clusterID = ClusterID(identity) else {
             throw invalid("clusterID is \"\(identity)\"; 32 hexadecimal digits are needed: uuidgen makes some")
@@ -67,6 +69,8 @@ package enum ClusterFile {
                     respPort: try member.port("respPort"), formerAddress: member.string("formerAddress"),
                     adminAddress: member.string("adminAddress"), benchAddress: member.string("benchAddress"),
                     site: member.string("site")))
+            list[place].logDevice = member.string("logDevice")
+            list[place].pollsLogDevice = member.bool("pollLogDevice") ?? false
         }
         var read = Configuration(clusterID: clusterID, members: list, interface: file.string("interface") ?? "")
         read.group.address = file.string("group.address") ?? read.group.address
@@ -79,6 +83,7 @@ package enum ClusterFile {
         }
         read.durability = try file.choice("durability", default: read.durability)
         read.way = try file.choice("dissemination", default: read.way)
+        read.compression = try file.choice("compression", default: read.compression)
         read.mtu = file.int("mtu")
         read.io = try file.choice("io", default: read.io)
         read.ordering = try file.choice("ordering", default: read.ordering)
@@ -106,7 +111,20 @@ package enum ClusterFile {
         read.catchUpPercent = file.int("catchUpPercent") ?? read.catchUpPercent
         read.level = file.int("level")
         read.readmission = try file.choice("readmit", default: read.readmission)
+        read.keyFile = file.path("keyFile", in: folder)
+        if file.string("encryption") != nil {
+            read.encryption = try file.choice("encryption", default: Configuration.Encryption.off)
+        }
+        read.usersFile = file.path("usersFile", in: folder)
+        read.tls = tls(file.scoped(to: "tls"), folder: folder)
         return read
+    }
+
+    private static func tls(_ file: ClusterSettings, folder: String) -> Configuration.TLS? {
+        let paths = ["certificate", "privateKey", "authority", "clientAuthority"].map { file.path($0, in: folder) }
+        guard paths.contains(where: { $0 != nil }) else { return nil }
+        return Configuration.TLS(
+            certificate: paths[0] ?? "", privateKey: paths[1] ?? "", authority: paths[2], clientAuthority: paths[3])
     }
 
     private static func invalid(_ message: String) -> TriremeError { TriremeError(.invalidConfiguration, message) }

@@ -22,6 +22,11 @@ struct ClusterSettings {
         if case .integers(let numbers) = values[scope + name] { numbers } else { nil }
     }
 
+    /// A file's path. A relative one starts in `folder`, which is empty or ends with a slash.
+    func path(_ name: String, in folder: String) -> String? {
+        string(name).map { $0.isEmpty || $0.hasPrefix("/") ? $0 : folder + $0 }
+    }
+
     /// One of a few words.
     func choice<Choice: RawRepresentable<String> & CaseIterable>(
         _ name: String, default value: Choice

@@ -1,9 +1,9 @@
 // The encodings that editors save JSON in, as UTF-8.
 
-enum SettingsEncoding {
+package enum SettingsEncoding {
     /// A file's bytes as UTF-8 without a byte-order mark. UTF-16 and UTF-32 are known by their marks, or by the zeros that a
     /// first character of ASCII leaves in them.
-    static func utf8(_ bytes: [UInt8]) -> [UInt8] {
+    package static func utf8(_ bytes: [UInt8]) -> [UInt8] {
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { return Array(bytes[3...]) }
         let first = Array(bytes.prefix(4))
         if first == [0xFF, 0xFE, 0, 0] { return text(bytes[4...], UTF32.self, isBigEndian: false) }

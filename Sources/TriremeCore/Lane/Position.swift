@@ -60,7 +60,7 @@ public struct BatchDescriptor: Hashable, Sendable {
     public var payloadChecksum: UInt32
     /// Number of commands.
     public var count: UInt32
-    /// The ``form`` in the upper half, and the ``commandStride`` in the lower.
+    /// ``isCompressed`` and the ``form`` in the upper half, and the ``commandStride`` in the lower.
     public var stride: UInt32
     /// Digest of the generation's batches up to and including this one: see ``chain(_:checksum:payloadBytes:)``.
     public var digest: UInt64

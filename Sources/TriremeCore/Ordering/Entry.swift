@@ -79,7 +79,7 @@ public struct Entry: Equatable, Sendable {
             h = (h ^ word) &* 0xFF51_AFD7_ED55_8CCD
             h ^= h >> 32
         }
-        if kind == .configuration { mix(UInt64(storage.versions.machine) << 8 | UInt64(storage.versions.level)) }
+        if kind == .configuration { mix(UInt64(storage.versions.machine) << 8 | UInt64(storage.versions.levelByte)) }
         guard kind == .cut || kind == .members else { return h >> 2 }
         mix(storage.timestamp)
         mix(UInt64(storage.epoch))
@@ -101,21 +101,21 @@ extension Entry {
         var epoch: UInt32 = 0
         var kind: Kind = .nothing
         // Of a configuration; apart, so that a header stays within 16 bytes.
-        var level: UInt8 = 1
+        var levelByte: UInt8 = 1
         var machine: UInt16 = 1
     }
 
     @_addressableSelf func pack(into cells: UnsafeMutablePointer<Position>, width: Int) -> Header {
         if kind == .cut || kind == .members { for lane in 0..<width { cells[lane] = storage[lane] } }
         return Header(
-            timestamp: storage.timestamp, epoch: storage.epoch, kind: kind, level: storage.versions.level,
+            timestamp: storage.timestamp, epoch: storage.epoch, kind: kind, levelByte: storage.versions.levelByte,
             machine: storage.versions.machine)
     }
     init(unpacking header: Header, cells: UnsafePointer<Position>, width: Int) {
         kind = header.kind
         storage = Cut(epoch: header.epoch)
         storage.timestamp = header.timestamp
-        storage.versions = Versions(level: header.level, machine: header.machine)
+        storage.versions = Versions(levelByte: header.levelByte, machine: header.machine)
         if kind == .cut || kind == .members { for lane in 0..<width { storage[lane] = cells[lane] } }
     }
 }

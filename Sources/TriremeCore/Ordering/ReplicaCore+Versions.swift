@@ -31,7 +31,11 @@ extension ReplicaCore {
         var known = configuration.offers
         for member in membership.others {
             let peer = peers + member.index
-            if peer.pointee.heardAt == 0, isFounding { continue }
+            if peer.pointee.heardAt == 0, isFounding {
+                // Its build may lack LZ4, and compression can begin later as well ◆.
+                known.compresses = false
+                continue
+            }
             guard peer.pointee.heardAt > 0, now - peer.pointee.heardAt <= timing.suspicionNanoseconds,
                 !peer.pointee.status.isLast
             else { return nil }
@@ -39,6 +43,7 @@ extension ReplicaCore {
         }
         // At level 1 nobody tells of the state machine.
         if known.level == 1 { known.machine = 1 }
+        if max(known.level, inForce.level) < Versions.compressionLevel { known.compresses = false }
         known.join(inForce)
         return known == inForce || known == sequencing.versions ? nil : known
     }

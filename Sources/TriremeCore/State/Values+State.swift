@@ -37,9 +37,9 @@ extension StateWalk {
     }
     /// One byte for the first versions.
     mutating func visit(_ value: inout Versions) {
-        var above = UInt32(value.machine - 1) << 7 | UInt32(value.level - 1)
+        var above = UInt32(value.machine - 1) << 8 | UInt32(value.levelByte - 1)
         visit(&above)
-        value = Versions(level: UInt8(above & 127) + 1, machine: UInt16(above >> 7) + 1)
+        value = Versions(levelByte: UInt8(above & 255) + 1, machine: UInt16(above >> 8) + 1)
     }
     mutating func visit(_ value: inout InlineArray<16, Position>) { for lane in 0..<members { visit(&value[lane]) } }
     mutating func visit(_ value: inout Entry) { value.walk(&self) }

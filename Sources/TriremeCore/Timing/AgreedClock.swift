@@ -55,9 +55,11 @@ public struct AgreedClock: Sendable {
 
     /// The stamp for a cut, in microseconds since 1970; `nil` while the proposer has to wait for readings.
     public var time: UInt64? {
-        guard !isAlone else { return wallClock }
-        guard let offset else { return nil }
-        return UInt64(max(0, monotonic + offset, leadingTime ?? 0))
+        @_addressableSelf get {
+            guard !isAlone else { return wallClock }
+            guard let offset else { return nil }
+            return UInt64(max(0, monotonic + offset, leadingTime ?? 0))
+        }
     }
     /// How far a member's clock is ahead of what the clocks agree on; `nil` where that is not known.
     public func offset(of member: ReplicaID) -> Int64? {

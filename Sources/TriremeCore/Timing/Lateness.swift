@@ -50,7 +50,7 @@ package struct Lateness {
     }
 
     /// `.max` for a member that has never spoken.
-    package func silence(of member: ReplicaID, now: UInt64) -> UInt64 {
+    @_addressableSelf package func silence(of member: ReplicaID, now: UInt64) -> UInt64 {
         spokeAt[member.index] == 0 ? .max : now - min(now, paused + spokeAt[member.index])
     }
 

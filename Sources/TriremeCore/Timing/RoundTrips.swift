@@ -53,8 +53,10 @@ package struct RoundTrips: ~Copyable {
 
     /// 0 until the member has echoed a status.
     package subscript(member: Int) -> UInt64 {
-        let least = min(estimates[member].least, estimates[member].leastBefore)
-        return least == .max ? 0 : least
+        @_addressableSelf get {
+            let least = min(estimates[member].least, estimates[member].leastBefore)
+            return least == .max ? 0 : least
+        }
     }
 
     mutating func reset() {

@@ -124,7 +124,7 @@ public struct StatusMessage: Sendable {
     public init() {}
 
     /// Most bytes of a status without marks.
-    public static func byteCount(members: Int) -> Int { 129 + 4 * Ballot.byteCount + members * laneBytes }
+    public static func byteCount(members: Int) -> Int { 130 + 4 * Ballot.byteCount + members * laneBytes }
     /// What a status says of one lane and its owner.
     private static var laneBytes: Int { 72 }
 
@@ -168,6 +168,8 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.slots)
             w.put(passedVotes.starts)
         }
+        // Capabilities, one bit each. A sender that offers none leaves the byte out.
+        if knows.compresses, w.level >= Versions.compressionLevel { w.put(UInt8(1)) }
     }
 
     /// `nil` when the bytes are no status of a configuration of `members`.
@@ -225,6 +227,7 @@ public struct StatusMessage: Sendable {
             s.pointee.passedVotes.slots = r.take()
             s.pointee.passedVotes.starts = r.take()
         }
+        if r.hasMore { s.pointee.knows.compresses = r.take(UInt8.self) & 1 != 0 }
         return r.isComplete
     }
 }

@@ -63,6 +63,9 @@ final class Envelopes {
         if judged.keepsReplies { job.isWanted = true }
     }
 
+    /// A batch of the lane was passed over. It may have been a piece, and later pieces must not join those before it ◆.
+    func dropUnfinished(of lane: ReplicaID) { unfinished.drop(lane) }
+
     // MARK: After execution
 
     /// Keeps the replies that sessions need. For an own batch, `answer` gets its number of commands and a reply to each.

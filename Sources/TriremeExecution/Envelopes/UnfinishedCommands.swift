@@ -57,6 +57,8 @@ struct UnfinishedCommands {
         return nil
     }
 
+    mutating func drop(_ lane: ReplicaID) { set(lane.index, nil) }
+
     private mutating func set(_ lane: Int, _ assembly: Assembly?) {
         lanes[lane] = assembly
         busyLanes = busyLanes & ~(1 << UInt16(lane)) | (assembly == nil ? 0 : 1) << UInt16(lane)

@@ -18,8 +18,22 @@ extension CounterRow {
         CounterRow("ownBatches", "Batches that this replica made of its own clients' commands.") {
             $0.engine.ownBatches
         },
-        CounterRow("ownPayloadBytes", "Bytes of this replica's own batches, without their headers.") {
+        CounterRow(
+            "ownPayloadBytes", "Bytes of this replica's own batches as they are sent and stored, without their headers."
+        ) {
             $0.engine.ownPayloadBytes
+        },
+        CounterRow(
+            "ownUncompressedBytes", "Bytes of this replica's own batches before compression, without their headers."
+        ) {
+            $0.engine.ownPayloadBytes + $0.engine.compressionSavedBytes
+        },
+        CounterRow("ownCompressedBatches", "Own batches that this replica has compressed.") {
+            $0.engine.compressedBatches
+        },
+        CounterRow("malformedBatches", "Compressed batches that do not expand, and whose commands no replica executes.")
+        {
+            $0.engine.malformedBatches
         },
         CounterRow("ownBatchesInFlight", "Own batches that are not executed yet.", .gauge) { $0.ownInFlight },
         CounterRow("batchesAwaitingCopies", "Executed batches whose replies wait until more members hold them.", .gauge)
@@ -40,6 +54,9 @@ extension CounterRow {
         },
         CounterRow("stateMachineVersion", "Version of the state machine that is in force.", .gauge) {
             UInt64($0.versions.machine)
+        },
+        CounterRow("isCompressionInForce", "1 once the members may compress their batches.", .gauge) {
+            $0.versions.compresses ? 1 : 0
         },
         CounterRow(
             "epoch", "Epoch of the membership: 1 for the members of the cluster file, and one more with each change.",

@@ -1,4 +1,4 @@
-// What is wrong with clocks, states and clusterIDs, in the words that the log and `trireme status` share.
+// What is wrong with clocks, states, clusterIDs and keys, in the words that the log and `trireme status` share.
 import TriremeRuntime
 
 public enum Alarm: Hashable, Sendable {
@@ -8,11 +8,12 @@ public enum Alarm: Hashable, Sendable {
     /// Of this replica itself: a majority has outvoted it.
     case stateDiffers(member: Int)
     case otherClusterID(member: Int)
+    case wrongKey(member: Int)
 
     /// All that there can be.
     public static func all(members: Int) -> [Alarm] {
         (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads] + (0..<members).map(stateDiffers)
-            + (0..<members).map(otherClusterID)
+            + (0..<members).map(otherClusterID) + (0..<members).map(wrongKey)
     }
 
     public func isRaised(in report: ReplicaReport) -> Bool {
@@ -23,6 +24,7 @@ public enum Alarm: Hashable, Sendable {
         case .timeLeads: report.timeLeadNanoseconds > 0
         case .stateDiffers(let member): report.members[member].state.differs
         case .otherClusterID(let member): report.members[member].hasOtherClusterID
+        case .wrongKey(let member): report.members[member].keyTrouble != nil
         }
     }
 
@@ -33,6 +35,8 @@ public enum Alarm: Hashable, Sendable {
             return
                 "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy one to "
                 + "every host, and empty the data directories that were formatted with another clusterID"
+        case .wrongKey(let member):
+            return report.members[member].keyTrouble.map { KeyAdvice.sentence($0, of: member, report) } ?? ""
         case .wrongClock(let member):
             let offset = report.members[member].clockOffsetNanoseconds ?? 0
             return
@@ -81,7 +85,7 @@ public enum Alarm: Hashable, Sendable {
         case .wrongClock(let member):
             let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
             return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
-        case .otherClusterID: return nil
+        case .otherClusterID, .wrongKey: return nil
         case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"
         case .timeLeads: return "clock: the members' clocks have caught up with the agreed time"
         case .stateDiffers(let member):

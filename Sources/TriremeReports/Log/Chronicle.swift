@@ -11,7 +11,7 @@ public struct Chronicle {
 
     private enum Kind: Int, CaseIterable {
         case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow, clock,
-            state
+            state, keys, secret
     }
 
     /// A replica that has just started has not heard the others yet, and that is no news.
@@ -60,6 +60,7 @@ public struct Chronicle {
         noteVersions(report, now)
         noteEpoch(report, now)
         noteWay(report, now)
+        noteSecret(report, now)
         noteAlarms(report, now)
         last = report
     }
@@ -192,6 +193,12 @@ public struct Chronicle {
         say(.way, now, .info("network: \(report.waySentence)"))
     }
 
+    private mutating func noteSecret(_ report: ReplicaReport, _ now: UInt64) {
+        let keys = report.members[report.me].keys
+        guard let last, last.members[report.me].keys.inUse != keys.inUse else { return }
+        say(.secret, now, .info("encryption: this replica \(KeyAdvice.use(keys)) from now on"))
+    }
+
     // MARK: Clocks and states
 
     private mutating func noteAlarms(_ report: ReplicaReport, _ now: UInt64) {
@@ -202,6 +209,8 @@ public struct Chronicle {
                 switch alarm {
                 case .stateDiffers: (.state, 0)
                 case .otherClusterID: (.link, Self.pauseNanoseconds)
+                // Longer than the greetings of two distant members take.
+                case .wrongKey: (.keys, 3 * Self.pauseNanoseconds)
                 case .wrongClock, .clocksInDoubt, .timeLeads: (.clock, Self.pauseNanoseconds)
                 }
             let isRaised = alarm.isRaised(in: report)
@@ -260,7 +269,7 @@ public struct Chronicle {
         }
         guard report.progressTotalBytes > 0 else { return "looks for a replica that has a snapshot" }
         let percent = Double(report.progressBytes) * 100 / Double(report.progressTotalBytes)
-        return "\(Int(percent)) % of a snapshot of \(report.progressTotalBytes >> 20) MiB"
+        return "\(Int(min(percent, 100))) % of a snapshot of \(report.progressTotalBytes >> 20) MiB"
     }
 
     // MARK: Snapshots
@@ -278,9 +287,12 @@ public struct Chronicle {
 
     private mutating func noteVersions(_ report: ReplicaReport, _ now: UInt64) {
         guard let last, report.versions != last.versions else { return }
+        let refused =
+            report.versions.compresses
+            ? "earlier releases, and builds without the trait Compression," : "earlier releases"
         say(
             .versions, now,
-            .info("level: the cluster has \(report.versions) from now on; earlier releases do not start here any more"))
+            .info("level: the cluster has \(report.versions) from now on; \(refused) do not start here any more"))
     }
 
     private mutating func noteEpoch(_ report: ReplicaReport, _ now: UInt64) {

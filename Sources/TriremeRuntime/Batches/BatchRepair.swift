@@ -48,7 +48,11 @@ package struct BatchRepair {
 
     // MARK: Asking
 
-    package func dueAt(width: Int) -> UInt64 { (0..<width).reduce(.max) { min($0, asks[$1].dueAt ?? .max) } }
+    @_addressableSelf package func dueAt(width: Int) -> UInt64 {
+        var due = UInt64.max
+        for lane in 0..<width { due = min(due, asks[lane].dueAt ?? .max) }
+        return due
+    }
     /// What a lane lacks is asked for again after the first, short wait.
     mutating func restart(_ lane: ReplicaID) { asks[lane.index].stop() }
     /// The rest of an answer may be on its way, so the clock starts again. Only the oldest gap counts: what the owner sends in a later generation is no answer, and would put off the next question.

@@ -2,6 +2,7 @@
 // ARCHITECTURE, principle 5). The reactor's thread.
 import CTrireme
 import TriremeCore
+import TriremeStorage
 
 public struct OwnLane {
     /// With more own batches in flight, the CPUs or the disks limit the cluster, not the time that a decision takes.
@@ -15,6 +16,8 @@ public struct OwnLane {
     private var digest: UInt64 = 0
     private var sealedAt: UInt64 = 0
     private(set) var executed: UInt64 = 0
+    /// How many times fewer pages the latest batches took for being compressed, in 256ths.
+    private var gain: Int = 256
 
     public init(_ settings: EngineSettings, isDurable: Bool) {
         self.settings = settings
@@ -34,13 +37,19 @@ public struct OwnLane {
         sealed += 1
         if submission.isEmpty { empty = sealed }
         sealedAt = now
-        laggards.noteSealed(payloadBytes: submission.payloadBytes)
+        laggards.noteSealed(payloadBytes: submission.originalBytes ?? submission.payloadBytes)
+        let shrunk = submission.originalBytes.map {
+            256 * roundedToPages(Limits.headerBytes + $0) / roundedToPages(Limits.headerBytes + submission.payloadBytes)
+        }
+        gain += ((shrunk ?? 256) - gain) >> 3
         digest = BatchDescriptor.chain(digest, checksum: checksum, payloadBytes: bytes)
-        return BatchDescriptor(
+        var batch = BatchDescriptor(
             lane: settings.core.me, generation: settings.generation, sequence: sealed, payloadBytes: bytes,
             payloadChecksum: checksum, count: UInt32(submission.count),
             stride: submission.form.field(stride: submission.stride),
             digest: digest)
+        batch.isCompressed = shrunk != nil
+        return batch
     }
     public mutating func noteExecuted(_ sequence: UInt64) { executed = sequence }
     /// Another member's snapshot reaches so far in this lane. Returns how many own batches that are not empty it has executed in this replica's place.
@@ -82,9 +91,11 @@ public struct OwnLane {
     /// Own batches in flight at most: as few as keep the disk busy. While 10 records wait behind a write, a fifth of the window is enough, 3 by
     /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` rises by an eighth, and the throughput
     /// stays the same. With 6 records it lost up to 6 % of its throughput; with 4 records and 2 batches, `--replicas 5` lost a sixth.
+    ///
+    /// It is bytes that keep a disk busy, so both numbers grow by as much as compression shrinks the records.
     public func window(recordsWaiting: UInt64) -> Int {
         let whole = settings.windowBatches
-        return recordsWaiting < 10 ? whole : min(whole, max(3, whole / 5))
+        return recordsWaiting << 8 < 10 * gain ? whole : min(whole, (max(3, whole / 5) * gain) >> 8)
     }
     /// Whether own execution is within a window, and no member that counts lags too far.
     func isWindowOpen(recordsWaiting: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64)

@@ -40,6 +40,11 @@ public struct StuckCall: Sendable, Equatable {
     public var call: MachineCall
     public var nanoseconds: UInt64
 
+    package init(call: MachineCall, nanoseconds: UInt64) {
+        self.call = call
+        self.nanoseconds = nanoseconds
+    }
+
     public var sentence: String {
         "its state machine has not returned from \(call.text) for \(durationText(nanoseconds: nanoseconds))"
     }

@@ -59,8 +59,9 @@ public final class ClientPort: @unchecked Sendable {
     @exclusivity(unchecked) var held = HeldReplies()
     /// Called on the reactor's thread, at the end of a turn that brought replies.
     let onReplies: (@Sendable () -> Void)?
-    /// The news for which ``onReplies`` is called.
-    let subscribed: News
+    /// The news for which ``onReplies`` is called. The reactor reads it after a fence.
+    var subscribed: News { News(rawValue: UInt32(truncatingIfNeeded: trm_load_relaxed_u64(subscription))) }
+    private let subscription: UnsafeMutablePointer<UInt64>
 
     init(
         pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, reads: ReadQueue, envelopes: EnvelopeSignal,
@@ -74,7 +75,6 @@ public final class ClientPort: @unchecked Sendable {
         self.envelopes = envelopes
         batchedBytes = pool.payloadBytes - 8
         self.wake = wake
-        self.subscribed = subscribed
         self.onReplies = onReplies
         let ring = MemoryLayout<trm_spsc>.stride
         storage = .allocate(byteCount: 384 + ring + 8 * Self.buffers, alignment: 128)
@@ -84,6 +84,8 @@ public final class ClientPort: @unchecked Sendable {
         left = refusing + 1
         wantsRoom = refusing + 2
         sleeps = refusing + 3
+        subscription = refusing + 4
+        subscription.pointee = UInt64(subscribed.rawValue)
         ready = (storage + 256).assumingMemoryBound(to: UInt64.self)
         full = (storage + 384).bindMemory(to: trm_spsc.self, capacity: 1)
         trm_spsc_init(full, storage + 384 + ring, 8, UInt64(Self.buffers))
@@ -122,6 +124,12 @@ public final class ClientPort: @unchecked Sendable {
     }
     /// Whether the cluster version is known to have sessions, deadlines and large commands.
     public var takesEnvelopes: Bool { envelopes.state == .taken }
+
+    /// Whether ``onReplies`` is also called for a free buffer. Either the next append finds a buffer that was lent meanwhile, or the reactor calls.
+    package func subscribe(toBuffers: Bool) {
+        trm_store_relaxed_u64(subscription, UInt64((toBuffers ? [.outcome, .buffer] : News.outcome).rawValue))
+        trm_fence()
+    }
 
     /// The client goes: what it has submitted is carried out all the same, its replies are nobody's.
     public func leave() {

@@ -2,10 +2,10 @@
 // another length comes, the batch gets its headers.
 import Glibc
 
-enum PackedCommands {
+package enum PackedCommands {
     /// The length if such commands may be packed, else 0: each still lies at a multiple of four bytes, and a batch holds no more of them than
     /// with headers.
-    static func stride(_ length: Int) -> Int { length >= 8 && length & 3 == 0 ? length : 0 }
+    package static func stride(_ length: Int) -> Int { length >= 8 && length & 3 == 0 ? length : 0 }
 
     /// Puts its length before each command. There is room for four bytes more each.
     static func unpack(_ base: UnsafeMutableRawPointer, count: Int, stride: Int) {

@@ -106,7 +106,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 note("log: \(lossAtCursor); it is passed over, as --skip-lost says")
             }
             let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
-            application.skipLost(in: execution.cursor.slot)
+            application.skipLost(in: execution.cursor.slot, lane: execution.cursor.lane)
             loss.skippedBatches += 1
             loss.skippedCommands += UInt64(cell?.pointee.batch.count ?? 0)
             execution.cursor.next += 1

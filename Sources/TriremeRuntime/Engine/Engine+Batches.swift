@@ -86,7 +86,25 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         !snapshots.pace.writes.isOpen && (gateway.pendingSince != nil || gateway.hasWork) && maySealButForPace
     }
 
+    /// Only once compression is in force: the batch then gets a later slot than that entry, which no member without LZ4 executes (PROTOCOL §10 ◆).
+    private mutating func compress(_ submission: inout Submission) {
+        guard core.versions.compresses else { return }
+        // Batches fill up when they wait, and a disk that writes all the while is the likely reason.
+        var isBottleneck = network.linkBytesPerSecond > 0
+        if log.device.isDurable, submission.payloadBytes > settings.batchBytes / 2 {
+            for member in core.membership.all where reporting.disks[member.index].isWriting(now: now) {
+                isBottleneck = true
+            }
+        }
+        compressor.compress(&submission, payload: pool.payload(submission.buffer), isBottleneck: isBottleneck, now: now)
+        guard let original = submission.originalBytes else { return }
+        tally.counters.compressedBatches += 1
+        tally.counters.compressionSavedBytes += UInt64(original - submission.payloadBytes)
+    }
+
     private mutating func seal(_ submission: Submission) {
+        var submission = submission
+        if compressor.isWanted { compress(&submission) }
         reads.admit(sealed: own.sealed, now: now)
         reads.noteSealed(isEmpty: submission.isEmpty)
         let batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)

@@ -58,7 +58,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                     execution.cursor.isActive = false
                     continue
                 }
-                guard application.hasRoom, executeNext() else { return }
+                guard application.hasRoom else { return }
+                // The application may have waited for its threads since this turn began.
+                if execution.handed.isFull { takeExecuted() }
+                guard executeNext() else { return }
                 budget -= 1
                 continue
             }
@@ -127,20 +130,25 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard batches.isStillWhole(cell.pointee.batch, in: buffer, tally: &tally) else { return false }
         let isOwn = execution.cursor.lane == settings.core.me && execution.cursor.generation == settings.generation
         if isOwn, reads.isActive, !serveReads(before: execution.cursor.next) { return false }
-        let isDone =
-            cell.pointee.batch.isEmpty
-            ? application.executeEmpty(
+        var commands = cell.pointee.batch.count
+        let isDone: Bool
+        if cell.pointee.batch.isEmpty {
+            isDone = application.executeEmpty(
                 cell.pointee.batch, slot: execution.cursor.slot, timestamp: execution.cursor.timestamp)
-            : application.execute(
+        } else if cell.pointee.batch.isCompressed {
+            guard let outcome = expandAndExecute(cell.pointee.batch, in: buffer, isOwn: isOwn) else { return false }
+            (isDone, commands) = outcome
+        } else {
+            isDone = application.execute(
                 cell.pointee.batch, payload: pool.payload(buffer), slot: execution.cursor.slot,
-                timestamp: execution.cursor.timestamp,
-                isOwn: isOwn)
+                timestamp: execution.cursor.timestamp, isOwn: isOwn)
+        }
         if isDone {
             tally.counters.executedBatches += 1
-            tally.counters.executedCommands += UInt64(cell.pointee.batch.count)
+            tally.counters.executedCommands += UInt64(commands)
         } else {
             pool.hold(buffer, .executing)
-            execution.handed.add(buffer, commands: cell.pointee.batch.count, slot: execution.cursor.slot)
+            execution.handed.add(buffer, commands: commands, slot: execution.cursor.slot)
         }
         if execution.cursor.next == execution.cursor.last {
             batches.store.executed(execution.cursor.lane, execution.cursor.generation, slot: execution.cursor.slot)
@@ -150,6 +158,29 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             cell, buffer, slot: execution.cursor.slot, isDurable: log.device.isDurable, core: &core, network: &network)
         execution.cursor.next += 1
         return true
+    }
+
+    /// Returns whether the batch is done or other threads have it, and how many commands are executed; `nil` if this replica has failed.
+    @inline(never)
+    private mutating func expandAndExecute(_ batch: BatchDescriptor, in buffer: UInt32, isOwn: Bool) -> (Bool, UInt32)?
+    {
+        let slot = execution.cursor.slot
+        switch expander.expand(batch, payload: pool.payload(buffer)) {
+        case .expanded(let original, let payload):
+            let isDone = application.execute(
+                original, payload: payload, slot: slot, timestamp: execution.cursor.timestamp, isOwn: isOwn)
+            if !isDone { expander.keep() }
+            return (isDone, batch.count)
+        case .malformed:
+            tally.counters.malformedBatches += 1
+            note(BatchExpander.notice(batch, slot: slot))
+            application.skipLost(in: slot, lane: batch.lane)
+            if isOwn { application.skipOwn(batches: 1) }
+            return (true, 0)
+        case .failed(let reason):
+            failure = EngineFailure(reason)
+            return nil
+        }
     }
 
     /// Works out when an empty batch is needed for the next timer.

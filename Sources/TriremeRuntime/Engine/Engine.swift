@@ -30,6 +30,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var batches: BatchCache
     var repair: BatchRepair
     var ring: Ring
+    var compressor: BatchCompressor
+    var expander: BatchExpander
 
     // Damage.
     var damage: DamageRepair
@@ -97,6 +99,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         retention = recovered.retention
         repair = BatchRepair(settings)
         ring = Ring(settings)
+        compressor = BatchCompressor(settings.compression)
+        expander = BatchExpander(knows: settings.core.knows)
         snapshots = SnapshotTaker(settings, application: application)
     }
 

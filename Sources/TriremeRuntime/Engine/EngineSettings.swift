@@ -33,6 +33,9 @@ public struct EngineSettings: Sendable {
     /// What is taken for the link's rate while less is sent, in bytes a second: what the interface's driver says, else 1 Gbit/s.
     public var catchUpLinkBytesPerSecond: UInt64 = 125_000_000
 
+    /// When own batches are compressed, once compression is in force.
+    public var compression: CompressionMode = .off
+
     /// Whether origins slow down for a slow member, and wait longer for a silent one (PROTOCOL §3.5).
     public var waitsForSlowMembers = false
 
@@ -107,6 +110,11 @@ public struct EngineCounters: Sendable {
     public var ownBatches: UInt64 = 0
     public var ownCommands: UInt64 = 0
     public var ownPayloadBytes: UInt64 = 0
+    /// Own batches that were compressed, and the bytes that this saved.
+    public var compressedBatches: UInt64 = 0
+    public var compressionSavedBytes: UInt64 = 0
+    /// Compressed batches that were passed over, since they do not expand.
+    public var malformedBatches: UInt64 = 0
     /// Of batches that came from others, duplicates included.
     public var receivedPayloadBytes: UInt64 = 0
     public var executedBatches: UInt64 = 0

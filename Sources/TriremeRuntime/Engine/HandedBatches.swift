@@ -14,6 +14,8 @@ struct HandedBatches {
     /// The slot of the oldest one; `.max` where there is none.
     var firstSlot: UInt64 { count == 0 ? .max : batches[head].slot }
 
+    var isFull: Bool { count == EngineSettings.handedBatches }
+
     mutating func add(_ buffer: UInt32, commands: UInt32, slot: UInt64) {
         precondition(count < EngineSettings.handedBatches, "more batches are handed over than there is room for")
         batches[(head + count) % EngineSettings.handedBatches] = Batch(buffer: buffer, commands: commands, slot: slot)

@@ -44,7 +44,7 @@ extension JoinEpoch {
     /// Asks the other members what they remember of this one. The question names no incarnation, so it changes nothing there.
     mutating func ask(_ inquiry: consuming Inquiry, _ core: CoreConfiguration) {
         var now = trm_monotonic_nanoseconds()
-        var (askAt, endAt) = (now, now + Self.timeoutNanoseconds)
+        var (askAt, endAt) = (now, now + inquiry.roundTrips * Self.timeoutNanoseconds)
         while now < endAt {
             if now >= askAt {
                 askAt = now + Self.repeatNanoseconds
@@ -61,7 +61,9 @@ extension JoinEpoch {
             }
             now = trm_monotonic_nanoseconds()
             // A member's clock follows its answer.
-            let rest = answered.count == core.members - 1 ? Self.repeatNanoseconds / 2 : Self.restNanoseconds
+            let rest =
+                answered.count == core.members - 1
+                ? Self.repeatNanoseconds / 2 : inquiry.roundTrips * Self.restNanoseconds
             if !answered.isEmpty { endAt = min(endAt, now + rest) }
         }
     }

@@ -53,6 +53,10 @@ extension Reactor {
     private func rest<Device: ReactorDevice & ~Copyable>(
         _ shard: inout Shard<Device>, on ground: borrowing ReactorRing, until due: UInt64, _ idling: inout Idling
     ) throws(RuntimeError) -> Bool {
+        guard !shard.engine.log.device.needsPolling else {
+            try pollDisk(&shard, on: ground, until: due)
+            return false
+        }
         // The turn has taken time. Counted from its beginning, the sleep would end too late.
         let start = trm_monotonic_nanoseconds()
         let rest = idling.rest(
@@ -79,6 +83,19 @@ extension Reactor {
             let sleeps = !shard.hasWork && !isStopping
             try ground.enter(waitingNanoseconds: sleeps ? end - start : nil)
             return sleeps
+        }
+    }
+
+    /// Looks for work until `due`, because no interrupt announces the completions of a polled disk.
+    private func pollDisk<Device: ReactorDevice & ~Copyable>(
+        _ shard: inout Shard<Device>, on ground: borrowing ReactorRing, until due: UInt64
+    ) throws(RuntimeError) {
+        while true {
+            let hasWork = try look(at: shard, on: ground)
+            shard.count(systemCalls: 1)
+            if shard.engine.log.device.poll() || hasWork || trm_monotonic_nanoseconds() >= due { return }
+            sched_yield()
+            shard.count(systemCalls: 1)
         }
     }
 

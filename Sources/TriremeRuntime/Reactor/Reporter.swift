@@ -29,6 +29,9 @@ struct Reporter {
             report.members[member].address = engine.network.address(of: ReplicaID(member))
             report.members[member].hasOtherClusterID =
                 otherAt > 0 && now < otherAt + Self.otherClusterNanoseconds && !report.members[member].isHeard
+            let (keys, trouble) = engine.network.keys(of: ReplicaID(member), isHeard: report.members[member].isHeard)
+            report.members[member].keys = keys
+            report.members[member].keyTrouble = trouble
         }
         report.idleAt = engine.gateway.hasWaitingClients ? 0 : now
         report.note(stuck: board.stuck)

@@ -80,7 +80,15 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     /// A stalled disk holds up no end: what it may yet write into is not freed then.
     mutating func end() {
         let timeout = min(1_000_000_000 + 2 * engine.core.timeouts.disk, 5_000_000_000)
-        engine.end { $0.drain(nanoseconds: timeout) }
+        let end = trm_monotonic_nanoseconds() + timeout
+        var isDrained = false
+        engine.end {
+            isDrained = $0.drain(nanoseconds: timeout)
+            return isDrained
+        }
+        if isDrained, engine.failure == nil, engine.log.failure == nil {
+            engine.log.device.noteEnd(until: end)
+        }
     }
 
     // MARK: Beside the turns

@@ -25,6 +25,7 @@ final class ShardOpener {
     private let options: ReactorOptions
     private let ring: OpaquePointer
     private let pool: BufferPool
+    private let memory: UnsafeMutableRawBufferPointer
     private let logMemory: UnsafeMutableRawBufferPointer
     let neighbours: Neighbours
     // The shard takes these over.
@@ -42,6 +43,7 @@ final class ShardOpener {
             receive: options.engine.receiveBuffers, reserve: EngineSettings.reserveBuffers,
             region: UnsafeMutableRawBufferPointer(start: region.base, count: bufferBytes),
             release: { _ in extendLifetime(region) })
+        memory = UnsafeMutableRawBufferPointer(start: region.base, count: region.bytes)
         logMemory = UnsafeMutableRawBufferPointer(
             start: region.base + bufferBytes, count: Self.memoryBytes(options) - bufferBytes)
         neighbours = reactor.makeNeighbours(pool, reactor.waker)
@@ -158,12 +160,16 @@ final class ShardOpener {
         RingDevice
     > {
         let isNew = options.format || options.joins
-        if isNew { try DataDirectory.create(at: options.dataDirectory, geometry: options.geometry) }
+        if isNew {
+            try DataDirectory.create(
+                at: options.dataDirectory, geometry: options.geometry,
+                logDevice: options.logDevice.map { ($0, options.identity) })
+        }
         let owner = LogOwner(
             identity: options.identity, quorums: options.engine.core.quorums, partitions: options.partitions)
         var device = RingDevice(
             try DataDirectory(
-                at: options.dataDirectory, geometry: options.geometry, owner: owner,
+                at: options.dataDirectory, geometry: options.geometry, owner: owner, logDevice: options.logDevice,
                 tell: { [options] in options.tell(.warning($0)) }), io: options.io)
         if isNew {
             try Log.format(
@@ -179,6 +185,9 @@ final class ShardOpener {
             throw RuntimeError(.machine, "a file of \(options.dataDirectory) was refused for I/O; raise ulimit -n")
         }
         device.attach(ring: ring, firstFile: Self.storageFiles)
+        if options.pollsLogDevice, let refusal = device.beginPolling(beside: ring, region: memory) {
+            options.tell(.warning(refusal))
+        }
         return try Log.open(
             device, identity: options.identity, geometry: options.geometry, members: options.engine.core.members,
             quorums: options.engine.core.quorums, partitions: options.partitions, options: options.logOptions,

@@ -1,5 +1,6 @@
 // A report as counters, since another process reads it from the counters page.
 import TriremeCore
+import TriremeTransport
 
 extension ReplicaReport {
     private static let own = [
@@ -11,7 +12,8 @@ extension ReplicaReport {
         [
             "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
             "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
-            "IsVoting", "IsOfOtherCluster",
+            "IsVoting", "IsOfOtherCluster", "Secret", "OldestSecret", "NewestSecret", "RequiresEncryption",
+            "KeyTrouble", "TroubledSecret", "OffersCompression",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -69,6 +71,19 @@ extension ReplicaReport {
             "member0IsOfOtherCluster",
             "1 while the member is silent, and datagrams from its address have another clusterID."
         ),
+        (
+            "member0Secret",
+            "Number of the secret with which the member encrypts; 0: it sends plaintext, or that is not known."
+        ),
+        ("member0OldestSecret", "Lowest number of the secrets that the member holds; 0: none is known."),
+        ("member0NewestSecret", "Highest number of the secrets that the member holds; 0: none is known."),
+        ("member0RequiresEncryption", "1 while the member is known to refuse plaintext."),
+        (
+            "member0KeyTrouble",
+            "0, or why the member's datagrams are refused: 1 its secret differs, 2 this replica lacks its secret, 3 it sends plaintext. Of this replica: 4 it has refused its key file."
+        ),
+        ("member0TroubledSecret", "Number of the secret that the member's key trouble concerns."),
+        ("member0OffersCompression", "1 while the member offers compression: its setting is on or automatic."),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
@@ -107,6 +122,13 @@ extension ReplicaReport {
             body(member.state.firstUnequalSlot)
             body(member.isVoting ? 1 : 0)
             body(member.hasOtherClusterID ? 1 : 0)
+            body(UInt64(member.keys.inUse))
+            body(UInt64(member.keys.oldest))
+            body(UInt64(member.keys.newest))
+            body(member.keys.isRequired ? 1 : 0)
+            body(member.keyTrouble?.kind.rawValue ?? 0)
+            body(UInt64(member.keyTrouble?.secret ?? 0))
+            body(member.knows.compresses ? 1 : 0)
         }
     }
 
@@ -130,6 +152,7 @@ extension ReplicaReport {
         progressBytes = values["progressBytes"] ?? 0
         progressTotalBytes = values["progressTotalBytes"] ?? 0
         versions = Self.versions(values["level"], values["stateMachineVersion"])
+        versions.compresses = values["isCompressionInForce"] == 1
         way = values["way"].flatMap(Way.init) ?? .multicast
         obstacle = values["electionObstacle"].flatMap(ElectionObstacle.init(rawValue:)) ?? .none
         suspicionNanoseconds = values["suspicionTimeoutNanoseconds"] ?? 0
@@ -145,6 +168,7 @@ extension ReplicaReport {
             members[member].diskNanoseconds = found[2]
             members[member].isByUnicast = found[3] == 1
             members[member].knows = Self.versions(found[4], found[5])
+            members[member].knows.compresses = found[20] == 1
             members[member].roundTripNanoseconds = found[6]
             members[member].isSlow = found[7] == 1
             members[member].isDeaf = found[8] == 1
@@ -154,6 +178,13 @@ extension ReplicaReport {
             members[member].isVoting =
                 values[Self.names(ofMember: member)[12]].map { $0 == 1 } ?? members[member].isHeard
             members[member].hasOtherClusterID = found[13] == 1
+            members[member].keys = MemberKeys(
+                inUse: UInt16(clamping: found[14]), oldest: UInt16(clamping: found[15]),
+                newest: UInt16(clamping: found[16]),
+                isRequired: found[17] == 1)
+            members[member].keyTrouble = KeyTrouble.Kind(rawValue: found[18]).map {
+                KeyTrouble($0, secret: UInt16(clamping: found[19]))
+            }
             if found[0] == 0 { me = member }
         }
     }

@@ -1,5 +1,6 @@
 // What a replica knows of itself and of the others at one moment. `trireme status`, the library's status and the log are made from it.
 import TriremeCore
+import TriremeTransport
 
 public struct ReplicaReport: Sendable, Equatable {
     public enum Role: UInt64, Sendable {
@@ -44,6 +45,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isVoting = false
         /// It is silent, and what comes from its address has another clusterID.
         public var hasOtherClusterID = false
+        public var keys: MemberKeys = MemberKeys()
+        public var keyTrouble: KeyTrouble?
 
         // Not in the counters.
         /// What the order says of its place.

@@ -5,6 +5,9 @@ public struct SnapshotEstimate: Sendable {
     /// The share of the appended bytes that is expected to become state: all of them, until a snapshot shows otherwise.
     private var share = 1.0
 
+    /// Whether the log may have compressed batches. The state can then grow by more than was appended.
+    public var isLogCompressed: Bool = false
+
     public init() {}
 
     /// The least that is expected after a snapshot of `former`: an eighth more.
@@ -14,7 +17,9 @@ public struct SnapshotEstimate: Sendable {
     public mutating func took(length: UInt64, former: UInt64, appended: UInt64) {
         guard appended > 0 else { return }
         // Twice the growth that was seen, so that a load that varies stays within the estimate.
-        share = min(1, 2 * Double(length - min(length, former)) / Double(appended))
+        let seen = Double(length - min(length, former)) / Double(appended)
+        // Bounded, since a first snapshot may hold state that no log has brought.
+        share = min(isLogCompressed ? min(16, max(1, 1.125 * seen)) : 1, 2 * seen)
     }
 
     /// The length of the snapshot that follows one of `former`.
@@ -23,6 +28,6 @@ public struct SnapshotEstimate: Sendable {
     ///   was appended may have become state.
     public func length(former: UInt64, appended: UInt64, taken: UInt64) -> UInt64 {
         let likely = max(Self.leastLength(former: former), former + UInt64(Double(appended) * share))
-        return taken <= likely ? likely : max(likely, former + appended)
+        return taken <= likely ? likely : max(likely, former + appended, isLogCompressed ? taken + taken / 8 : 0)
     }
 }

@@ -270,6 +270,7 @@ package struct SnapshotTaker {
             }
             log.fillSnapshot(bytes)
             schedule.took(bytes)
+            estimate.isLogCompressed = core.versions.compresses
             bytesLeft -= bytes
             if isFinished {
                 application.endSnapshot()

@@ -1,7 +1,8 @@
-// What a local cluster keeps in its directory: the cluster file, a directory for each replica, the control socket.
+// What a local cluster keeps in its directory: the cluster file, its key file, a directory for each replica, the control socket.
 import Glibc
 import Trireme
 import TriremeCLISupport
+import TriremeEncryption
 import TriremeService
 import TriremeStorage
 import TriremeTerminal
@@ -16,6 +17,7 @@ package struct ClusterDirectory {
     package func replica(_ id: Int) -> String { "\(path)/\(id)" }
     /// There until all replicas have answered once.
     private static let markName = "first-start"
+    private static let keyName: String = "cluster.key"
     private var mark: String { "\(path)/\(Self.markName)" }
 
     /// Opens a cluster's directory, or makes a new cluster in an absent or empty one. What is asked for must not contradict what
@@ -54,19 +56,23 @@ package struct ClusterDirectory {
                     : "\(path) cannot be made (\(String(cString: strerror(errno)))); its parent must be there and writable"
             )
         }
-        configuration = try Self.new(
+        let new = try Self.new(
             replicas ?? quorums?.namedMembers ?? 3, respPort ?? 6_401, durability ?? .disk, quorums,
             ordering ?? .classic, announced ?? 0, partitions ?? 1)
         isNew = true
         // The mark first, and the file in one piece: wherever this is interrupted, the next start goes on with it.
+        let mark = "\(path)/\(Self.markName)"
         let made = open(mark, O_CREAT | O_WRONLY | O_CLOEXEC, 0o600)
         guard made >= 0 else { throw CLIError("\(mark) cannot be made (\(String(cString: strerror(errno))))") }
         close(made)
+        unlink("\(path)/\(Self.keyName)")
+        try KeyFile().create(at: "\(path)/\(Self.keyName)")
         unlink(file + ".new")
-        try ClusterFileText.write(configuration, to: file + ".new")
+        try ClusterFileText.write(new, to: file + ".new")
         guard rename(file + ".new", file) == 0 else {
             throw CLIError("\(file) cannot be made (\(String(cString: strerror(errno))))")
         }
+        configuration = try ClusterFile.load(file)
     }
 
     // MARK: the first start
@@ -103,6 +109,7 @@ package struct ClusterDirectory {
                     adminAddress: pages.map { [id = $0] in "127.0.0.1:\($0 + id)" })
             }, interface: "lo", group: try FreeGroup.choose(members: replicas), quorums: quorums,
             durability: durability)
+        configuration.keyFile = keyName
         configuration.ordering = ordering
         configuration.announcedMembers = announced
         configuration.partitions = partitions
@@ -136,7 +143,11 @@ package struct ClusterDirectory {
             let name = withUnsafePointer(to: &entry.pointee.d_name) {
                 $0.withMemoryRebound(to: CChar.self, capacity: Int(NAME_MAX) + 1) { String(cString: $0) }
             }
-            guard [".", "..", "lost+found", markName, "cluster.json.new"].contains(name) else { return false }
+            // A key without the mark is somebody else's, and must not be replaced.
+            let isOurKey = name == keyName && access("\(path)/\(markName)", F_OK) == 0
+            guard isOurKey || [".", "..", "lost+found", markName, "cluster.json.new"].contains(name) else {
+                return false
+            }
         }
         return true
     }

@@ -37,7 +37,7 @@ final class LocalCluster {
         }
         directory.finishFirstStart()
         if let page = configuration.members[0].adminAddress.flatMap(HostPort.init), Self.listens(page.port) {
-            Terminal.say("http://\(page)/ shows how they fare")
+            Terminal.say("\(configuration.tls == nil ? "http" : "https")://\(page)/ shows how they fare")
         }
         while signals.wait(milliseconds: 0) == .none {
             control.serve(milliseconds: 50) { try self.answer($0) }

@@ -34,8 +34,23 @@ enum BatchCommands {
     static func lines(of record: InspectedRecord, isJSON: Bool) -> [String] {
         let content = record.header.content
         guard record.isWhole, content.isConsistent else { return [] }
-        guard content.form != .piece else { return lines(ofPiece: record.payload, isJSON: isJSON) }
-        var (payload, envelopes) = (record.payload, [Envelope]())
+        guard content.isCompressed else { return lines(of: content, record.payload, isJSON: isJSON) }
+        let room = UnsafeMutableRawPointer.allocate(byteCount: CompressedPayload.roomBytes, alignment: 16)
+        defer { room.deallocate() }
+        guard let payload = record.payload.baseAddress,
+            let original = CompressedPayload.expand(content, payload: payload, into: room)
+        else { return isJSON ? [] : ["  the batch does not expand, so no replica executes its commands"] }
+        return lines(
+            of: original, UnsafeRawBufferPointer(start: room, count: Int(original.payloadBytes)), isJSON: isJSON)
+    }
+    /// The bytes that a compressed batch had before.
+    static func uncompressedBytes(of record: InspectedRecord) -> UInt32? {
+        guard record.isWhole, let payload = record.payload.baseAddress else { return nil }
+        return CompressedPayload.original(of: record.header.content, payload: payload)?.payloadBytes
+    }
+    private static func lines(of content: BatchDescriptor, _ whole: UnsafeRawBufferPointer, isJSON: Bool) -> [String] {
+        guard content.form != .piece else { return lines(ofPiece: whole, isJSON: isJSON) }
+        var (payload, envelopes) = (whole, [Envelope]())
         if content.form == .enveloped {
             guard var table = RunTable(payload) else { return [] }
             payload = table.commands

@@ -18,6 +18,10 @@ struct LogCommand: ParsableCommand {
 struct LogTarget: ParsableArguments {
     @Argument(help: ArgumentHelp("A replica's data directory.", valueName: "dir"))
     var directory: String
+    @Option(
+        help: ArgumentHelp(
+            "The raw device with the log, if its name has changed since the replica's last start.", valueName: "path"))
+    var logDevice: String?
     @Flag(help: "Print JSON.")
     var json = false
 
@@ -32,7 +36,11 @@ struct LogTarget: ParsableArguments {
         }
     }
     private func opened<Result>(_ body: (inout LogInspection<ReadOnlyDirectory>) throws -> Result) throws -> Result {
-        var inspection = try LogInspection.open(directory: directory)
+        var inspection = try LogInspection.open(directory: directory) { _ in logDevice }
+        guard logDevice == nil || inspection.device.layout != nil else {
+            throw StorageError(
+                .settings, "data directory \(directory): its log is in the directory: leave --log-device out")
+        }
         return try body(&inspection)
     }
 }

@@ -94,16 +94,19 @@ struct LogInspect: ParsableCommand {
         let first = geometry.segment(superblock.logStart)
         for number in first..<first + UInt64(geometry.segments) {
             let from = number * UInt64(geometry.segmentBytes)
-            let file = LogText.file(.segment(geometry.file(from)))
+            let segment = StorageFile.segment(geometry.file(from))
+            let file = LogText.file(segment, inspection.device.layout)
+            let firstByte = inspection.device.layout?.firstByte(of: segment)
             if target.json {
                 Terminal.say(
                     JSON.members([
                         "segmentFile": .string(file), "streamSegment": .unsigned(number), "from": .unsigned(from),
-                        "to": .unsigned(from + UInt64(geometry.segmentBytes)),
+                        "to": .unsigned(from + UInt64(geometry.segmentBytes)), "firstByte": .unsigned(firstByte ?? 0),
                     ]).line)
             } else {
                 Terminal.say(
-                    "\(file): stream segment \(number), offsets \(from) to \(from + UInt64(geometry.segmentBytes))")
+                    file + (firstByte.map { ", from byte \($0)" } ?? "")
+                        + ": stream segment \(number), offsets \(from) to \(from + UInt64(geometry.segmentBytes))")
             }
         }
     }

@@ -27,7 +27,10 @@ extension LogText {
         ])
     }
     static func json(_ versions: Versions) -> JSON {
-        .members(["level": .integer(Int(versions.level)), "stateMachineVersion": .integer(Int(versions.machine))])
+        .members([
+            "level": .integer(Int(versions.level)), "stateMachineVersion": .integer(Int(versions.machine)),
+            "compression": .bool(versions.compresses),
+        ])
     }
     static func json(_ membership: Membership) -> JSON {
         .members([
@@ -111,6 +114,7 @@ extension LogText {
             "replica": .integer(superblock.identity.replica.index), "group": .integer(Int(superblock.identity.group)),
             "segments": .integer(superblock.geometry.segments),
             "segmentBytes": .integer(superblock.geometry.segmentBytes), "isInUse": .bool(isInUse),
+            "isOnDevice": .bool(superblock.devicePlaces != nil),
         ])
     }
     static func json(_ record: InspectedRecord) -> JSON {
@@ -134,6 +138,9 @@ extension LogText {
                 .init(name: "form", value: header.content.form.map { .string("\($0)") } ?? .null),
                 .init(name: "digest", value: .string(Format.hex(header.content.digest))),
             ]
+            if let bytes = BatchCommands.uncompressedBytes(of: record) {
+                members.append(.init(name: "uncompressedBytes", value: .integer(Int(bytes))))
+            }
         } else if header.kind == .items {
             members.append(.init(name: "items", value: record.items.map { .array($0.map(json)) } ?? .null))
         }

@@ -9,14 +9,19 @@ enum LogText {
     static func mebibytes(_ bytes: some BinaryInteger) -> String {
         Format.significant(Double(bytes) / Double(1 << 20)) + " MiB"
     }
-    static func file(_ file: StorageFile) -> String {
+    /// The file, or the raw device where that holds it.
+    static func file(_ file: StorageFile, _ layout: DeviceLayout?) -> String {
         switch file {
         case .superblock: return "superblock"
         case .snapshot(let i): return "snapshot/\(i)"
         case .segment(let i):
-            let digits = String(i)
-            return "log/" + String(repeating: "0", count: 8 - digits.count) + digits + ".segment"
+            return layout?.path ?? "log/" + DataDirectory.segmentName(i)
         }
+    }
+
+    /// Where a problem begins, counted from the beginning of what ``file(_:_:)`` names.
+    static func byte(of problem: LogProblem, _ layout: DeviceLayout?) -> UInt64 {
+        problem.byte + (layout?.firstByte(of: problem.file) ?? 0)
     }
 
     static func heading(_ path: String, _ superblock: Superblock, isInUse: Bool) -> [String] {
@@ -24,7 +29,7 @@ enum LogText {
         let g = superblock.geometry
         var lines = [
             "\(path): cluster \(cluster(i)), replica \(i.replica), group \(i.group), \(g.segments) segments of "
-                + "\(mebibytes(g.segmentBytes))"
+                + "\(mebibytes(g.segmentBytes))" + (superblock.devicePlaces == nil ? "" : " on a raw device")
         ]
         if isInUse {
             lines.append(
@@ -88,6 +93,7 @@ enum LogText {
         case .batch:
             return "lane \(batch.lane) \(batch.generation):\(batch.sequence), \(Format.grouped(batch.count)) commands, "
                 + "\(Format.grouped(batch.payloadBytes)) bytes"
+                + (BatchCommands.uncompressedBytes(of: record).map { ", compressed from \(Format.grouped($0))" } ?? "")
         case .items:
             guard let items = record.items else { return "items that this version does not know" }
             return items.map(item).joined(separator: "; ")

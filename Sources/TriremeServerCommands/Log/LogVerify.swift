@@ -18,25 +18,29 @@ struct LogVerify: ParsableCommand {
     @OptionGroup var target: LogTarget
 
     func run() throws {
-        var (result, superblock, isInUse) = try look()
+        var (result, superblock, layout, isInUse) = try look()
         // A running replica recycles segments and rewrites the superblock under our eyes: then once more.
-        for _ in 0..<3 where isInUse && !result.isWhole { (result, superblock, isInUse) = try look() }
+        for _ in 0..<3 where isInUse && !result.isWhole { (result, superblock, layout, isInUse) = try look() }
         if target.json {
-            Terminal.say(json(result, superblock, isInUse).text)
+            Terminal.say(json(result, superblock, layout, isInUse).text)
         } else {
-            lines(result, superblock, isInUse).forEach(Terminal.say)
+            lines(result, superblock, layout, isInUse).forEach(Terminal.say)
         }
         if case .refuses = result.verdict { throw ExitCode(2) }
         if !result.isWhole { throw ExitCode(1) }
     }
-    private func look() throws -> (LogVerification, Superblock, isInUse: Bool) {
+    private func look() throws -> (LogVerification, Superblock, DeviceLayout?, isInUse: Bool) {
         try target.look("verify") { inspection in
             let isInUse = inspection.device.isInUse
-            return (try inspection.verifyDirectory(isInUse: isInUse), inspection.superblock, isInUse)
+            let layout = inspection.device.layout
+            let result = try inspection.verifyDirectory(isInUse: isInUse)
+            return (result, inspection.superblock, layout, isInUse)
         }
     }
 
-    private func lines(_ result: LogVerification, _ superblock: Superblock, _ isInUse: Bool) -> [String] {
+    private func lines(_ result: LogVerification, _ superblock: Superblock, _ layout: DeviceLayout?, _ isInUse: Bool)
+        -> [String]
+    {
         var lines = LogText.heading(target.directory, superblock, isInUse: isInUse)
         let total = result.statistics.total
         lines.append(
@@ -49,8 +53,9 @@ struct LogVerify: ParsableCommand {
         }
         if let end = result.end { lines.append("\(end.offset): \(LogText.end(end.end))") }
         for problem in result.problems {
+            let byte = LogText.byte(of: problem, layout)
             lines.append(
-                "DAMAGED \(LogText.file(problem.file)), bytes \(problem.byte) to \(problem.byte + problem.bytes): \(problem.what)"
+                "DAMAGED \(LogText.file(problem.file, layout)), bytes \(byte) to \(byte + problem.bytes): \(problem.what)"
             )
         }
         switch result.verdict {
@@ -107,7 +112,9 @@ struct LogVerify: ParsableCommand {
         return lines
     }
 
-    private func json(_ result: LogVerification, _ superblock: Superblock, _ isInUse: Bool) -> JSON {
+    private func json(_ result: LogVerification, _ superblock: Superblock, _ layout: DeviceLayout?, _ isInUse: Bool)
+        -> JSON
+    {
         let verdict: JSON =
             switch result.verdict {
             case .starts(let start):
@@ -131,7 +138,7 @@ struct LogVerify: ParsableCommand {
             "problems": .array(
                 result.problems.map {
                     .members([
-                        "file": .string(LogText.file($0.file)), "byte": .unsigned($0.byte),
+                        "file": .string(LogText.file($0.file, layout)), "byte": .unsigned(LogText.byte(of: $0, layout)),
                         "bytes": .unsigned($0.bytes),
                         "what": .string($0.what),
                     ])

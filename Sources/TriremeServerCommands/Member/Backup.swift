@@ -13,7 +13,8 @@ import TriremeTerminal
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Write one consistent state of a running cluster to a file.",
-        usage: "trireme backup <file> --data <dir> [--allow-stale]\ntrireme backup verify <file>",
+        usage:
+            "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--allow-stale] [--key <file>]\ntrireme backup verify <file> [--key <file>]",
         discussion: """
             Asks a running replica for a snapshot, and copies it with its checksums. It holds every command that was acknowledged before. The \
             cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it.
@@ -25,18 +26,22 @@ struct BackupCommand: ParsableCommand {
     var data: String?
     @Flag(help: "Take what this replica has, even if it is cut off or behind.")
     var allowStale = false
+    @Option(help: ArgumentHelp("Encrypt the backup with this key file, or verify an encrypted one.", valueName: "file"))
+    var key: String?
+    @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
     private var verifies: Bool { words.count == 2 && words[0] == "verify" }
 
     func validate() throws {
-        guard verifies ? data == nil && !allowStale : words.count == 1 && data != nil else {
-            throw ValidationError("name one file and --data, or verify and one file")
+        let replicas = [data, remote.at].count { $0 != nil }
+        guard verifies ? replicas == 0 && !allowStale : words.count == 1 && replicas == 1 else {
+            throw ValidationError("name one file and --data or --at, or verify and one file")
         }
     }
 
     func run() throws {
         do {
-            if let data { try write(from: try RunningReplica.parse(["--data=\(data)"])) } else { try verify() }
+            if verifies { try verify() } else { try write() }
         } catch {
             throw fail(verifies ? "backup verify" : "backup", error)
         }
@@ -44,7 +49,7 @@ struct BackupCommand: ParsableCommand {
 
     private func verify() throws {
         var progress = ByteProgress()
-        let place = try BackupPlace(reading: words[1])
+        let place = try BackupPlace(reading: words[1]).encrypted(withKeyFile: key)
         let found = try Backup.check(place) { progress.tell("reading", $0, of: $1) }
         Terminal.say("\(place) is whole")
         let rows = [
@@ -55,14 +60,16 @@ struct BackupCommand: ParsableCommand {
         for (name, value) in rows { Terminal.say(name + String(repeating: " ", count: 12 - name.count) + value) }
     }
 
-    private func write(from replica: RunningReplica) throws {
+    private func write() throws {
         let isStream = words[0] == "-"
         guard !isStream || isatty(STDOUT_FILENO) == 0 else {
             throw CLIError("standard output is a terminal: send it to a file or a pipe")
         }
         if !isStream { try Backup.checkNew(words[0]) }
-        let place: BackupPlace = isStream ? .stream(STDOUT_FILENO, name: "standard output") : .file(words[0])
+        let target: BackupPlace = isStream ? .stream(STDOUT_FILENO, name: "standard output") : .file(words[0])
+        let place = try target.encrypted(withKeyFile: key)
         var progress = ByteProgress()
+        let replica = try remote.link(otherwise: data)
         func wait(_ question: String, _ what: String) throws {
             while try replica.ask(question) != "yes" {
                 progress.wait(what)
@@ -80,18 +87,14 @@ struct BackupCommand: ParsableCommand {
             progress.tell("copying the snapshot", done, of: total)
             return signals.map { $0.wait(milliseconds: 0) == SignalWatch.Event.none } ?? true
         }
-        let found =
-            request.hasPrefix("image ")
-            ? try replica.ask("image-bytes \(request.dropFirst(6))") { _, connection in
-                try Backup.check(
-                    .stream(connection, name: "what the replica sends"), copyingTo: place, progress: goesOn)
-            } : try Backup.writeNewest(of: replica.data, to: place, progress: goesOn)
+        let image = request.hasPrefix("image ") ? request.dropFirst(6) : nil
+        let found = try replica.copySnapshot(image: image, to: place, progress: goesOn)
         let tell = isStream ? Terminal.complain : Terminal.say
         tell("\(place) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
     }
 
     /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.
-    private func beginBarrier(_ replica: RunningReplica) throws -> String? {
+    private func beginBarrier(_ replica: any ReplicaLink) throws -> String? {
         do { return try replica.ask("barrier") } catch {
             guard "\(error)".hasSuffix("is not understood by this program") else { throw error }
             guard let report = try replica.page().report, report.readiness != .ready else { return nil }
@@ -126,13 +129,16 @@ struct RestoreCommand: ParsableCommand {
     var replica: Int
     @Option(help: ArgumentHelp("Its directory: absent or empty.", valueName: "dir"))
     var data: String
+    @Option(help: ArgumentHelp("The key file of an encrypted backup.", valueName: "file"))
+    var key: String?
 
     func run() throws {
         do {
             var progress = ByteProgress()
             let configuration = try ClusterFile.load(config)
             let found = try ReplicaHost.restore(
-                configuration, replica: replica, dataDirectory: data, from: try BackupPlace(reading: file)
+                configuration, replica: replica, dataDirectory: data,
+                from: try BackupPlace(reading: file).encrypted(withKeyFile: key)
             ) { progress.tell("writing the state", $0, of: $1) }
             Terminal.say(
                 "\(data) begins with the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")

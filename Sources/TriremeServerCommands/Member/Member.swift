@@ -11,28 +11,12 @@ struct Member: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract:
             "Show the members of a cluster, give one's place to another machine, have another one order, or replace one's state.",
-        discussion: "Asks a running replica through a socket in its data directory, as the user who runs it.",
+        discussion:
+            "Asks a running replica through a socket in its data directory, as the user who runs it, or with --at through its admin address.",
         subcommands: [
             MemberList.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
             MemberResync.self, MemberOkToStop.self,
         ])
-}
-
-struct RunningReplica: ParsableArguments {
-    @Option(help: ArgumentHelp("The data directory of a running replica.", valueName: "dir"))
-    var data: String
-
-    func ask(_ request: String) throws -> String {
-        try ask(request) { answer, _ in answer }
-    }
-    func ask<Value>(_ request: String, rest: (String, Int32) throws -> Value) throws -> Value {
-        try ControlSocket.ask(
-            request, in: data,
-            absent:
-                "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
-            rest: rest)
-    }
-    func page() throws -> StatusPage { try StatusPage(name: nil, path: data) }
 }
 
 struct MemberList: ParsableCommand {
@@ -43,6 +27,7 @@ struct MemberList: ParsableCommand {
 
     func run() throws {
         do {
+            let replica = try replica.link()
             usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
             let survival = try replica.ask("survival")
             for line in Status.reportLines([try replica.page()]) { Terminal.say(line) }
@@ -66,7 +51,7 @@ struct MemberReadmit: ParsableCommand {
     @OptionGroup var replica: RunningReplica
 
     func run() throws {
-        do { Terminal.say(try replica.ask("readmit")) } catch { throw fail("member readmit", error) }
+        do { Terminal.say(try replica.link().ask("readmit")) } catch { throw fail("member readmit", error) }
     }
 }
 
@@ -79,12 +64,14 @@ struct MemberHandOver: ParsableCommand {
     @OptionGroup var replica: RunningReplica
     @Option(help: ArgumentHelp("Who takes over (default: the member that is least behind).", valueName: "id"))
     var to: Int?
-    private static let patienceMilliseconds = 5_000
+    private static let timeout: Duration = .seconds(5)
 
     func run() throws {
         do {
+            let replica = try replica.link()
             let chosen = try replica.ask("hand-over" + (to.map { " \($0)" } ?? ""))
-            for _ in 0..<Self.patienceMilliseconds / 10 {
+            let deadline = ContinuousClock.now + Self.timeout
+            while ContinuousClock.now < deadline {
                 // During an election a report still names the former sequencer.
                 if let report = try replica.page().report, let sequencer = report.sequencer, sequencer != report.me {
                     return Terminal.say("replica \(sequencer) orders now")

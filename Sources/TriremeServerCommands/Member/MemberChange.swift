@@ -74,6 +74,7 @@ struct ChangeOptions: ParsableArguments {
                     "--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed")
             }
             let request = "\(verb) \(member) \(address ?? "-") \(force ? "force" : "-")"
+            let replica = try replica.link()
             usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
             let plan = try replica.ask("plan \(request)").split(separator: " ", maxSplits: 1).map(String.init)
             guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
@@ -81,29 +82,39 @@ struct ChangeOptions: ParsableArguments {
             guard verdict != .holds, !dryRun else { return Terminal.say(plan[1]) }
             if verdict == .asks, isatty(STDIN_FILENO) == 1 {
                 Terminal.write("\(plan[1])\nGo on? [y/N] ", to: STDERR_FILENO)
-                guard ["y", "yes"].contains(readLine()?.lowercased()) else { throw CLIError("nothing was changed") }
+                let answer = Interruption.line(from: STDIN_FILENO)?.lowercased()
+                guard ["y", "yes"].contains(answer) else { throw CLIError("nothing was changed") }
             }
             let signals = SignalWatch()
-            let ticket = try replica.ask("change \(request)")
-            if ticket != "holds" { try wait(for: ticket, signals) }
+            let ticket: String
+            do { ticket = try replica.ask("change \(request)") } catch let error as RemoteReplica.NoAnswer {
+                throw error.mayHaveArrived ? Unknown(after: error) : error
+            }
+            if ticket != "holds" { try wait(for: ticket, at: replica, signals) }
             tellDone()
         } catch {
             throw fail("member \(verb)", error, code: error is Unknown ? Self.unknownCode : 1)
         }
     }
 
-    private struct Unknown: Error, CustomStringConvertible { let description: String }
+    private struct Unknown: Error, CustomStringConvertible {
+        let description: String
+
+        init(description: String) { self.description = description }
+        init(after error: any Error) {
+            description =
+                "\(error); the change may still take effect: repeat it with --dry-run, which says whether it holds"
+        }
+    }
 
     /// Ctrl-C withdraws the change.
-    private func wait(for ticket: String, _ signals: SignalWatch) throws {
+    private func wait(for ticket: String, at replica: any ReplicaLink, _ signals: SignalWatch) throws {
         while true {
             let question = signals.wait(milliseconds: 20) == .none ? "changed" : "withdraw"
             let answer: String
             do { answer = try replica.ask("\(question) \(ticket)") } catch {
-                throw Unknown(
-                    description:
-                        "\(error); the change may still take effect: repeat it with --dry-run, which says whether it holds"
-                )
+                if question == "changed", (error as? RemoteReplica.NoAnswer)?.isInterruption == true { continue }
+                throw Unknown(after: error)
             }
             let words = answer.split(separator: " ", maxSplits: 1).map(String.init)
             switch words[0] {
@@ -127,6 +138,7 @@ struct MemberOkToStop: ParsableCommand {
 
     func run() throws {
         do {
+            let replica = try replica.link()
             usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
             _ = try replica.ask("ok-to-stop \(member)")
             Terminal.say("The others go on without member \(member).")

@@ -21,6 +21,7 @@ struct MemberResync: ParsableCommand {
 
     func run() throws {
         do {
+            let replica = try replica.link()
             let ticket = try replica.ask("resync" + (from.map { " \($0)" } ?? ""))
             var progress = ByteProgress()
             while try replica.ask("resynced \(ticket)") != "yes" {

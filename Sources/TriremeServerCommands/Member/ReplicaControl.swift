@@ -1,23 +1,34 @@
-// The socket in a running replica's directory: `trireme member` and `trireme backup` ask through it. It opens no network port.
+// Answers `trireme member` and `trireme backup`: through the socket in a running replica's directory, and through its admin address.
 import Dispatch
 import Glibc
+import Logging
 import Trireme
+import TriremeAdmin
 import TriremeCore
 import TriremeRuntime
 import TriremeStorage
 import TriremeTerminal
 
-final class ReplicaControl {
+/// The main thread alone uses the socket, and `queue` alone the tickets.
+final class ReplicaControl: @unchecked Sendable {
+    static let replacedSnapshot: String =
+        "the replica replaced its snapshot before it was sent, or its disk has lost some of it: use a faster link, or ask another replica"
+
     /// `nil` where there can be none: the replica runs without it.
     private let socket: ControlSocket?
     private let host: ReplicaHost
     private let configuration: Configuration
+    private let directory: String
+    private let logger: Logger
+    private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
     private var changes = Tickets<SeatErrand>()
     private var barriers = Tickets<BarrierErrand>()
     private var images = Tickets<ImageErrand>()
 
-    init(_ host: ReplicaHost, _ configuration: Configuration, directory: String) {
+    init(_ host: ReplicaHost, _ configuration: Configuration, directory: String, logger: Logger) {
         self.host = host
+        self.directory = directory
+        self.logger = logger
         self.configuration = configuration
         do {
             socket = try ControlSocket(in: directory)
@@ -29,28 +40,42 @@ final class ReplicaControl {
 
     /// Answers a request that comes within so long.
     func serve(milliseconds: Int32) {
-        images.dropOld()
+        queue.sync { images.dropOld() }
         guard let socket else {
             usleep(UInt32(milliseconds) * 1_000)
             return
         }
-        func words(_ request: String) -> [String] { request.split(separator: " ").map(String.init) }
-        socket.serve(milliseconds: milliseconds) {
-            try answer(words($0))
-        } follow: {
-            let request = words($0)
-            if request.count == 2, request[0] == "image-bytes" { sendImage(request[1], to: $1) }
+        socket.serve(milliseconds: milliseconds) { request in
+            try queue.sync { try answer(Self.words(request)) }
+        } follow: { request, connection in
+            guard let stream = queue.sync(execute: { stream(after: Self.words(request)) }) else { return }
+            let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
+            // On another thread, since the reader sets the pace. The reader notices a backup that ends early.
+            DispatchQueue.global().async {
+                _ = stream(kept)
+                close(kept)
+            }
         }
     }
 
-    /// On another thread, since the reader sets the pace.
-    private func sendImage(_ ticket: String, to connection: Int32) {
-        guard let image = images.remove(ticket)?.image else { return }
-        let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
-        DispatchQueue.global().async {
-            // The reader notices a backup that ends early.
-            _ = try? Backup.write(image, to: .stream(kept, name: "the control socket")) { _, _ in true }
-            close(kept)
+    private static func words(_ request: String) -> [String] { request.split(separator: " ").map(String.init) }
+
+    /// The backup that follows the answer to a request.
+    private func stream(after words: [String]) -> AdminAnswer.Stream? {
+        let image = words.count == 2 && words[0] == "image-bytes" ? images.remove(words[1])?.image : nil
+        guard image != nil || words == ["snapshot-bytes"] else { return nil }
+        return { [directory] descriptor in
+            let place = BackupPlace.stream(descriptor, name: "the connection")
+            do throws(StorageError) {
+                if let image {
+                    _ = try Backup.write(image, to: place) { _, _ in true }
+                } else {
+                    _ = try Backup.write(from: directory, to: place) { _, _ in true }
+                }
+                return nil
+            } catch {
+                return error.code == .damaged && image == nil ? Self.replacedSnapshot : "\(error)"
+            }
         }
     }
 
@@ -73,6 +98,9 @@ final class ReplicaControl {
         case "snapshot-taken" where words.count == 2: return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max))
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
+        case "snapshot-bytes" where words.count == 1:
+            try host.checkBackupSource()
+            return "yes"
         case "readmit":
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
@@ -142,5 +170,37 @@ final class ReplicaControl {
         else { throw CLIError("no other replica is heard, so nobody can take over") }
         host.handOver(to: chosen)
         return chosen
+    }
+}
+
+extension ReplicaControl: AdminControl {
+    /// A command asks these many times while it waits, and they change nothing.
+    private static let questions: Set<String> = [
+        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-taken",
+    ]
+    private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
+
+    func onlyReads(_ request: String) -> Bool {
+        ["survival", "changes", "ok-to-stop"].contains(Self.words(request).first)
+    }
+
+    func answer(_ request: String, from caller: String) async -> AdminAnswer {
+        await withCheckedContinuation { continuation in
+            queue.async { continuation.resume(returning: self.answerNow(request, from: caller)) }
+        }
+    }
+
+    private func answerNow(_ request: String, from caller: String) -> AdminAnswer {
+        let words = Self.words(request)
+        let isLogged = !onlyReads(request) && !Self.questions.contains(words.first ?? "")
+        let what = Self.stepsOfBackup.contains(words.first ?? "") ? "backup (\(request))" : request
+        do {
+            let line = try answer(words)
+            if isLogged { logger.notice("\(caller) asked for: \(what)") }
+            return stream(after: words).map(AdminAnswer.stream) ?? .text(line + "\n")
+        } catch {
+            if isLogged { logger.notice("\(caller) asked for: \(what); it was refused: \(error)") }
+            return .text("\(error)\n", status: 409)
+        }
     }
 }

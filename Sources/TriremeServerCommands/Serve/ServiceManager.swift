@@ -14,6 +14,8 @@ package struct ServiceManager: Sendable {
         ServiceManager(address: getenv("NOTIFY_SOCKET").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 })
     }
 
+    package var isPresent: Bool { address != nil }
+
     /// - Parameter status: a line that `systemctl status` shows.
     package func ready(status: String) -> String? { send("READY=1\nSTATUS=\(status)\n") }
     /// While the replica starts and gets on: the manager waits for so much longer.

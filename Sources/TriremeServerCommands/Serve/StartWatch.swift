@@ -27,8 +27,8 @@ struct StartWatch {
     }
 
     /// Whether the start shall go on.
-    mutating func goesOn(_ reached: StartProgress, _ signals: SignalWatch) -> Bool {
-        guard signals.wait(milliseconds: 0) == .none else {
+    mutating func goesOn(_ reached: StartProgress, _ signals: ServeSignals) -> Bool {
+        guard signals.goesOn() else {
             isEnded = true
             return false
         }

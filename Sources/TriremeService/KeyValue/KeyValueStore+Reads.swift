@@ -4,23 +4,18 @@ import Trireme
 extension KeyValueStore {
     package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
         begin(queries)
-        var group = KeyValueGroup()
-        var commands = queries.commands
-        repeat {
-            group.fill(from: &commands, self)
-            for index in 0..<group.count {
-                guard let query = KeyValueCommand(group.bytes[index]), query.operation.isRead else {
+        withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
+            var commands = queries.commands
+            var lookahead = KeyValueLookahead($0, skipsReads: false)
+            while let entry = lookahead.next(from: &commands, self) {
+                guard let query = entry.command, query.operation.isRead else {
                     replies.write(KeyValueError.malformed)
                     continue
                 }
-                if query.operation.hasOneKey {
-                    read(query, group.hashes[index], &replies)
-                } else {
-                    readKeys(query, &replies)
-                }
+                if query.operation.hasOneKey { read(query, entry.hash, &replies) } else { readKeys(query, &replies) }
                 replies.finish()
             }
-        } while group.isFull
+        }
         replies.expires(at: moment.expiresAt)
     }
 

@@ -21,6 +21,23 @@ extension KeyValueStore {
         let deadline = command.flags.contains(.keepDeadline) ? place?.record.deadlineIfAny ?? 0 : 0
         set(command, hash, place, deadline: deadline, &replies)
     }
+    /// The usual SET: it has no options, and its value fits the piece of a string without a deadline. Returns false, and changes nothing, for
+    /// any other.
+    @inline(__always)
+    mutating func setInPlace(_ command: KeyValueCommand, _ hash: UInt64) -> Bool {
+        let (key, value) = (command.first, command.second)
+        guard let record = table.find(key, hash)?.record, record.form.isEmpty,
+            record.sizeClass == KeyValueRecord.sizeClass(key.count, value.count, []),
+            key.count <= limits.keyBytes, value.count <= valueBytesMaximum, usedBytes <= limits.memoryBytes
+        else { return false }
+        preserve(record)
+        let digest = KeyValueStringDigest.of(value, hash)
+        sum &+= digest &- record.digest
+        record.digest = digest
+        record.setValue(bytes: value.count, [])
+        UnsafeMutableRawBufferPointer(start: record.valueStart, count: value.count).copyMemory(from: value)
+        return true
+    }
     mutating func setUntil(_ command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         let deadline = deadline(KeyValueCommand.number(command.third), command.flags)
         set(command, hash, findToChange(command.first, hash), deadline: deadline, &replies)

@@ -4,7 +4,7 @@ import Trireme
 /// Keys and values of any bytes, with the operations of ``KeyValueOperation``; replies are RESP.
 ///
 /// Nothing is allocated or reference-counted for a command once the memory has grown to the size of the data. Cost of a
-/// short command at ten million keys: about 0.1 µs, for three cache misses that overlap within a group of commands.
+/// short command at ten million keys: about 0.1 µs, for three cache misses that overlap with the work on earlier commands.
 ///
 /// *Time* is the agreed time of the batch. A key whose deadline has passed is as good as absent. Its record is removed by the next command that
 /// would change it, or bit by bit by the timer and the commands after it: always by the same ones, so that all replicas have the same records.
@@ -57,12 +57,11 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         if !waste.isEmpty { waste.release() }
         beginChanges(batch)
-        var commands = batch.commands
-        var group = KeyValueGroup()
-        repeat {
-            group.fill(from: &commands, self)
-            for index in 0..<group.count { execute(group.bytes[index], group.hashes[index], &replies) }
-        } while group.isFull
+        withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
+            var commands = batch.commands
+            var lookahead = KeyValueLookahead($0, skipsReads: !replies.isWanted)
+            while let entry = lookahead.next(from: &commands, self) { execute(entry.command, entry.hash, &replies) }
+        }
         tellFigures()
     }
     func tellFigures() { figures?.set(keys: table.count, expiring: deadlines.count, usedBytes: usedBytes) }
@@ -81,10 +80,19 @@ package struct KeyValueStore: StateMachine, ~Copyable {
         KeyValueTable.nonZero(KeyValueHash.hash(key, seed: seed))
     }
 
-    private mutating func execute(_ bytes: UnsafeRawBufferPointer, _ hash: UInt64, _ replies: inout ReplyWriter) {
-        guard let command = KeyValueCommand(bytes) else { return replies.write(KeyValueError.malformed) }
+    @inline(__always)
+    private mutating func execute(_ command: KeyValueCommand?, _ hash: UInt64, _ replies: inout ReplyWriter) {
+        guard let command else { return replies.write(KeyValueError.malformed) }
         removeSomeExpired()
         if command.operation.isRead, !replies.isWanted { return }
+        if command.operation == .set, command.flags.isEmpty, setInPlace(command, hash) {
+            return replies.write("+OK\r\n")
+        }
+        respond(to: command, hash, &replies)
+    }
+
+    @inline(never)
+    private mutating func respond(to command: KeyValueCommand, _ hash: UInt64, _ replies: inout ReplyWriter) {
         if command.operation.hasOneKey {
             run(command, hash, &replies)
         } else {

@@ -1,6 +1,5 @@
 // From keys to records: an open-addressing index that grows in small steps.
 import CTrireme
-import Glibc
 
 /// An index from hashes to records.
 ///
@@ -22,9 +21,11 @@ struct KeyValueTable: ~Copyable {
         var slots: UnsafeMutablePointer<Slot>
         var mask: Int
         var count: Int
+        var bytes: Int { (mask + 1) * MemoryLayout<Slot>.stride }
     }
 
     private let shards: UnsafeMutablePointer<Shard>
+    private var memory: KeyValueSlotMemory = KeyValueSlotMemory()
     private(set) var count = 0
     /// Shards that were given back.
     private var removed = 0
@@ -37,27 +38,25 @@ struct KeyValueTable: ~Copyable {
 
     init() {
         shards = .allocate(capacity: Self.shardCount)
-        for shard in 0..<Self.shardCount { (shards + shard).initialize(to: Self.emptyShard(Self.slotsMinimum)) }
+        for shard in 0..<Self.shardCount { (shards + shard).initialize(to: emptyShard(Self.slotsMinimum)) }
     }
 
     deinit {
-        for shard in removed..<Self.shardCount { free(shards[shard].slots) }
+        var memory = memory
+        for shard in removed..<Self.shardCount { memory.deallocate(shards[shard].slots, bytes: shards[shard].bytes) }
         shards.deallocate()
     }
     /// Gives one shard back. Returns whether there was one. The table can only be ended afterwards.
     mutating func removeShard() -> Bool {
         guard removed < Self.shardCount else { return false }
-        free(shards[removed].slots)
+        memory.deallocate(shards[removed].slots, bytes: shards[removed].bytes)
         removed += 1
         return true
     }
 
-    private static func emptyShard(_ capacity: Int) -> Shard {
-        guard let memory = aligned_alloc(64, capacity * MemoryLayout<Slot>.stride) else {
-            fatalError("no memory for the index")
-        }
-        memset(memory, 0, capacity * MemoryLayout<Slot>.stride)
-        return Shard(slots: memory.bindMemory(to: Slot.self, capacity: capacity), mask: capacity - 1, count: 0)
+    private mutating func emptyShard(_ capacity: Int) -> Shard {
+        let slots = memory.allocate(capacity * MemoryLayout<Slot>.stride).bindMemory(to: Slot.self, capacity: capacity)
+        return Shard(slots: slots, mask: capacity - 1, count: 0)
     }
 
     /// Hashes must not be 0 here.
@@ -67,22 +66,27 @@ struct KeyValueTable: ~Copyable {
     @inline(__always)
     private func shard(_ hash: UInt64) -> UnsafeMutablePointer<Shard> { shards + Int(truncatingIfNeeded: hash &>> 56) }
 
-    /// Fetches the first slot of a probe into the cache.
+    /// Fetches the first three slots of a probe into the cache. Few probes are longer.
     @inline(__always)
     func prefetchSlot(_ hash: UInt64) {
         let shard = shard(hash)
-        trm_prefetch_write(shard.pointee.slots + (Int(truncatingIfNeeded: hash) & shard.pointee.mask))
+        let slot = shard.pointee.slots + (Int(truncatingIfNeeded: hash) & shard.pointee.mask)
+        trm_prefetch_write(slot)
+        trm_prefetch_write(slot + 2)
     }
 
-    /// Fetches the record into the cache when it stands in the first slot, as most do.
+    /// Fetches the first two cache lines of the record with this hash, if there is one. They hold all of a small record.
     @inline(__always)
     func prefetchRecord(_ hash: UInt64) {
-        let shard = shard(hash)
-        let slot = shard.pointee.slots + (Int(truncatingIfNeeded: hash) & shard.pointee.mask)
-        // A command without a key has hash 0, which is that of an empty slot.
-        if slot.pointee.hash == hash, let record = UnsafeRawPointer(bitPattern: UInt(slot.pointee.record)) {
-            trm_prefetch_write(record)
+        let shard = shard(hash).pointee
+        var index = Int(truncatingIfNeeded: hash) & shard.mask
+        while shard.slots[index].hash != hash {
+            if shard.slots[index].hash == 0 { return }
+            index = (index &+ 1) & shard.mask
         }
+        let record = KeyValueRecord(bits: shard.slots[index].record).base
+        trm_prefetch_write(record)
+        trm_prefetch_write(record + 64)
     }
 
     /// A slot that holds a record, until the next insertion or removal.
@@ -111,7 +115,7 @@ struct KeyValueTable: ~Copyable {
     mutating func insert(_ record: KeyValueRecord, _ hash: UInt64) {
         let shard = shard(hash)
         if (shard.pointee.count &+ 1) &* 4 > (shard.pointee.mask &+ 1) &* 3 {
-            Self.grow(shard)
+            grow(shard)
             // Records have changed places: the walk begins this shard again.
             if let cursor, shards + cursor.shard == shard { self.cursor?.index = 0 }
         }
@@ -162,12 +166,12 @@ struct KeyValueTable: ~Copyable {
     }
 
     @inline(never)
-    private static func grow(_ shard: UnsafeMutablePointer<Shard>) {
+    private mutating func grow(_ shard: UnsafeMutablePointer<Shard>) {
         let old = shard.pointee
         shard.pointee = emptyShard((old.mask + 1) * 2)
-        for index in 0...old.mask where old.slots[index].hash != 0 { place(shard, old.slots[index]) }
+        for index in 0...old.mask where old.slots[index].hash != 0 { Self.place(shard, old.slots[index]) }
         shard.pointee.count = old.count
-        free(old.slots)
+        memory.deallocate(old.slots, bytes: old.bytes)
     }
 
     // MARK: Walking through

@@ -1,4 +1,5 @@
 // Finds commands by name, of either case.
+import TriremeAccess
 
 /// The commands of ``RespSpec/all``. A name of up to eight bytes, as most have, is one word.
 struct RespCommandTable: ~Copyable {
@@ -9,6 +10,7 @@ struct RespCommandTable: ~Copyable {
         var arity: Int8 = 0
         var operation = KeyValueOperation.get
         var options: KeyValueFlags = []
+        var permission: Permission = .administer
 
         var spec: RespSpec { RespSpec.all[Int(place)] }
         @inline(__always) func takes(_ arguments: Int) -> Bool {
@@ -29,7 +31,7 @@ struct RespCommandTable: ~Copyable {
         for (index, spec) in RespSpec.all.enumerated() {
             let entry = Found(
                 place: UInt8(index), verb: spec.action.verb, arity: Int8(spec.arity), operation: spec.action.operation,
-                options: spec.action.options)
+                options: spec.action.options, permission: spec.permission)
             Array(spec.name.utf8).withUnsafeBytes { name in
                 guard name.count <= 8 else {
                     let (first, second) = Self.twoWords(name)

@@ -5,6 +5,10 @@ import Trireme
 package struct RespConfiguration: Sendable {
     /// Most connections of all event loops together; further ones get Redis's own error. Fewer where the process may not open so many files.
     package var connectionsMaximum = 10_000
+    /// Users and TLS. `nil`: everybody is admitted, in plaintext.
+    package var access: (any RespAccess)?
+    package var admission: RespAdmissionLimits = RespAdmissionLimits()
+    var restrictsAccess: Bool { access.map { $0.needsUsers || $0.serverTLS != nil } ?? false }
     /// Commands of one connection that are on their way; then its socket is not read until some have been answered. More than
     /// any benchmark's pipeline, so that it binds only who sends without end.
     package var pipelineMaximum = 1_024

@@ -31,7 +31,7 @@ extension RespConnection {
         return "id=\(id) addr=\(address) laddr=\(localAddress) fd=-1 name=\(String(decoding: name, as: UTF8.self))"
             + " age=\(seconds(began)) idle=\(seconds(lastRead)) flags=\(flags.isEmpty ? "N" : flags) db=0 sub=0 psub=0 ssub=0"
             + " multi=\(isInTransaction ? transaction.queued : -1) qbuf=\(inputBytes) obl=\(output.readableBytes)"
-            + " omem=\(unread.counted) user=default resp=\(isResp3 ? 3 : 2) lib-name=\(library.name)"
+            + " omem=\(unread.counted) user=\(login.userName) resp=\(isResp3 ? 3 : 2) lib-name=\(library.name)"
             + " lib-ver=\(library.version) outstanding=\(outstanding)"
     }
 
@@ -70,7 +70,7 @@ extension RespConnection {
     /// `CLIENT KILL address`, and the form with filters.
     private func kill() {
         guard !isGathering else {
-            return refuseSubcommand(Array("-ERR Command not allowed inside a transaction\r\n".utf8))
+            return refuseSubcommand(Array(RespError.notInTransaction.utf8))
         }
         var isMeant: [(RespConnection) -> Bool] = []
         var sparesMe = true
@@ -90,7 +90,7 @@ extension RespConnection {
                     isMeant.append { $0.id == UInt64(id) }
                 case RespOption.addr: isMeant.append { $0.address == value }
                 case RespOption.laddr: isMeant.append { $0.localAddress == value }
-                case RespOption.user: isMeant.append { _ in value == "default" }
+                case RespOption.user: isMeant.append { $0.login.userName == value }
                 case RespOption.type: isMeant.append { _ in value.lowercased() == "normal" }
                 case RespOption.skipme: sparesMe = word(index + 1) == RespOption.yes
                 default: return reply(RespError.syntax)

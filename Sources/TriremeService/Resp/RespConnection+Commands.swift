@@ -7,6 +7,7 @@ extension RespConnection {
 
     /// Does what the command in the parser says. `false`: the replica has no room; the command is to be tried again.
     func execute() -> Bool {
+        if login.isRestricted, refusesCommand() { return true }
         guard let found = loop.table.find(loop.parser.arguments[0]) else {
             if isHTTP { return refuseHTTP() }
             return refuseWhole(RespError.unknownCommand(loop.parser.arguments))

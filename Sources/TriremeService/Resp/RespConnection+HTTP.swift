@@ -12,8 +12,7 @@ extension RespConnection {
 
     /// Nothing behind that line is looked at.
     func refuseHTTP() -> Bool {
-        loop.logger.warning(
-            "RESP: a connection was closed, since it carries an HTTP request", metadata: ["client": "\(address)"])
+        loop.refusals.note(.http, from: address)
         replyAndEnd(RespError.http)
         return true
     }

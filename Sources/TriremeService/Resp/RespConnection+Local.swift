@@ -22,6 +22,7 @@ extension RespConnection {
         case .client: client()
         case .hello: hello()
         case .auth: authenticate()
+        case .acl: accessControlList()
         case .reset: reset()
         case .readOnly, .readWrite:
             route.isLocal = verb == .readOnly
@@ -44,6 +45,14 @@ extension RespConnection {
         var reply = RespReply(isResp3: isResp3)
         fill(&reply)
         self.reply(reply.bytes)
+    }
+
+    func reply(_ text: String) { reply(Array(text.utf8)) }
+
+    /// The last reply: the connection ends behind it, and takes nothing more.
+    func replyAndEnd(_ text: StaticString) {
+        reply(text)
+        endBehindReplies()
     }
 
     private func ping() {
@@ -97,20 +106,32 @@ extension RespConnection {
         }
         var next = 2
         var newName: [UInt8]?
+        var credentials: (name: [UInt8], secret: [UInt8])?
         while next < argumentCount {
             if word(next) == RespOption.setname, next + 1 < argumentCount {
                 guard Self.isName(argument(next + 1)) else { return reply(RespError.invalidClientName) }
                 newName = Array(argument(next + 1))
                 next += 2
             } else if word(next) == RespOption.auth, next + 2 < argumentCount {
-                guard argument(next + 1).elementsEqual("default".utf8) else { return reply(RespError.wrongPassword) }
+                credentials = (Array(argument(next + 1)), Array(argument(next + 2)))
                 next += 3
             } else {
+                guard !needsUsers else { return reply(RespError.helloSyntax) }
                 return reply(
                     "-ERR Syntax error in HELLO option '\(text(next).filter { $0 != "\r" && $0 != "\n" && $0 != "\r\n" })'\r\n"
                 )
             }
         }
+        if let credentials {
+            logIn(name: credentials.name, secret: credentials.secret) { self.greet(version: version, newName: newName) }
+        } else if login.isLoggedOut {
+            reply(RespError.helloNotAuthenticated)
+        } else {
+            greet(version: version, newName: newName)
+        }
+    }
+
+    private func greet(version: Int, newName: [UInt8]?) {
         if let newName { name = newName }
         isResp3 = version == 3
         reply {
@@ -132,21 +153,12 @@ extension RespConnection {
         }
     }
 
-    /// As a Redis without a password: its only user takes any.
-    private func authenticate() {
-        switch argumentCount {
-        case 2: reply(RespError.noPassword)
-        case 3 where argument(1).elementsEqual("default".utf8): reply("+OK\r\n" as StaticString)
-        case 3: reply(RespError.wrongPassword)
-        default: reply(RespError.syntax)
-        }
-    }
-
     private func reset() {
         forgetTransaction()
         isResp3 = false
         route.isLocal = false
         name = []
+        logOut()
         reply("+RESET\r\n" as StaticString)
     }
 

@@ -29,6 +29,7 @@ extension RespConnection {
         }
         guard found.verb.isOnKeys else { return refuse(RespError.notForSessions(found.spec.name)) }
         guard found.takes(argumentCount) else { return refuse(RespError.wrongArity(found.spec.name)) }
+        if login.isRestricted, refusesCommand() { return true }
         sessions.current = (.run, envelope)
         defer { sessions.current = nil }
         return perform(found)

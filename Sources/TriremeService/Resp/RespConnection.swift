@@ -1,6 +1,7 @@
 // One client's connection. Owned by its event loop's thread.
 import Glibc
 import NIOCore
+import NIOTLS
 import TriremeRuntime
 
 /// Reads commands from a socket, hands them to the replica, and writes the replies in the order of the commands.
@@ -67,6 +68,7 @@ package final class RespConnection: ChannelInboundHandler {
     @exclusivity(unchecked) var route = RespRoute()
     @exclusivity(unchecked) var sessions = RespSessions()
     @exclusivity(unchecked) var waiting = RespWaiting()
+    @exclusivity(unchecked) var login: RespLogin = RespLogin()
 
     /// Whether the loop has it on its list of connections that wait for room in the sink.
     var isWaitingForSink = false
@@ -129,6 +131,7 @@ package final class RespConnection: ChannelInboundHandler {
     }
 
     package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .handshakeCompleted = event as? TLSUserEvent { return completeHandshake() }
         guard let event = event as? ChannelEvent, event == .inputClosed else { return }
         guard !isLingering else { return context.close(promise: nil) }
         isInputClosed = true
@@ -142,6 +145,7 @@ package final class RespConnection: ChannelInboundHandler {
     package func channelInactive(context: ChannelHandlerContext) { close() }
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        guard !survives(error) else { return }
         loop.logger.debug("connection ends", metadata: ["client": "\(address)", "error": "\(error)"])
         context.close(promise: nil)
     }
@@ -156,7 +160,7 @@ package final class RespConnection: ChannelInboundHandler {
         }
         var consumed = 0
         input.withUnsafeReadableBytes { bytes in
-            while consumed < bytes.count, !isEnding, !waiting.isUnderWay {
+            while consumed < bytes.count, !isEnding, !waiting.isUnderWay, !login.isChecking {
                 guard hasRoom else {
                     stop = .client
                     break
@@ -224,7 +228,7 @@ package final class RespConnection: ChannelInboundHandler {
             isWaitingForSink = true
             loop.waitForSink(self)
         }
-        guard stop == .none, !isEnding, !waiting.isUnderWay else { return }
+        guard stop == .none, !isEnding, !waiting.isUnderWay, !login.isChecking else { return }
         if isRetiring, outstanding == 0, !hasInput { return end() }
         if !isInputClosed { read() } else if outstanding == 0 { end() }
     }
@@ -268,7 +272,9 @@ package final class RespConnection: ChannelInboundHandler {
     /// The connection ends behind the replies to what it has sent, and takes nothing more.
     func endBehindReplies() { isEnding = true }
     /// The connection ends, whatever is under way on it.
-    func endNow() { context?.close(promise: nil) }
+    func endNow() {
+        if let limiter = login.limiter { limiter.close(because: nil) } else { context?.close(promise: nil) }
+    }
 
     private func read() {
         guard !isWaitingForRead, let context else { return }
@@ -279,6 +285,7 @@ package final class RespConnection: ChannelInboundHandler {
     private func close() {
         context = nil
         stopWaiting()
+        loop.admission?.cancelCheck(id: id)
         endUnread()
         patience?.cancel()
         patience = nil
@@ -377,8 +384,6 @@ package final class RespConnection: ChannelInboundHandler {
         }
     }
 
-    func reply(_ text: String) { reply(Array(text.utf8)) }
-
     func reply(_ bytes: [UInt8]) {
         if isGathering { return bytes.withUnsafeBytes { gather(reply: $0) } }
         if outstanding == 0 {
@@ -386,11 +391,5 @@ package final class RespConnection: ChannelInboundHandler {
             return
         }
         held.add(bytes, after: submitted)
-    }
-
-    /// The last reply: the connection ends behind it, and takes nothing more.
-    func replyAndEnd(_ text: StaticString) {
-        reply(text)
-        endBehindReplies()
     }
 }

@@ -7,8 +7,20 @@ enum RespDescriptors {
     /// For connections that only hear that there are too many, and for what else the process opens later.
     private static let reserve = 32
 
+    /// The configuration with as many connections as there can be. Those that are not admitted have descriptors of their own.
+    static func fitted(_ configuration: RespConfiguration, threads: Int, _ logger: Logger) -> RespConfiguration {
+        var fitted = configuration
+        let extra = configuration.restrictsAccess ? configuration.admission.connections : 0
+        let wanted = configuration.connectionsMaximum + extra
+        let possible = connections(wanted, logger)
+        let unadmitted = possible == wanted ? extra : min(extra, possible / 4)
+        fitted.connectionsMaximum = min(configuration.connectionsMaximum, possible - unadmitted)
+        fitted.admission.connections = max(1, unadmitted / threads)
+        return fitted
+    }
+
     /// Has the system allow as many as it does without an operator. Returns how many connections there can be, `wanted` at most.
-    static func connections(_ wanted: Int, _ logger: Logger) -> Int {
+    private static func connections(_ wanted: Int, _ logger: Logger) -> Int {
         let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else { return wanted }

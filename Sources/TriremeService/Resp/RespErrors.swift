@@ -22,6 +22,7 @@ enum RespError {
     static let nestedTransaction: StaticString = "-ERR MULTI calls can not be nested\r\n"
     static let transactionDiscarded: StaticString =
         "-EXECABORT Transaction discarded because of previous errors.\r\n"
+    static let notInTransaction: String = "-ERR Command not allowed inside a transaction\r\n"
     static let execWithoutMulti: StaticString = "-ERR EXEC without MULTI\r\n"
     static let discardWithoutMulti: StaticString = "-ERR DISCARD without MULTI\r\n"
     static let negativeKeys: StaticString = "-ERR Number of keys can't be negative\r\n"

@@ -2,6 +2,8 @@
 import Glibc
 import Logging
 import NIOCore
+import NIOSSL
+import Trireme
 import TriremeRuntime
 
 /// One event loop's share of the front end. It belongs to the loop's thread.
@@ -10,6 +12,9 @@ package final class RespLoop: @unchecked Sendable {
     let configuration: RespConfiguration
     let shared: RespShared
     let logger: Logger
+    let refusals: RefusalLog
+    /// Nil without users and TLS.
+    let admission: RespAdmission?
     let commandBytesMaximum: Int
     let queryBytesMaximum: Int
     @exclusivity(unchecked) var largeInput: RespLargeInput
@@ -51,6 +56,8 @@ package final class RespLoop: @unchecked Sendable {
         self.configuration = configuration
         self.shared = shared
         self.logger = logger
+        refusals = RefusalLog("RESP") { logger.warning("\($0)") }
+        admission = RespAdmission(configuration, eventLoop, refusals)
         commandBytesMaximum = provider.commandBytesMaximum
         queryBytesMaximum = min(provider.queryBytesMaximum, commandBytesMaximum)
         largeInput = RespLargeInput(
@@ -60,12 +67,37 @@ package final class RespLoop: @unchecked Sendable {
         encoder = KeyValueEncoder(bytesMaximum: commandBytesMaximum + 64)
         let onOutcomes = wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() }
         client = provider.makeClient(copies: 0, onOutcomes: onOutcomes)
+        admission?.access.onReload { [weak self] in
+            guard let self else { return }
+            admission?.execute { for connection in self.openConnections { connection.endIfUserChanged() } }
+        }
     }
 
     // MARK: Connections
 
+    /// Gives a new channel its handlers.
+    package func accept(_ channel: any Channel, id: UInt64) throws {
+        let pipeline = channel.pipeline.syncOperations
+        guard let admission else {
+            return try pipeline.addHandler(takePlace() ? makeConnection(id: id) : RespRefusal())
+        }
+        let limiter = RespGuard(admission)
+        try pipeline.addHandler(limiter)
+        if let context = admission.access.serverTLS { try pipeline.addHandler(NIOSSLServerHandler(context: context)) }
+        let connection = makeConnection(id: id)
+        connection.awaitAdmission(limiter, peer: channel.remoteAddress)
+        try pipeline.addHandler(connection)
+    }
+
+    /// Counts a connection toward `connectionsMaximum`. Returns false if no place is free.
+    func takePlace() -> Bool {
+        if shared.connections.add(1, ordering: .relaxed).newValue <= configuration.connectionsMaximum { return true }
+        shared.connections.subtract(1, ordering: .relaxed)
+        return false
+    }
+
     /// A connection in the table.
-    package func makeConnection(id: UInt64) -> RespConnection {
+    private func makeConnection(id: UInt64) -> RespConnection {
         let index = freeIndices.popLast() ?? connections.count
         if index == connections.count { connections.append(nil) }
         let connection = RespConnection(self, index: index, id: id)
@@ -75,7 +107,7 @@ package final class RespLoop: @unchecked Sendable {
 
     /// Forgets a closed connection as soon as nothing is on its way that carries its index.
     func remove(_ connection: RespConnection) {
-        shared.connections.subtract(1, ordering: .relaxed)
+        if connection.login.hasPlace { shared.connections.subtract(1, ordering: .relaxed) }
         forget(connection)
     }
 
@@ -91,6 +123,7 @@ package final class RespLoop: @unchecked Sendable {
     package func close() {
         isClosed = true
         wakeUp.close()
+        admission?.close()
         for (_, waits) in copies { waits.close() }
     }
 

@@ -37,6 +37,7 @@ enum RespOption {
     static let noevict = word("no-evict")
     static let notouch = word("no-touch")
     static let auth = word("auth")
+    static let whoami: UInt64 = word("whoami")
     static let load = word("load")
     static let exists = word("exists")
     static let flush = word("flush")

@@ -46,7 +46,7 @@ package final class RespServer: Sendable {
     ) async throws {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: threads)
         let shared = RespShared()
-        let connectionsMaximum = RespDescriptors.connections(configuration.connectionsMaximum, logger)
+        let configuration = RespDescriptors.fitted(configuration, threads: threads, logger)
         var loops: [ObjectIdentifier: RespLoop] = [:]
         for eventLoop in group.makeIterator() {
             loops[ObjectIdentifier(eventLoop)] = try await eventLoop.submit {
@@ -87,17 +87,10 @@ package final class RespServer: Sendable {
                 )
                 .childChannelInitializer { channel in
                     let id = shared.accepted.add(1, ordering: .relaxed).newValue
-                    let connections = shared.connections.add(1, ordering: .relaxed).newValue
                     guard let loop = loops[ObjectIdentifier(channel.eventLoop)] else {
                         preconditionFailure("a connection on an event loop of another server")
                     }
-                    return channel.eventLoop.makeCompletedFuture {
-                        guard connections <= connectionsMaximum else {
-                            try channel.pipeline.syncOperations.addHandler(RespRefusal(shared))
-                            return
-                        }
-                        try channel.pipeline.syncOperations.addHandler(loop.makeConnection(id: id))
-                    }
+                    return channel.eventLoop.makeCompletedFuture { try loop.accept(channel, id: id) }
                 }
             listener = try await Self.bind(bootstrap, host, port, patienceMilliseconds, logger)
         } catch {
@@ -110,7 +103,7 @@ package final class RespServer: Sendable {
         self.loops = Array(loops.values)
         self.port = listener.localAddress?.port ?? port
         shared.port.store(self.port, ordering: .relaxed)
-        shared.connectionsMaximum.store(connectionsMaximum, ordering: .relaxed)
+        shared.connectionsMaximum.store(configuration.connectionsMaximum, ordering: .relaxed)
         if configuration.keepsTime, let loop = self.loops.first { loop.eventLoop.execute { loop.startClock() } }
         logger.info("RESP clients are served", metadata: ["address": "\(host):\(self.port)"])
     }
@@ -153,17 +146,12 @@ package struct RespPortError: Error, CustomStringConvertible {
 }
 
 /// Tells a client beyond the maximum so, and ends its connection.
-private final class RespRefusal: ChannelInboundHandler {
+final class RespRefusal: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
-    private let shared: RespShared
-
-    init(_ shared: RespShared) { self.shared = shared }
 
     func channelActive(context: ChannelHandlerContext) {
         context.writeAndFlush(wrapOutboundOut(ByteBuffer(staticString: RespError.tooManyClients)), promise: nil)
         context.close(promise: nil)
     }
-
-    func channelInactive(context: ChannelHandlerContext) { shared.connections.subtract(1, ordering: .relaxed) }
 }

@@ -58,7 +58,7 @@ extension RespSpec {
             "Makes the connection as good as new"),
         RespSpec(
             "auth", .special(.auth), -2, "fast no_auth", .none, since: "1.0.0", "[username] password",
-            "Takes any password of the default user, who has none"),
+            "Authenticates the connection"),
         RespSpec(
             "client", .special(.client), -2, "admin", .none, since: "2.4.0",
             "ID|INFO|LIST|KILL|GETNAME|SETNAME|SETINFO [argument…]", "Connections"),
@@ -74,6 +74,7 @@ extension RespSpec {
         RespSpec(
             "config", .special(.config), -2, "admin", .none, since: "2.0.0", "GET pattern…",
             "Settings as Redis names them"),
+        RespSpec("acl", .special(.acl), -2, "admin", .none, since: "6.0.0", "WHOAMI", "The user of this connection"),
         RespSpec("info", .special(.info), -1, "", .none, since: "1.0.0", "[section…]", "Figures of this replica"),
         RespSpec("time", .special(.time), 1, "fast", .none, since: "2.6.0", "", "The time that the replicas agree on"),
         RespSpec(

@@ -7,7 +7,7 @@ enum RespVerb: UInt8 {
     case set, setUntil, getUntil, setMany, add, addTo, subtract, range, overwrite, setFields, addToField
     case expire, scan, scanFields, flush, deleteIf, eval
     case multi, exec, discard, watch, unwatch
-    case ping, echo, select, command, config, info, client, hello, quit, reset, auth, script, time, role
+    case ping, echo, select, command, config, info, client, hello, quit, reset, auth, acl, script, time, role
     case readOnly, readWrite
     case wait
     case openSession, runInSession, closeSession

@@ -8,17 +8,26 @@ extension DataDirectory {
     /// zeros, so that no later write changes a file's size or an extent's state (ARCHITECTURE, storage rule 3).
     /// ``Log/format(_:identity:geometry:epoch:)`` comes after it; before that the directory is not formatted.
     ///
-    /// - Parameter isRestoring: a backup is to be put into it. Until ``finishRestoring(_:)`` nothing else can begin there.
+    /// - Parameters:
+    ///   - isRestoring: a backup is to be put into it. Until ``finishRestoring(_:)`` nothing else can begin there.
+    ///   - logDevice: a blank raw device for the segments, and whose log it will hold.
     public static func create(
-        at path: String, geometry: LogGeometry, isRestoring: Bool = false
+        at path: String, geometry: LogGeometry, isRestoring: Bool = false,
+        logDevice: (path: String, owner: LogIdentity)? = nil
     ) throws(StorageError) {
         try geometry.check()
+        var device: BlockDevice?
+        if let logDevice {
+            // A refused device leaves the directory as it is.
+            try checkNew(path, isRestoring: isRestoring)
+            device = try LogDevice.claim(logDevice.path, for: path, owner: logDevice.owner, geometry)
+        }
         if isRestoring { try beginRestoring(path) }
         let lock = try takeNew(path, isRestoring: isRestoring)
         defer { close(lock) }
         let needed = geometry.totalBytes + UInt64(4 * Limits.pageBytes)
         var free: UInt64 = 0
-        if trm_free_bytes(path, &free) == 0, free < needed {
+        if device == nil, trm_free_bytes(path, &free) == 0, free < needed {
             throw StorageError(
                 .full,
                 "data directory \(path): \(needed >> 20) MiB needed for the log, \(free >> 20) MiB free; free some, or lower "
@@ -26,7 +35,8 @@ extension DataDirectory {
         }
         FileSystem.prepareLogDirectory(path)
         do throws(StorageError) {
-            try makeFiles(path, geometry)
+            if let device, let logDevice { try LogDevice.format(device, for: path, owner: logDevice.owner, geometry) }
+            try makeFiles(path, geometry, hasSegments: device == nil)
         } catch {
             // A disk that has filled up shall not stay full of zeros that nobody needs.
             try? removeLeftovers(path)
@@ -34,18 +44,18 @@ extension DataDirectory {
         }
     }
 
-    private static func makeFiles(_ path: String, _ geometry: LogGeometry) throws(StorageError) {
-        try makeLogDirectory("\(path)/log")
+    private static func makeFiles(_ path: String, _ geometry: LogGeometry, hasSegments: Bool) throws(StorageError) {
+        if hasSegments { try makeLogDirectory("\(path)/log") }
         try DirectoryEntries.makeDirectory("\(path)/snapshot")
         // The superblock last: a directory without it, or with an empty one, is recognised as unfinished.
-        for file in files(geometry).reversed() {
+        for file in files(geometry, hasSegments: hasSegments).reversed() {
             switch file {
             case .superblock: try makeFile(Self.path(path, file), bytes: UInt64(Superblock.copies * Limits.pageBytes))
             case .segment: try makeFile(Self.path(path, file), bytes: UInt64(geometry.segmentBytes))
             case .snapshot: try makeFile(Self.path(path, file), bytes: 0)
             }
         }
-        try syncDirectories(path)
+        try syncDirectories(path, hasSegments: hasSegments)
         try DirectoryEntries.sync("\(path)/..")
     }
 
@@ -69,23 +79,23 @@ extension DataDirectory {
     static func takeNew(
         _ path: String, patienceMilliseconds: UInt32 = 2_000, isRestoring: Bool = false
     ) throws(StorageError) -> Int32 {
-        func check() throws(StorageError) {
-            let stage = try DirectoryStage(of: path)
-            if isRestoring, stage == .restoring { return }
-            if let refusal = stage.refusalOfFormat(path) { throw refusal }
-        }
-        try check()
+        try checkNew(path, isRestoring: isRestoring)
         try DirectoryEntries.makeDirectories(path)
         let lock = try takeLock(path, patienceMilliseconds)
         do throws(StorageError) {
             // Another process may have finished it meanwhile.
-            try check()
+            try checkNew(path, isRestoring: isRestoring)
             try removeLeftovers(path)
             return lock
         } catch {
             close(lock)
             throw error
         }
+    }
+    private static func checkNew(_ path: String, isRestoring: Bool) throws(StorageError) {
+        let stage = try DirectoryStage(of: path)
+        if isRestoring, stage == .restoring { return }
+        if let refusal = stage.refusalOfFormat(path) { throw refusal }
     }
     /// Marks a directory in which a new identity could begin, or an earlier restore was interrupted.
     private static func beginRestoring(_ path: String) throws(StorageError) {
@@ -103,10 +113,20 @@ extension DataDirectory {
         try DirectoryEntries.remove("\(path)/\(DirectoryStage.restoringName)")
         try DirectoryEntries.sync(path)
     }
+    /// Removes what a failed restore has written. The mark goes last, so nothing starts here meanwhile.
+    static func abandonRestoring(_ path: String, keepsDirectory: Bool) throws(StorageError) {
+        try? LogDevice.erase(of: path)
+        let lock = try takeNew(path, isRestoring: true)
+        defer { close(lock) }
+        for name in ["lock", DirectoryStage.restoringName] { try DirectoryEntries.remove("\(path)/\(name)") }
+        if !keepsDirectory { rmdir(path) }
+    }
 
     /// The superblock goes first: without it nothing here counts.
     private static func removeLeftovers(_ path: String) throws(StorageError) {
-        for name in ["superblock", "memory.new"] { try DirectoryEntries.remove("\(path)/\(name)") }
+        for name in ["superblock", "memory.new", DeviceLabel.fileName] {
+            try DirectoryEntries.remove("\(path)/\(name)")
+        }
         for name in ["log", "snapshot"] { try DirectoryEntries.removeDirectory("\(path)/\(name)") }
     }
 }

@@ -7,8 +7,12 @@ import TriremeCore
 public struct DataDirectory: ~Copyable {
     public let path: String
     public let geometry: LogGeometry
-    /// In the order of ``index(of:)``.
+    /// In the order of ``index(of:)``. On a raw device all segments have the device's.
     public let descriptors: [Int32]
+    /// Where the segments are on a raw device; nil where they are files.
+    public let layout: DeviceLayout?
+    let logDevice: LogDevice?
+    private let afterStep: () -> Void
     private let lock: Int32
     /// What the reactor registers with its ring: the files, then the lock. The kernel keeps them until the ring's last request is over,
     /// so that nobody opens the directory while a write of a replica that has ended may still land.
@@ -29,12 +33,17 @@ public struct DataDirectory: ~Copyable {
         case .segment(let i): return "\(directory)/log/\(segmentName(i))"
         }
     }
+    /// What a message calls a file, or a segment on a raw device.
+    static func name(_ directory: String, _ file: StorageFile, _ layout: DeviceLayout?) -> String {
+        guard case .segment(let i) = file, let layout else { return path(directory, file) }
+        return "log device \(layout.path), segment \(i) (from byte \(layout.firstByte(of: file)))"
+    }
     public static func segmentName(_ i: Int) -> String {
         let number = String(i)
         return "\(String(repeating: "0", count: 8 - number.count))\(number).segment"
     }
-    static func files(_ geometry: LogGeometry) -> [StorageFile] {
-        [.superblock, .snapshot(0), .snapshot(1)] + (0..<geometry.segments).map { .segment($0) }
+    static func files(_ geometry: LogGeometry, hasSegments: Bool) -> [StorageFile] {
+        [.superblock, .snapshot(0), .snapshot(1)] + (0..<(hasSegments ? geometry.segments : 0)).map { .segment($0) }
     }
 
     // MARK: opening
@@ -46,12 +55,14 @@ public struct DataDirectory: ~Copyable {
     ///
     /// - Parameters:
     ///   - owner: whose log is meant. Another one's is refused before a file of it is changed.
-    ///   - isRestoring: ``create(at:geometry:isRestoring:)`` has made it for a backup.
+    ///   - logDevice: the path of the raw device that holds the segments; nil where they are files.
+    ///   - isRestoring: ``create(at:geometry:isRestoring:logDevice:)`` has made it for a backup.
     ///   - tell: takes a sentence about each thing that was mended or changed.
     ///   - afterStep: called after each step that changes the directory, for tests of crashes between them.
     public init(
         at path: String, geometry: LogGeometry, patienceMilliseconds: UInt32 = 10_000, owner: LogOwner? = nil,
-        isRestoring: Bool = false, tell: @escaping (String) -> Void = { _ in }, afterStep: @escaping () -> Void = {}
+        logDevice devicePath: String? = nil, isRestoring: Bool = false, tell: @escaping (String) -> Void = { _ in },
+        afterStep: @escaping () -> Void = {}
     ) throws(StorageError) {
         let stage = try DirectoryStage(of: path)
         if stage != .prepared, !isRestoring || stage != .restoring, let refusal = stage.refusalOfStart(path) {
@@ -59,13 +70,21 @@ public struct DataDirectory: ~Copyable {
         }
         let lock = try Self.takeLock(path, patienceMilliseconds)
         var descriptors: [Int32] = []
+        var raw: (log: LogDevice, layout: DeviceLayout)?
         do throws(StorageError) {
             if stage == .founded {
                 let preparation = DirectoryPreparation(
-                    path: path, wanted: geometry, owner: owner, tell: tell, afterStep: afterStep)
-                try preparation.run()
+                    path: path, wanted: geometry, owner: owner, devicePath: devicePath,
+                    timeoutMilliseconds: patienceMilliseconds, tell: tell, afterStep: afterStep)
+                raw = try preparation.run()
+            } else if (try DeviceLabel.inDirectory(path) == nil) != (devicePath == nil) {
+                throw DirectoryStage.unfinished.refusalOfStart(path)!
+            } else if let devicePath {
+                try DeviceLayout.check(geometry)
+                let log = try LogDevice(devicePath, of: path, timeoutMilliseconds: patienceMilliseconds)
+                raw = (log, DeviceLayout(devicePath, geometry))
             }
-            for file in Self.files(geometry) {
+            for file in Self.files(geometry, hasSegments: raw == nil) {
                 let opened = try Self.open(Self.path(path, file), create: false)
                 descriptors.append(opened.descriptor)
                 guard case .segment = file, opened.size_bytes < UInt64(geometry.segmentBytes) else { continue }
@@ -73,7 +92,7 @@ public struct DataDirectory: ~Copyable {
                     ?? StorageError(
                         .io, "\(Self.path(path, file)): it has become shorter than \(geometry.segmentBytes) bytes")
             }
-            try Self.syncDirectories(path)
+            try Self.syncDirectories(path, hasSegments: raw == nil)
         } catch {
             for descriptor in descriptors { close(descriptor) }
             close(lock)
@@ -81,7 +100,11 @@ public struct DataDirectory: ~Copyable {
         }
         self.path = path
         self.geometry = geometry
-        self.descriptors = descriptors
+        self.descriptors =
+            descriptors + (raw.map { Array(repeating: $0.log.device.descriptor, count: geometry.segments) } ?? [])
+        logDevice = raw?.log
+        layout = raw?.layout
+        self.afterStep = afterStep
         self.lock = lock
     }
     /// The superblock alone, for a caller who holds the lock.
@@ -89,12 +112,18 @@ public struct DataDirectory: ~Copyable {
         descriptors = [try Self.open(Self.path(path, .superblock), create: false).descriptor]
         self.path = path
         self.geometry = geometry
+        logDevice = nil
+        layout = nil
+        afterStep = {}
         lock = -1
     }
     deinit {
-        for descriptor in descriptors { close(descriptor) }
+        for descriptor in descriptors where descriptor != logDevice?.device.descriptor { close(descriptor) }
         close(lock)
     }
+
+    /// Makes the copies of a raw device and its directory that exist so far unfit for each other's originals.
+    func renewStamp() throws(StorageError) { try logDevice?.renewStamp(afterStep: afterStep) }
 
     func sync() throws(StorageError) {
         for descriptor in descriptors {
@@ -127,8 +156,9 @@ public struct DataDirectory: ~Copyable {
         }
         return file
     }
-    static func syncDirectories(_ path: String) throws(StorageError) {
-        for directory in ["\(path)/log", "\(path)/snapshot", path] { try DirectoryEntries.sync(directory) }
+    static func syncDirectories(_ path: String, hasSegments: Bool) throws(StorageError) {
+        if hasSegments { try DirectoryEntries.sync("\(path)/log") }
+        for directory in ["\(path)/snapshot", path] { try DirectoryEntries.sync(directory) }
     }
 }
 

@@ -19,15 +19,25 @@ struct DirectoryPreparation {
     let path: String
     let wanted: LogGeometry
     let owner: LogOwner?
+    let devicePath: String?
+    let timeoutMilliseconds: UInt32
     let tell: (String) -> Void
     let afterStep: () -> Void
 
-    func run() throws(StorageError) {
+    /// Returns the log's raw device, if it has one.
+    func run() throws(StorageError) -> (LogDevice, DeviceLayout)? {
         var device = RingDevice(try DataDirectory(superblockOf: path, wanted))
         try device.flushSuperblockNow()
         let copies = try device.readSuperblock()
         var superblock = copies.newest
         try refuseOthers(superblock)
+        try refuseOtherPlace(superblock)
+        if let devicePath {
+            let log = try LogDevice(devicePath, of: path, timeoutMilliseconds: timeoutMilliseconds)
+            let layout = try arrange(log, superblock, copies.order, &device)
+            try mendSnapshots(superblock)
+            return (log, layout)
+        }
         var order = copies.order
         try finishChange(superblock, copies.order, &device)
         let losses = try SegmentLoss.find(in: "\(path)/log", superblock.geometry)
@@ -43,6 +53,7 @@ struct DirectoryPreparation {
             try mend(losses, superblock, order, &device)
         }
         try mendSnapshots(superblock)
+        return nil
     }
 
     /// Everything for which a start would refuse this log later, when files of it had been changed.
@@ -74,7 +85,7 @@ struct DirectoryPreparation {
         let geometry = found.geometry
         if let refusal = SegmentLoss.refusal(losses, geometry, path) { throw refusal }
         var view = try ReadOnlyDirectory(at: path)
-        try view.openSegments(geometry)
+        try view.openSegments(found)
         let judgement = try view.judge(losses, found)
         if judgement.durableMark > found.durableMark {
             // Before the files are whole again: from then on nothing else tells that something is missing.

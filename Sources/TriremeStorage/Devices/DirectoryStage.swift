@@ -48,6 +48,10 @@ public enum DirectoryStage: Equatable, Sendable {
             self = .withoutSuperblock(evidence: "counters")
             return
         }
+        if try DeviceLabel.inDirectory(path)?.wasStarted == true {
+            self = .withoutSuperblock(evidence: DeviceLabel.fileName)
+            return
+        }
         for directory in names where Self.isLog(directory) || directory == "snapshot" {
             for file in try DirectoryEntries.names(in: "\(path)/\(directory)") ?? [] {
                 let name = "\(directory)/\(file)"
@@ -71,7 +75,9 @@ public enum DirectoryStage: Equatable, Sendable {
     /// There until a restored directory is whole.
     static let restoringName = "restoring"
     /// What a first start makes before its superblock is whole.
-    private static let namesOfFirstStart: Set<String> = ["lock", "superblock", "snapshot", "memory.new"]
+    private static let namesOfFirstStart: Set<String> = [
+        "lock", "superblock", "snapshot", "memory.new", DeviceLabel.fileName,
+    ]
     /// The log, or one of the two between which a change of `log.segments` was interrupted.
     private static func isLog(_ name: String) -> Bool {
         name == "log" || name.hasPrefix(DataDirectory.otherLogPrefix)
@@ -90,7 +96,7 @@ public enum DirectoryStage: Equatable, Sendable {
     private static func holdsRecord(_ path: String) throws(StorageError) -> Bool {
         try read(path, bytes: Limits.pageBytes) { page, _ in page.contains { $0 != 0 } }
     }
-    private static func read<Result>(
+    static func read<Result>(
         _ path: String, bytes: Int, _ body: (UnsafeMutableRawBufferPointer, Int) -> Result
     ) throws(StorageError) -> Result {
         var size: UInt64 = 0

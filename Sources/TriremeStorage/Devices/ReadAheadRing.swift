@@ -25,12 +25,16 @@ struct ReadAheadRing: ~Copyable {
     }
     deinit { trm_ring_destroy(ring) }
 
-    /// Begins a read of a registered file; nil where too many are under way.
-    mutating func begin(_ file: Int, _ offset: UInt64, _ into: UnsafeMutableRawBufferPointer) -> Int? {
+    /// Begins a read of a registered file; nil where too many are in flight, or it would pass the end of a segment on a raw device.
+    mutating func begin(
+        _ file: StorageFile, _ layout: DeviceLayout?, _ offset: UInt64, _ into: UnsafeMutableRawBufferPointer
+    ) -> Int? {
+        if let layout, layout.count(into.count, of: file, at: offset) < into.count { return nil }
+        let (index, offset) = (DataDirectory.index(of: file), offset + (layout?.firstByte(of: file) ?? 0))
         guard let slot = free.popLast() else { return nil }
         results[slot] = nil
         guard
-            trm_ring_read(ring, UInt32(file), into.baseAddress!, UInt32(into.count), offset, UInt64(slot)) == 0
+            trm_ring_read(ring, UInt32(index), into.baseAddress!, UInt32(into.count), offset, UInt64(slot)) == 0
         else {
             free.append(slot)
             return nil

@@ -13,7 +13,12 @@ public struct ReadOnlyDirectory: StorageDevice, ~Copyable {
     /// Once the segments are open: those that are not whole. They read as a start would make them: with zeros in place of what is lost.
     public private(set) var losses: [SegmentLoss] = []
     private var segmentBytes: UInt64 = 0
-    /// Why a start by the same user would be refused, though all can be read: a file that cannot be written.
+    /// Once the segments are open: where they are on a raw device; nil where they are files.
+    public private(set) var layout: DeviceLayout?
+    private var logDevice: BlockDevice?
+    /// Nothing proves then that the raw device holds the whole log of the last run.
+    private(set) var hasLostLabel: Bool = false
+    /// Why a start by the same user would be refused, though all can be read: a file that cannot be written, or a lost label.
     public private(set) var refusal: StorageError?
 
     /// Opens superblock and snapshot files. The segments follow when the superblock has told how many they are.
@@ -25,12 +30,18 @@ public struct ReadOnlyDirectory: StorageDevice, ~Copyable {
         try add(DataDirectory.path(path, .superblock))
         for i in 0...1 { try add(DataDirectory.path(path, .snapshot(i))) }
     }
-    deinit { for descriptor in descriptors where descriptor >= 0 { close(descriptor) } }
+    deinit {
+        for descriptor in descriptors where descriptor >= 0 && descriptor != logDevice?.descriptor { close(descriptor) }
+    }
     public var isDurable: Bool { true }
 
     /// Opens the segments. Between the steps of a change of `log.segments` they lie where a start would look for them.
-    public mutating func openSegments(_ geometry: LogGeometry) throws(StorageError) {
+    ///
+    /// - Parameter logDevice: for a log on a raw device, its path; nil takes that of the last start.
+    public mutating func openSegments(_ superblock: Superblock, logDevice: String? = nil) throws(StorageError) {
+        let geometry = superblock.geometry
         segmentBytes = UInt64(geometry.segmentBytes)
+        guard superblock.devicePlaces == nil else { return try openDevice(logDevice, superblock) }
         let between = "\(path)/\(DataDirectory.otherLogPrefix)\(geometry.segments)"
         let isBetween = access("\(path)/log", F_OK) != 0 && access(between, F_OK) == 0
         let directory = isBetween ? between : "\(path)/log"
@@ -39,6 +50,29 @@ public struct ReadOnlyDirectory: StorageDevice, ~Copyable {
             if let loss = SegmentLoss(i, size: size, geometry) { losses.append(loss) }
         }
         if let none = SegmentLoss.refusal(losses, geometry, path) { refusal = none }
+    }
+    private mutating func openDevice(_ given: String?, _ superblock: Superblock) throws(StorageError) {
+        let segments = superblock.geometry.segments
+        // The operator's word that the device is lost. The snapshot is left.
+        guard given != "/dev/null" else {
+            losses = (0..<segments).compactMap { SegmentLoss($0, size: 0, superblock.geometry) }
+            descriptors += Array(repeating: -1, count: segments)
+            sizes += Array(repeating: 0, count: segments)
+            return
+        }
+        let (device, lostLabel) = try LogDevice.openForReading(
+            given, of: path, owner: superblock.identity, isRunning: isInUse)
+        refusal = lostLabel ?? refusal
+        hasLostLabel = lostLabel != nil
+        let found = DeviceLayout(device.path, superblock.geometry, places: superblock.devicePlaces)
+        try device.checkSize(found)
+        layout = found
+        logDevice = device
+        descriptors += Array(repeating: device.descriptor, count: segments)
+        sizes += Array(repeating: segmentBytes, count: segments)
+        if refusal == nil, access(device.path, W_OK) != 0 {
+            refusal = device.error(.io, "this user cannot write it (\(reason(-errno)))")
+        }
     }
     /// Returns the file's size; nil where it is absent.
     @discardableResult private mutating func add(_ name: String) throws(StorageError) -> UInt64? {
@@ -81,7 +115,7 @@ public struct ReadOnlyDirectory: StorageDevice, ~Copyable {
     ) throws(StorageError) -> Int {
         let descriptor = descriptors[DataDirectory.index(of: file)]
         guard descriptor >= 0 else { return 0 }
-        let got = readPages(at: offset, into: into) { Int(trm_file_read(descriptor, $1.baseAddress!, $1.count, $0)) }
+        let got = readPages(of: file, descriptor, layout, at: offset, into: into)
         guard got >= 0 else { throw failed(file, offset, Int64(got)) }
         return got
     }
@@ -89,7 +123,7 @@ public struct ReadOnlyDirectory: StorageDevice, ~Copyable {
         _ file: StorageFile, at offset: UInt64, into: UnsafeMutableRawBufferPointer
     ) -> StorageRead {
         if readAhead == nil { readAhead = ReadAheadRing(descriptors) }
-        let slot = readAhead?.begin(DataDirectory.index(of: file), offset, into) ?? nil
+        let slot = readAhead?.begin(file, layout, offset, into) ?? nil
         return StorageRead(file, offset, into, slot: slot)
     }
     public mutating func endReading(_ read: StorageRead) throws(StorageError) -> Int {
@@ -105,7 +139,8 @@ public struct ReadOnlyDirectory: StorageDevice, ~Copyable {
     public mutating func endStart() { readAhead = nil }
     private func failed(_ file: StorageFile, _ offset: UInt64, _ result: Int64) -> StorageError {
         StorageError(
-            .io, "\(DataDirectory.path(path, file)): reading at byte \(offset) failed (\(reason(Int32(result))))")
+            .io,
+            "\(DataDirectory.name(path, file, layout)): reading at byte \(offset) failed (\(reason(Int32(result))))")
     }
 
     // MARK: what a reader never does

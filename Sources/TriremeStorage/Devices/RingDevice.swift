@@ -8,13 +8,14 @@ public struct RingDevice: StorageDevice, ~Copyable {
     /// Class of its tokens, in the top byte: the reactor hands every completion with it to ``complete(token:result:)``.
     public static let tokenClass: UInt64 = 0x02
     /// Operations that may be under way: the writes, chunks and reads that a log allows itself.
-    private static let capacity = 64
+    static let capacity = 64
 
     private struct Operation {
         var isActive = false
         /// The submission ring was full; it is tried again.
         var isDeferred = false
         var isWrite = false
+        var isPolled = false
         var file: UInt32 = 0
         var offset: UInt64 = 0
         var count: UInt32 = 0
@@ -43,6 +44,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
     private var readyAt = InlineArray<64, UInt64>(repeating: 0)
     /// While the log starts.
     private var readAhead: ReadAheadRing?
+    /// Carries the operations on segments where the completions of a raw device are polled.
+    private var polled: PolledRing?
+    private var polledCount = 0
 
     public init(_ directory: consuming DataDirectory, io: UInt32 = UInt32(TRM_IO_AUTOMATIC)) {
         self.directory = directory
@@ -61,6 +65,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
         completions.deallocate()
     }
     public var isDurable: Bool { true }
+    public var layout: DeviceLayout? { directory.layout }
 
     /// The ring that this device shares, with ``DataDirectory/descriptors`` registered from index `firstFile` on.
     public mutating func attach(ring: OpaquePointer, firstFile: UInt32) {
@@ -71,8 +76,34 @@ public struct RingDevice: StorageDevice, ~Copyable {
     /// For benchmarks: holds each completion back until its operation has taken `factor` times as long.
     public mutating func slowDown(by factor: UInt64) { slowdown = factor }
 
+    // MARK: polling
+
+    package mutating func poll(through ring: PolledRing) { polled = ring }
+    /// Whether operations are in flight whose completions only ``poll()`` finds. The thread must not sleep then.
+    public var needsPolling: Bool { polledCount > 0 }
+    /// Asks the raw device once for completions. Returns whether it had any.
+    public mutating func poll() -> Bool {
+        guard let polled else { return false }
+        let before = polledCount
+        _ = trm_ring_poll_device(polled.ring)
+        while let completion = polled.next() { complete(token: completion.token, result: completion.result) }
+        return polledCount < before
+    }
+
     // MARK: asynchronous
 
+    /// Moves an operation on a segment to its place on the raw device.
+    private mutating func moveToDevice(_ slot: Int, _ file: StorageFile, bytes: Int) {
+        guard case .segment = file, let layout = directory.layout else { return }
+        let within = layout.count(bytes, of: file, at: operations[slot].offset)
+        precondition(within == bytes || !operations[slot].isWrite, "a write past the end of a segment")
+        if !operations[slot].isWrite { operations[slot].count = UInt32(within) }
+        operations[slot].offset += layout.firstByte(of: file)
+        guard polled != nil else { return }
+        operations[slot].file = 0
+        operations[slot].isPolled = true
+        polledCount += 1
+    }
     private mutating func begin(_ file: StorageFile, _ offset: UInt64, _ token: UInt64) -> Int {
         precondition(freeCount > 0, "more operations in flight than a log allows itself")
         precondition(token >> 48 == 0)
@@ -95,6 +126,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
         }
         operations[slot].isWrite = true
         operations[slot].count = UInt32(pieces.count)
+        if directory.logDevice != nil { moveToDevice(slot, file, bytes: pieces.reduce(0) { $0 + $1.count }) }
         submit(slot)
     }
     public mutating func read(
@@ -103,11 +135,12 @@ public struct RingDevice: StorageDevice, ~Copyable {
         let slot = begin(file, offset, token)
         operations[slot].memory = into.baseAddress
         operations[slot].count = UInt32(into.count)
+        if directory.logDevice != nil { moveToDevice(slot, file, bytes: into.count) }
         submit(slot)
     }
     private mutating func submit(_ slot: Int) {
-        guard let ring else { preconditionFailure("no ring attached") }
         let operation = operations[slot]
+        guard let ring = operation.isPolled ? polled?.ring : ring else { preconditionFailure("no ring attached") }
         let token = Self.tokenClass << 56 | UInt64(slot) << 48 | operation.token
         let result =
             operation.isWrite
@@ -116,7 +149,11 @@ public struct RingDevice: StorageDevice, ~Copyable {
                 false,
                 token)
             : trm_ring_read(ring, operation.file, operation.memory!, operation.count, operation.offset, token)
-        guard result != 0 else { return }
+        guard result != 0 else {
+            // The reactor's system call does not reach this ring. What the kernel leaves now goes with the next poll.
+            if operation.isPolled { _ = trm_ring_submit(ring) }
+            return
+        }
         if result == -EBUSY {
             operations[slot].isDeferred = true
             deferredCount += 1
@@ -144,6 +181,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
         readyAt[(firstCompletion + completionCount) % Self.capacity] =
             started == 0 ? 0 : started + slowdown * (trm_monotonic_nanoseconds() - started)
         completionCount += 1
+        if operations[slot].isPolled { polledCount -= 1 }
         operations[slot].isActive = false
         free[freeCount] = UInt8(slot)
         freeCount += 1
@@ -157,7 +195,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
         while freeCount + deferredCount < Self.capacity {
             let now = trm_monotonic_nanoseconds()
             guard now < end else { return false }
-            _ = trm_ring_submit_and_wait(ring, 1, Int64(end - now))
+            let waits = !needsPolling
+            if !waits { _ = poll() }
+            _ = trm_ring_submit_and_wait(ring, waits ? 1 : 0, Int64(end - now))
             while trm_ring_completions(ring, &completion, 1) == 1 {
                 if completion.token >> 56 == Self.tokenClass {
                     complete(token: completion.token, result: completion.result)
@@ -196,14 +236,15 @@ public struct RingDevice: StorageDevice, ~Copyable {
     private func failed(_ what: String, _ file: StorageFile, _ offset: UInt64, _ result: Int) -> StorageError {
         let text = result < 0 ? "failed (\(reason(Int32(result))))" : "ended after \(result) bytes"
         return StorageError(
-            .io, "\(DataDirectory.path(directory.path, file)): \(what) at byte \(offset) \(text); it is not retried")
+            .io,
+            "\(DataDirectory.name(directory.path, file, layout)): \(what) at byte \(offset) \(text); it is not retried")
     }
     public mutating func readNow(
         _ file: StorageFile, at offset: UInt64, into: UnsafeMutableRawBufferPointer
     ) throws(StorageError) -> Int {
         precondition(Self.isAligned(UnsafeRawBufferPointer(into)), "memory that is not whole pages")
         let descriptor = directory.descriptors[DataDirectory.index(of: file)]
-        let got = readPages(at: offset, into: into) { Int(trm_file_read(descriptor, $1.baseAddress!, $1.count, $0)) }
+        let got = readPages(of: file, descriptor, layout, at: offset, into: into)
         guard got >= 0 else { throw failed("reading", file, offset, got) }
         return got
     }
@@ -212,8 +253,12 @@ public struct RingDevice: StorageDevice, ~Copyable {
     ) throws(StorageError) {
         precondition(Self.isAligned(bytes), "memory that is not whole pages")
         let descriptor = directory.descriptors[DataDirectory.index(of: file)]
+        precondition(
+            layout?.count(bytes.count, of: file, at: offset) ?? bytes.count == bytes.count,
+            "a write past the end of a segment")
         // One call, never a second: what a short write left is for recovery to judge (ARCHITECTURE, storage rule 4).
-        let written = Int(trm_file_write(descriptor, bytes.baseAddress!, bytes.count, offset))
+        let written = Int(
+            trm_file_write(descriptor, bytes.baseAddress!, bytes.count, offset + (layout?.firstByte(of: file) ?? 0)))
         guard written == bytes.count else { throw failed("writing \(bytes.count) bytes", file, offset, written) }
     }
     public mutating func beginReading(
@@ -221,7 +266,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
     ) -> StorageRead {
         precondition(Self.isAligned(UnsafeRawBufferPointer(into)), "memory that is not whole pages")
         if readAhead == nil { readAhead = ReadAheadRing(directory.descriptors, io: io) }
-        let slot = readAhead?.begin(DataDirectory.index(of: file), offset, into) ?? nil
+        let slot = readAhead?.begin(file, directory.layout, offset, into) ?? nil
         return StorageRead(file, offset, into, slot: slot)
     }
     public mutating func endReading(_ read: StorageRead) throws(StorageError) -> Int {
@@ -245,6 +290,11 @@ public struct RingDevice: StorageDevice, ~Copyable {
         if readAhead == nil { readAhead = ReadAheadRing(directory.descriptors, io: io) }
         guard let result = readAhead?.flush(directory.descriptors.count) ?? nil else { return try directory.sync() }
         guard result == 0 else { throw directory.failedSync(result) }
+    }
+    public mutating func noteStartNow() throws(StorageError) { try directory.renewStamp() }
+    /// The replica has ended in order, and nothing is in flight. From now on a copy of a raw device from this run is refused.
+    public mutating func noteEnd(until end: UInt64) {
+        directory.logDevice?.renewStamp(until: end)
     }
     public mutating func flushSuperblockNow() throws(StorageError) {
         let result = trm_file_sync(directory.descriptors[DataDirectory.index(of: .superblock)])

@@ -118,10 +118,10 @@ extension DirectoryPreparation {
             "data directory \(path): log.segments was raised from \(old.segments) to \(wanted.segments), which needs \(needed >> 20) MiB more; "
                 + "\(free >> 20) MiB are free: free some, or set log.segments back. Nothing was changed")
     }
-    private func refuseTooFew(_ superblock: Superblock) throws(StorageError) {
+    func refuseTooFew(_ superblock: Superblock) throws(StorageError) {
         let geometry = superblock.geometry
         var view = try ReadOnlyDirectory(at: path)
-        try view.openSegments(geometry)
+        try view.openSegments(superblock, logDevice: devicePath)
         let used = try view.usedSegments(superblock)
         let least = used + Self.spareSegments
         guard wanted.segments < least else { return }

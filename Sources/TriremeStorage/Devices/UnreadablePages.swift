@@ -1,6 +1,10 @@
 // Sectors that a disk can no longer read. To all that look at what was read they are damage, as changed bits are (PROTOCOL §9).
+import CTrireme
 import Glibc
 import TriremeCore
+
+/// What an unreadable page is filled with.
+let unreadableByte: UInt8 = 0xA5
 
 /// Whether −errno says that the disk has lost some sectors; otherwise it may be gone as a whole.
 func isMediumError(_ result: Int) -> Bool { result == -Int(ENODATA) || result == -Int(EILSEQ) }
@@ -27,7 +31,7 @@ public func readPages(
                 continue
             }
             if got == -Int(EIO) { mayBeGone = true }
-            UnsafeMutableRawBufferPointer(rebasing: rest).initializeMemory(as: UInt8.self, repeating: 0xA5)
+            UnsafeMutableRawBufferPointer(rebasing: rest).initializeMemory(as: UInt8.self, repeating: unreadableByte)
             done += page
             continue
         }
@@ -38,6 +42,17 @@ public func readPages(
     }
     guard mayBeGone, found == 0 else { return done }
     return hasNeighbour(offset, into.count, read) ? done : -Int(EIO)
+}
+
+/// The same for a file of a data directory. A segment on a raw device ends as its file would.
+func readPages(
+    of file: StorageFile, _ descriptor: Int32, _ layout: DeviceLayout?, at offset: UInt64,
+    into: UnsafeMutableRawBufferPointer
+) -> Int {
+    readPages(at: offset, into: into) { offset, memory in
+        let count = layout?.count(memory.count, of: file, at: offset) ?? memory.count
+        return Int(trm_file_read(descriptor, memory.baseAddress!, count, offset + (layout?.firstByte(of: file) ?? 0)))
+    }
 }
 
 /// Whether the page behind or before can be read.

@@ -174,9 +174,14 @@ public struct LogInspection<Device: StorageDevice & ~Copyable>: ~Copyable {
 
 extension LogInspection where Device == ReadOnlyDirectory {
     /// Opens a replica's data directory to look into it.
-    public static func open(directory path: String) throws(StorageError) -> LogInspection {
+    ///
+    /// - Parameter logDevice: where the log is on a raw device, gives its path from the superblock; nil takes that of the last start.
+    public static func open(directory path: String, logDevice: (Superblock) -> String? = { _ in nil })
+        throws(StorageError) -> LogInspection
+    {
         var inspection = try open(ReadOnlyDirectory(at: path))
-        try inspection.device.openSegments(inspection.superblock.geometry)
+        let superblock = inspection.superblock
+        try inspection.device.openSegments(superblock, logDevice: logDevice(superblock))
         return inspection
     }
     /// ``verify(isInUse:losses:refusal:)`` with all that the directory itself says.

@@ -24,6 +24,7 @@ extension Log where Device: ~Copyable {
             superblock.isForgetful = joined != nil
             superblock.sequence = 1
             superblock.snapshot = snapshot
+            superblock.devicePlaces = device.layout?.places
             if identity.salt == 0 { superblock.identity.salt = .random(in: 1 ... .max) }
             return try device.writeSuperblock(superblock)
         }
@@ -66,6 +67,7 @@ extension Log where Device: ~Copyable {
         superblock.durableMark = scan.end.offset
         // Durable with the generation, so before anything is said (PROTOCOL §9 ◆).
         if scan.summary.loss != nil { superblock.isForgetful = true }
+        try device.noteStartNow()
         try device.writeSuperblock(superblock, order: copies.order)
         return Log(
             device: device, superblock: superblock, options: options, members: members, resume: scan.end,

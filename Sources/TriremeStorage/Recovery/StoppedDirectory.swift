@@ -13,11 +13,15 @@ public struct StoppedDirectory: ~Copyable {
     /// With the quorums of the configuration, if a log of the first release does not name its own.
     public let superblock: Superblock
 
-    /// - Parameter owner: of which cluster it must be. Its replica does not count: the directory says which one it is of.
-    public init(at path: String, owner: LogOwner) throws(StorageError) {
+    /// - Parameters:
+    ///   - owner: of which cluster it must be. Its replica does not count: the directory says which one it is of.
+    ///   - logDevices: the paths of the members' raw devices. Without one, that of the last start counts.
+    public init(at path: String, owner: LogOwner, logDevices: [String?] = []) throws(StorageError) {
         if let refusal = try DirectoryStage(of: path).refusalOfReading(path) { throw refusal }
         let lock = try SharedLock(path)
-        let inspection = try LogInspection<ReadOnlyDirectory>.open(directory: path)
+        let inspection = try LogInspection<ReadOnlyDirectory>.open(directory: path) {
+            logDevices.dropFirst($0.identity.replica.index).first ?? nil
+        }
         var superblock = inspection.superblock
         var wanted = owner.identity
         wanted.replica = superblock.identity.replica
@@ -47,6 +51,7 @@ public struct StoppedDirectory: ~Copyable {
         let found = try inspection.device.readLog(superblock, visit: visit)
         snapshot = found.snapshot
         return found.summary.loss == nil && found.summary.damagedPlaces + found.summary.damagedBatches == 0
+            && !inspection.device.hasLostLabel
     }
     /// After the log: the content of the snapshot, block by block, as ``Log/readSnapshotNow(_:)`` gives it.
     public mutating func readSnapshot(

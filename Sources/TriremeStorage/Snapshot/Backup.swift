@@ -57,12 +57,10 @@ public enum Backup {
         _ backup: BackupPlace, copyingTo place: BackupPlace? = nil, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
-        let found = try copy(try reader.header(), to: place, damaged: reader.damaged, progress: progress) {
+        let found = try copy(try reader.header(), to: place, damaged: backup.damaged, progress: progress) {
             (_, into) throws(StorageError) in try reader.read(into: into)
         }
-        try withPage { (page) throws(StorageError) in
-            guard try reader.read(into: page) == 0 else { throw reader.damaged("further bytes follow its end") }
-        }
+        try reader.checkEnd()
         return found
     }
 
@@ -124,11 +122,12 @@ public enum Backup {
 
     /// Makes the data directory of a member of a new cluster that begins with the state of a backup. Nobody has voted in it, and its lanes are empty.
     ///
-    /// - Parameter path: absent or empty. Until the state is whole there, no replica starts in it.
+    /// - Parameters:
+    ///   - path: absent or empty. Until the state is whole there, no replica starts in it.
+    ///   - logDevice: a blank raw device for the log.
     public static func restore(
         _ backup: BackupPlace, to path: String, identity: LogIdentity, geometry: LogGeometry, epoch: UInt32,
-        partitions: Int,
-        progress: Progress
+        partitions: Int, logDevice: String? = nil, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
         let header = try reader.header()
@@ -153,8 +152,29 @@ public enum Backup {
                 .settings,
                 "\(backup) has \(had) partitions, and the new cluster's file says \(partitions): set it to \(had)")
         }
-        try DataDirectory.create(at: path, geometry: geometry, isRestoring: true)
-        var device = RingDevice(try DataDirectory(at: path, geometry: geometry, isRestoring: true))
+        let existed = access(path, F_OK) == 0
+        try DataDirectory.create(
+            at: path, geometry: geometry, isRestoring: true, logDevice: logDevice.map { ($0, identity) })
+        do throws(StorageError) {
+            try fill(
+                path, from: reader, source, identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
+                progress: progress)
+        } catch {
+            // The chunks before a damaged one are plaintext here, and nobody can use them.
+            if backup.keys != nil { try? DataDirectory.abandonRestoring(path, keepsDirectory: existed) }
+            throw error
+        }
+        try DataDirectory.finishRestoring(path)
+        return BackupDescription(header)
+    }
+
+    /// Writes the snapshot, and then the superblock that names it.
+    private static func fill(
+        _ path: String, from reader: BackupReader, _ source: SnapshotFile, identity: LogIdentity, geometry: LogGeometry,
+        epoch: UInt32, logDevice: String?, progress: Progress
+    ) throws(StorageError) {
+        var device = RingDevice(
+            try DataDirectory(at: path, geometry: geometry, logDevice: logDevice, isRestoring: true))
         // The same at every member: equal names mean equal bytes.
         var copy = source
         copy.name = SnapshotName(
@@ -164,7 +184,7 @@ public enum Backup {
         copy.description.cut.timestamp = source.description.cut.timestamp
         copy.description.cut.versions = source.description.cut.versions
         copy.description.checksum = 0
-        try source.forEachBlock(damaged: reader.damaged) { (_, into) throws(StorageError) in
+        try source.forEachBlock(damaged: reader.place.damaged) { (_, into) throws(StorageError) in
             try reader.read(into: into)
         } _: { (block, bytes, contentBytes) throws(StorageError) in
             let sum = SnapshotBlock.seal(bytes.baseAddress!, copy.name, number: block, contentBytes: contentBytes)
@@ -172,15 +192,13 @@ public enum Backup {
             try device.writeNow(.snapshot(0), at: source.offset(block), UnsafeRawBufferPointer(bytes))
             try source.report(block, to: progress)
         }
+        if reader.place.keys != nil { try reader.checkEnd() }
         try withPage { (page) throws(StorageError) in
             SnapshotHeader.encode(copy, identity, to: page.baseAddress!)
             try device.writeNow(.snapshot(0), at: 0, UnsafeRawBufferPointer(page))
         }
         try device.flushNow()
         try Log.format(&device, identity: identity, geometry: geometry, epoch: epoch, snapshot: copy.description)
-        _ = consume device
-        try DataDirectory.finishRestoring(path)
-        return BackupDescription(header)
     }
 
     static func withPage(

@@ -7,11 +7,29 @@ public enum BackupPlace: Sendable, CustomStringConvertible {
     case file(String)
     /// The caller closes it.
     case stream(Int32, name: String)
+    /// A file or a stream whose backup is encrypted with these keys.
+    indirect case encrypted(BackupPlace, BackupKeys)
 
     public var description: String {
         switch self {
         case .file(let name), .stream(_, let name): name
+        case .encrypted(let place, _): place.description
         }
+    }
+
+    /// The descriptor of a stream; `nil` for a file.
+    package var stream: Int32? {
+        switch self {
+        case .file: nil
+        case .stream(let descriptor, _): descriptor
+        case .encrypted(let place, _): place.stream
+        }
+    }
+
+    var keys: BackupKeys? { if case .encrypted(_, let keys) = self { keys } else { nil } }
+
+    func damaged(_ what: String) -> StorageError {
+        StorageError(.damaged, "\(self) is a damaged backup: \(what); take another copy of it, or another backup")
     }
 }
 
@@ -48,25 +66,31 @@ extension BackupHeader {
 }
 
 final class BackupReader {
-    private let place: BackupPlace
+    let place: BackupPlace
     private let descriptor: Int32
+    private var decryptor: BackupDecryptor?
 
     init(_ place: BackupPlace) throws(StorageError) {
         self.place = place
-        switch place {
-        case .file(let path): descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        case .stream(let given, _): descriptor = fcntl(given, F_DUPFD_CLOEXEC, 0)
-        }
+        descriptor = place.stream.map { fcntl($0, F_DUPFD_CLOEXEC, 0) } ?? open(place.description, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw StorageError(.io, "\(place) cannot be read (\(reason(-errno)))") }
     }
     deinit { close(descriptor) }
 
-    func damaged(_ what: String) -> StorageError {
-        StorageError(.damaged, "\(place) is a damaged backup: \(what); take another copy of it, or another backup")
+    /// The next bytes of the plain backup. Returns how many there were.
+    func read(into: UnsafeMutableRawBufferPointer) throws(StorageError) -> Int {
+        guard let decryptor else { return try readStored(into: into) }
+        return try decryptor.read(into: into, from: readStored)
     }
 
-    /// The next bytes. Returns how many there were.
-    func read(into: UnsafeMutableRawBufferPointer) throws(StorageError) -> Int {
+    /// For an encrypted backup this also authenticates the last chunk.
+    func checkEnd() throws(StorageError) {
+        try Backup.withPage { (page) throws(StorageError) in
+            guard try read(into: page) == 0 else { throw place.damaged("further bytes follow its end") }
+        }
+    }
+
+    private func readStored(into: UnsafeMutableRawBufferPointer) throws(StorageError) -> Int {
         var got = 0
         while got < into.count {
             let count = Glibc.read(descriptor, into.baseAddress! + got, into.count - got)
@@ -81,14 +105,26 @@ final class BackupReader {
     func header() throws(StorageError) -> BackupHeader {
         let page = UnsafeMutableRawBufferPointer.allocate(byteCount: Limits.pageBytes, alignment: Limits.pageBytes)
         defer { page.deallocate() }
-        let got = try read(into: page)
-        guard got >= 4, UInt32(littleEndian: page.load(as: UInt32.self)) == SnapshotHeader.magic else {
+        func magic(_ got: Int) -> UInt32? { got < 4 ? nil : UInt32(littleEndian: page.load(as: UInt32.self)) }
+        var got = try read(into: .init(rebasing: page[..<EncryptionHeader.byteCount]))
+        if magic(got) == EncryptionHeader.magic {
+            decryptor = try BackupDecryptor(EncryptionHeader(Array(page[..<got]), of: place), of: place)
+            got = 0
+        } else if magic(got) == SnapshotHeader.magic, place.keys != nil {
+            // Else anybody who can replace the file could have a state of their own restored.
+            throw StorageError(
+                .settings,
+                "\(place) is not encrypted, so the key file cannot show who wrote it: if you trust the backup, read it without --key"
+            )
+        }
+        got += try read(into: .init(rebasing: page[got...]))
+        guard magic(got) == SnapshotHeader.magic else {
             let found = got == 0 ? "is empty" : "is not a backup, or its beginning is damaged"
             throw StorageError(
                 .damaged, "\(place) \(found): name what trireme backup has written, and unpack it if it is compressed")
         }
         guard got == page.count, let header = BackupHeader(page) else {
-            throw damaged(got == page.count ? "its header does not match its checksum" : "it ends early")
+            throw place.damaged(got == page.count ? "its header does not match its checksum" : "it ends early")
         }
         return header
     }

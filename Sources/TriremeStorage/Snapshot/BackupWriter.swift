@@ -9,18 +9,25 @@ final class BackupWriter {
     private var descriptor: Int32 = -1
     /// The file's name meanwhile, on a file system that has no unnamed files.
     private var partial: String?
+    private let encryptor: BackupEncryptor?
+    /// Bytes of an encrypted backup that are written.
+    private var encryptedBytes: UInt64 = 0
 
     init(_ place: BackupPlace) throws(StorageError) {
         self.place = place
         let path = place.description
         directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "./"
-        if case .stream(let given, _) = place {
+        encryptor = place.keys.map(BackupEncryptor.init)
+        if let given = place.stream {
             descriptor = fcntl(given, F_DUPFD_CLOEXEC, 0)
-            return
+        } else {
+            try Backup.checkNew(path)
+            descriptor = trm_file_open_unnamed(directory)
+            if descriptor < 0 { try openPartial() }
         }
-        try Backup.checkNew(path)
-        descriptor = trm_file_open_unnamed(directory)
-        if descriptor < 0 { try openPartial() }
+        try encryptor?.header.bytes.withUnsafeBytes { bytes in
+            Result { () throws(StorageError) in try appendEncrypted(bytes) }
+        }.get()
     }
     deinit {
         if let partial { unlink(partial) }
@@ -48,16 +55,22 @@ final class BackupWriter {
             try write(UnsafeRawBufferPointer(page), at: 0)
         }
     }
-    /// A stream takes the bytes in the order of their offsets.
+    /// A stream and an encrypted backup take the bytes in the order of their offsets.
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) {
+        guard let encryptor else { return try store(bytes, at: offset) }
+        try encryptor.write(bytes, at: offset, to: appendEncrypted)
+    }
+    private func appendEncrypted(_ bytes: UnsafeRawBufferPointer) throws(StorageError) {
+        try store(bytes, at: encryptedBytes)
+        encryptedBytes += UInt64(bytes.count)
+    }
+    private func store(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) {
         var done = 0
         while done < bytes.count {
             let (start, count) = (bytes.baseAddress! + done, bytes.count - done)
             let written =
-                switch place {
-                case .file: pwrite(descriptor, start, count, off_t(offset) + done)
-                case .stream: Glibc.write(descriptor, start, count)
-                }
+                place.stream == nil
+                ? pwrite(descriptor, start, count, off_t(offset) + done) : Glibc.write(descriptor, start, count)
             if written < 0 && errno == EINTR { continue }
             guard written > 0 else { throw failure(errno) }
             done += written
@@ -71,7 +84,9 @@ final class BackupWriter {
     }
 
     func finish() throws(StorageError) {
-        guard case .file(let path) = place else { return }
+        try encryptor?.finish(to: appendEncrypted)
+        guard place.stream == nil else { return }
+        let path = place.description
         guard fsync(descriptor) == 0 else { throw failure(errno) }
         if partial == nil, trm_file_name(descriptor, path) != 0 {
             try Backup.checkNew(path)

@@ -25,6 +25,8 @@ public struct SnapshotDescription: Equatable, Sendable {
 public struct Superblock: Equatable, Sendable {
     public static let magic: UInt32 = 0x424D_5254  // "TRMB"
     public static let version: UInt32 = 1
+    /// The version where the log is on a raw device, so that a release that would look for files refuses the directory.
+    public static let deviceVersion: UInt32 = 2
     static let copies = 4
 
     public var identity: LogIdentity
@@ -46,6 +48,10 @@ public struct Superblock: Equatable, Sendable {
     public var snapshot: SnapshotDescription?
     /// Of the cluster that this log is part of; nil until a start has told.
     public var quorums: QuorumFingerprint?
+    /// For each segment, its place on the log's raw device; nil where the segments are files.
+    public var devicePlaces: [UInt16]?
+    /// Each place is stored XOR its segment's number, so that the first superblock still fits one sector.
+    private static let placesOffset = 512
     private static let quorumsOffset = 484
     private static let saltOffset = 492
     private static let readmittedOffset = 502
@@ -64,7 +70,7 @@ public struct Superblock: Equatable, Sendable {
         page.initializeMemory(as: UInt8.self, repeating: 0, count: Limits.pageBytes)
         var out = WireWriter(UnsafeMutableRawBufferPointer(start: page, count: Limits.pageBytes))
         out.put(Self.magic)
-        out.put(Self.version)
+        out.put(devicePlaces == nil ? Self.version : Self.deviceVersion)
         out.put(UInt32(0))  // checksum
         out.put(UInt32(identity.group))
         out.put(identity.clusterLow)
@@ -89,6 +95,9 @@ public struct Superblock: Equatable, Sendable {
         page.put(identity.salt, at: Self.saltOffset)
         page.put(readmittedAt, at: Self.readmittedOffset)
         page.put(min(divergedSlot, Self.divergedMaximum), at: Self.divergedOffset)
+        for i in 0..<(devicePlaces?.count ?? 0) {
+            page.put(devicePlaces![i] ^ UInt16(i), at: Self.placesOffset + 2 * i)
+        }
         page.put(trm_crc32c(0, page, Limits.pageBytes), at: 8)
     }
 
@@ -98,7 +107,7 @@ public struct Superblock: Equatable, Sendable {
         let stored = page.get(UInt32.self, at: 8)
         scratch.put(UInt32(0), at: 8)
         guard page.get(UInt32.self, at: 0) == Self.magic, trm_crc32c(0, page, Limits.pageBytes) == stored,
-            page.get(UInt32.self, at: 4) == Self.version
+            (Self.version...Self.deviceVersion).contains(page.get(UInt32.self, at: 4))
         else { return nil }
         var reader = WireReader(UnsafeRawBufferPointer(start: page, count: Limits.pageBytes))
         _ = reader.take(UInt64.self)
@@ -132,5 +141,10 @@ public struct Superblock: Equatable, Sendable {
         readmittedAt = page.get(UInt32.self, at: Self.readmittedOffset)
         divergedSlot = page.get(UInt64.self, at: Self.divergedOffset) & Self.divergedMaximum
         guard !reader.failed, (try? geometry.check()) != nil else { return nil }
+        guard page.get(UInt32.self, at: 4) == Self.deviceVersion else { return }
+        guard geometry.segments <= DeviceLayout.segmentsMaximum else { return nil }
+        devicePlaces = (0..<geometry.segments).map {
+            page.get(UInt16.self, at: Self.placesOffset + 2 * $0) ^ UInt16($0)
+        }
     }
 }

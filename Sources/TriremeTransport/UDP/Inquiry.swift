@@ -18,8 +18,7 @@ public struct Inquiry: ~Copyable {
         socket.bind_port = Self.port(of: options.origin.me, options)
         descriptor = try Sockets.open(socket, groups: [])
         self.options = options
-        framing = Framing(
-            origin: options.origin, members: options.memberBits, addresses: options.addresses,
+        framing = options.makeFraming(
             plan: FragmentPlan(mtuBytes: FragmentPlan.mtuBytesMinimum, segmentationOffload: false))
         memory = .allocate(byteCount: WireFormat.datagramBytesMaximum, alignment: 16)
     }
@@ -28,28 +27,37 @@ public struct Inquiry: ~Copyable {
         memory.deallocate()
     }
 
+    /// Round trips from the first question to its answer: with a key, greetings come first.
+    public var roundTrips: UInt64 { options.keys == nil ? 1 : 2 }
+
     private static func port(of member: ReplicaID, _ options: UDPNetworkOptions) -> UInt16 {
         options.port + 2 + UInt16(member.rawValue)
     }
 
     /// Sends a control message to every other member. It may be lost.
     public func ask(_ kind: DatagramKind, _ fill: (inout WireWriter) -> Void) {
-        var writer = WireWriter(
-            UnsafeMutableRawBufferPointer(start: memory + Limits.datagramHeaderBytes, count: Limits.controlBodyBytes))
+        let body = UnsafeMutableRawBufferPointer(
+            start: memory + framing.controlHeaderBytes, count: Limits.controlBodyBytes)
+        var writer = WireWriter(body)
         fill(&writer)
-        let count = Limits.datagramHeaderBytes + writer.count
-        framing.write(kind, writer.bytes, to: memory)
+        framing.write(kind, writer.bytes, for: .max, to: memory)
         for member in options.members where member.id != options.origin.me {
-            for address in [member.address, member.formerAddress].compactMap(\.self) {
-                var target = sockaddr_in()
-                target.sin_family = sa_family_t(AF_INET)
-                target.sin_port = Self.port(of: member.id, options).bigEndian
-                target.sin_addr.s_addr = address.bigEndian
-                withUnsafeBytes(of: &target) {
-                    _ = sendto(
-                        descriptor, memory, count, 0, $0.baseAddress!.assumingMemoryBound(to: sockaddr.self),
-                        socklen_t($0.count))
-                }
+            send(framing.controlHeaderBytes + writer.count, to: member.id)
+        }
+    }
+
+    /// - Parameter address: nil for those that the member is known to have.
+    private func send(_ count: Int, to member: ReplicaID, at address: UInt32? = nil) {
+        let known = [framing.addresses[member], framing.addresses.formerAddress(of: member)]
+        for address in (address == nil ? known : [address]).compactMap(\.self) {
+            var target = sockaddr_in()
+            target.sin_family = sa_family_t(AF_INET)
+            target.sin_port = Self.port(of: member, options).bigEndian
+            target.sin_addr.s_addr = address.bigEndian
+            withUnsafeBytes(of: &target) {
+                _ = sendto(
+                    descriptor, memory, count, 0, $0.baseAddress!.assumingMemoryBound(to: sockaddr.self),
+                    socklen_t($0.count))
             }
         }
     }
@@ -57,6 +65,9 @@ public struct Inquiry: ~Copyable {
     /// Waits for one datagram, and shows the control messages of members in it.
     public mutating func listen(milliseconds: Int32, _ take: (DatagramKind, ReplicaID, UnsafeRawBufferPointer) -> Void)
     {
+        while let due = framing.encryption?.greetingDue(now: trm_monotonic_nanoseconds()) {
+            send(framing.write(due, to: memory), to: due.member)
+        }
         var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, milliseconds) > 0 else { return }
         var source = sockaddr_in()
@@ -81,7 +92,9 @@ public struct Inquiry: ~Copyable {
                 framing.addresses = options.addresses
                 return
             case .control(let kind, let member, let body): take(kind, member, body)
-            case .batch, .fragment, .refused: break
+            // A greeting ends its datagram, so the memory is free.
+            case .greeting(let answer?): send(framing.write(answer, to: memory), to: answer.member, at: address)
+            case .batch, .fragment, .greeting, .refused: break
             }
             offset += bytes
         }

@@ -20,6 +20,8 @@ struct Transmission {
     var inFlight = 0
     /// The time of its first send is in its header.
     var isStamped = false
+    /// What is sent in the frame's place, to all destinations. ``offset`` then counts in it.
+    var encrypted: EncryptedFrame?
 
     init(batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32, destinations: UInt16, isAwaited: Bool) {
         self.batch = batch
@@ -32,6 +34,8 @@ struct Transmission {
 
     static let multicastBit: UInt16 = 1 << 15
     var frameBytes: Int { Limits.headerBytes + Int(batch.payloadBytes) }
+    /// Whether the present destination has been sent everything.
+    var isAtEnd: Bool { offset == encrypted?.bytes.count ?? frameBytes }
 }
 
 /// A table of fixed size with the frame headers, and the order in which they are worked off.

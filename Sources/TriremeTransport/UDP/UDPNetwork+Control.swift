@@ -24,7 +24,7 @@ extension UDPNetwork {
         precondition(body.count <= Limits.controlBodyBytes)
         guard !join(kind, body, destinations) else { return }
         var next = OpenDatagram(
-            destinations: destinations, level: level, bytes: Limits.datagramHeaderBytes + body.count,
+            destinations: destinations, level: level, bytes: framing.controlHeaderBytes + body.count,
             most: Self.sharedBytes)
         var rest = destinations
         var first: Int?
@@ -64,20 +64,21 @@ extension UDPNetwork {
     /// Puts a message behind the one before, if that goes to the same members and the kernel has not taken it yet. All members have to
     /// know how to read that.
     private mutating func join(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ destinations: UInt16) -> Bool {
-        let (start, count) = (lastControl.bytes, Limits.datagramHeaderBytes + body.count)
+        let (start, count) = (lastControl.bytes, framing.controlHeaderBytes + body.count)
         guard destinations != 0, lastControl.destinations == destinations, lastControl.level == level,
             start + count <= lastControl.most, probes.singly == 0, trm_ring_is_open(ring, lastControl.mark)
         else { return false }
         var rest = destinations
         var first: UnsafeMutableRawPointer?
         while rest != 0 {
+            let destination = rest & (0 &- rest)
             let slot = lastControl.slots[rest.trailingZeroBitCount]
             rest &= rest - 1
             let bytes = (lastControl.isBatch ? batchSlots.bytes(slot) : controlSlots.bytes(slot)) + start
-            if let first {
+            if let first, !framing.encrypts {
                 bytes.copyMemory(from: first, byteCount: count)
             } else {
-                framing.write(kind, body, to: bytes)
+                framing.write(kind, body, for: destination == Transmission.multicastBit ? .max : destination, to: bytes)
             }
             first = bytes
             if lastControl.isBatch {
@@ -91,8 +92,10 @@ extension UDPNetwork {
         return true
     }
 
-    /// Sends one control message in a datagram of its own, and returns its slot. `like` is the slot of the same message to somebody else. Zeros
-    /// follow it where `datagramBytes` says that it shall be longer.
+    /// Sends one control message in a datagram of its own, and returns its slot. Zeros follow it where `datagramBytes` says that it shall be longer.
+    ///
+    /// - Parameter earlier: the slot of the same message to somebody else. An encrypted message is not copied: a member that gets it both
+    ///   ways would refuse the second one, and could not tell that multicast arrives.
     @discardableResult
     mutating func sendControl(
         _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, address: UInt32, port: UInt16, like earlier: Int? = nil,
@@ -103,20 +106,43 @@ extension UDPNetwork {
             return nil
         }
         let bytes = controlSlots.bytes(slot)
-        let count = Limits.datagramHeaderBytes + body.count
+        let count = framing.controlHeaderBytes + body.count
         let padding = max(0, datagramBytes - count)
-        if let earlier {
+        if let earlier, !framing.encrypts {
             bytes.copyMemory(from: controlSlots.bytes(earlier), byteCount: count)
         } else {
-            framing.write(kind, body, to: bytes, padding: UnsafeRawBufferPointer(start: zeros, count: padding))
+            framing.write(
+                kind, body, for: peer(at: port).map { 1 << UInt16($0) } ?? .max, to: bytes,
+                padding: UnsafeRawBufferPointer(start: zeros, count: padding))
         }
-        controlSlots.append(slot, bytes, count)
+        return issueControl(slot, count: count, padding: padding, port: port)
+    }
+
+    mutating func send(_ greeting: DueGreeting, to address: UInt32) {
+        let port = options.port + 2 + UInt16(greeting.member.rawValue)
+        // Each replayed greeting is answered. A flood of them must leave room for the protocol.
+        guard 2 * controlSlots.freeCount > controlSlots.count,
+            let slot = controlSlots.take(to: address, port: port, note: 0)
+        else {
+            counters.controlSendsDropped &+= 1
+            return
+        }
+        counters.probesSent &+= 1
+        _ = issueControl(slot, count: framing.write(greeting, to: controlSlots.bytes(slot)), padding: 0, port: port)
+    }
+
+    /// The two ports below the members' own belong to the multicast groups.
+    private func peer(at port: UInt16) -> Int? { port < options.port + 2 ? nil : Int(port - options.port - 2) }
+
+    private mutating func issueControl(_ slot: Int, count: Int, padding: Int, port: UInt16) -> Int? {
+        controlSlots.append(slot, controlSlots.bytes(slot), count)
         if padding > 0 { controlSlots.append(slot, zeros, padding) }
-        // The two ports below the members' own belong to the multicast groups.
-        let peer = Int(port) - Int(options.port) - 2
-        let file =
-            peer < 0 ? options.firstFile + UInt32(Sockets.Role.unicast.rawValue) : peerSockets.file(to: peer, .control)
-        let flags = peer < 0 ? 0 : PeerSockets.flags
+        let (file, flags) =
+            if let peer = peer(at: port) {
+                (peerSockets.file(to: peer, .control), PeerSockets.flags)
+            } else {
+                (options.firstFile + UInt32(Sockets.Role.unicast.rawValue), UInt32(0))
+            }
         let token = TransportToken.make(.sendControl, slot)
         guard trm_ring_sendmsg(ring, file, controlSlots.header(slot), flags, token) == 0 else {
             controlSlots.release(slot)

@@ -104,7 +104,7 @@ extension UDPNetwork {
             sendControl(
                 .pathQuestion, UnsafeRawBufferPointer(body), address: addresses.next(for: peer),
                 port: options.port + 2 + UInt16(peer),
-                datagramBytes: min(Int(question.mtuBytes) - WireFormat.ipBytes, WireFormat.datagramBytesMaximum))
+                datagramBytes: question.datagramBytes)
         }
     }
 

@@ -94,7 +94,8 @@ extension UDPNetwork {
     private mutating func judge(_ open: OpenBuffer) -> Arrival? {
         let isFirst = open.datagramRest == 0
         if isFirst, open.role == .unicast { counters.unicastDatagramsReceived &+= 1 }
-        let isProvided = open.role == .data && !pieces && open.number >= 0
+        // A batch is handed up where it is only if it begins its buffer. Members send it so, but anybody can join recorded messages.
+        let isProvided = isFirst && open.role == .data && !pieces && open.number >= 0
         // Nearly all buffers are the kernel's here: the one that brought a slice serves to put the frame together.
         let spare =
             isProvided && free.count == 0
@@ -111,7 +112,13 @@ extension UDPNetwork {
             guard let membership, isOwnMembership(membership, from: sender, source: open.source) else { return nil }
             return .control(.members, from: sender, body: membership)
         case .refused(let reason, let sender):
-            refuse(reason, sender: sender, from: open.source)
+            refuse(reason, sender: sender, open)
+            return nil
+        case .greeting(let answer):
+            counters.controlDatagramsReceived &+= 1
+            counters.controlBytesReceived &+= UInt64(count)
+            counters.probesReceived &+= 1
+            if let answer { send(answer, to: open.source) }
             return nil
         case .control(let kind, let from, let body):
             addresses.heard(from, from: open.source)
@@ -131,7 +138,7 @@ extension UDPNetwork {
             if isFirst { counters.controlDatagramsReceived &+= 1 }
             counters.controlBytesReceived &+= UInt64(count)
             guard kind.rawValue < DatagramKind.status.rawValue else { return .control(kind, from: from, body: body) }
-            answer(kind, body, from)
+            answer(kind, body, from, messageBytes: count)
             watchAt = min(watchAt, pathDeadline)
             return nil
         case .batch(let batch):
@@ -177,11 +184,13 @@ extension UDPNetwork {
         current!.number = -1
     }
 
-    private mutating func refuse(_ reason: Refusal, sender: ReplicaID?, from source: UInt32) {
+    private mutating func refuse(_ reason: Refusal, sender: ReplicaID?, _ open: OpenBuffer) {
         // What it multicasts for whoever shares its name (``announceName``) comes back to itself, too.
         if reason == .sender, sender == options.origin.me { return }
-        if reason == .cluster, let sender, sender.index < Limits.members, address(of: sender) == source {
-            otherClusterAt[sender.index] = now
+        if let sender, sender.index < Limits.members, address(of: sender) == open.source {
+            if reason == .cluster { otherClusterAt[sender.index] = now }
+            let header = UnsafeRawBufferPointer(open.datagram)
+            keyTroubles.note(reason, secret: EncryptedMessage.secret(of: header.bytes), of: sender, now: now)
         }
         counters[reason] &+= 1
     }
@@ -196,7 +205,9 @@ extension UDPNetwork {
         return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
     }
 
-    private mutating func answer(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID) {
+    private mutating func answer(
+        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID, messageBytes: Int
+    ) {
         if kind == .probe, let probe = Probe(reading: body.bytes) {
             counters.probesReceived &+= 1
             probes.received(probe, from: from, now: now)
@@ -208,7 +219,9 @@ extension UDPNetwork {
             }
         } else if kind == .rateAdvice, let advice = RateAdvice(reading: body.bytes) {
             pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)
-        } else if kind == .pathQuestion, body.count >= PathQuestion.bytes {
+        } else if kind == .pathQuestion, let question = PathQuestion(reading: body.bytes),
+            messageBytes >= question.datagramBytes
+        {
             send(.pathAnswer, UnsafeRawBufferPointer(rebasing: body[..<PathQuestion.bytes]), to: from)
         } else if kind == .pathAnswer, let answer = PathQuestion(reading: body.bytes) {
             paths.received(answer, boot: probes.boot, from: from, now: now)

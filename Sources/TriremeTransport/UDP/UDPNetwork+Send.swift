@@ -72,25 +72,25 @@ extension UDPNetwork {
 
     /// Hands one datagram, or one run of fragments, of a transmission to the kernel. False if that is not possible now.
     private mutating func issueOne(_ index: Int) -> Bool {
+        guard batchSlots.freeCount > 0, prepare(index) else { return false }
         var transmission = transmissions[index]
         let bit = transmission.destinations.trailingZeroBitCount
         let byMulticast = 1 << UInt16(bit) == Transmission.multicastBit
-        guard batchSlots.freeCount > 0 else { return false }
         if transmission.offset == 0 {
             transmission.address =
                 byMulticast ? options.multicastAddress + UInt32(options.origin.me.index) : addresses.next(for: bit)
         }
         let port = byMulticast ? options.port : options.port + 2 + UInt16(bit)
         guard let slot = batchSlots.take(to: transmission.address, port: port, note: index) else { return false }
-        if paces, !transmission.isStamped {
-            // Later copies of the frame carry the time of the first: the kernel may be reading it.
-            framing.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
-            transmission.isStamped = true
-        }
-        let (bytes, fragments) = framing.cut(
-            transmission.batch, header: transmissions.header(index), payload: transmission.payload,
-            offset: &transmission.offset, fragmentHeaders: batchSlots.bytes(slot)
-        ) { batchSlots.append(slot, $0, $1) }
+        let (bytes, fragments) =
+            if let encrypted = transmission.encrypted {
+                encrypted.cut(offset: &transmission.offset) { batchSlots.append(slot, $0, $1) }
+            } else {
+                framing.cut(
+                    transmission.batch, header: transmissions.header(index), payload: transmission.payload,
+                    offset: &transmission.offset, fragmentHeaders: batchSlots.bytes(slot)
+                ) { batchSlots.append(slot, $0, $1) }
+            }
         let (file, flags) =
             byMulticast || peerSockets.isReached(bit, now: now)
             ? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
@@ -100,7 +100,7 @@ extension UDPNetwork {
             batchSlots.release(slot)
             return false
         }
-        if transmission.offset == transmission.frameBytes, transmission.destinations.nonzeroBitCount == 1 {
+        if transmission.isAtEnd, transmission.destinations.nonzeroBitCount == 1 {
             pacer.left(bytes: transmission.frameBytes, to: transmission.receivers, now: now)
         }
         if byMulticast, fragments == 0 { openBehind(bytes, slot: slot) }
@@ -109,7 +109,7 @@ extension UDPNetwork {
         let meant = UInt64(max(fragments, 1)) * copies(of: destination)
         counters.copiesSent &+= meant
         counters.batchDeliveriesMeant &+= meant
-        if transmission.offset == transmission.frameBytes {
+        if transmission.isAtEnd {
             transmission.destinations &= transmission.destinations - 1
             transmission.offset = 0
         }
@@ -117,6 +117,29 @@ extension UDPNetwork {
         counters.batchDatagramsSent &+= UInt64(max(fragments, 1))
         counters.fragmentsSent &+= UInt64(fragments)
         counters.batchBytesSent &+= UInt64(bytes)
+        return true
+    }
+
+    /// Stamps and encrypts a frame before its first send. False if that has to wait for a completion.
+    private mutating func prepare(_ index: Int) -> Bool {
+        var transmission = transmissions[index]
+        defer { transmissions[index] = transmission }
+        if paces, !transmission.isStamped {
+            // Later copies of the frame carry the time of the first: the kernel may be reading it.
+            framing.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
+            transmission.isStamped = true
+        }
+        if let encrypted = transmission.encrypted, encrypted.plan != plan {
+            // The socket cuts elsewhere now, so the frame begins again.
+            guard transmission.inFlight == 0 else { return false }
+            encryptedCopies.release(encrypted)
+            (transmission.encrypted, transmission.offset) = (nil, 0)
+        }
+        guard transmission.encrypted == nil, transmission.offset == 0, framing.encrypts else { return true }
+        guard let buffer = encryptedCopies.take() else { return false }
+        transmission.encrypted = framing.encrypt(
+            transmission.batch, header: transmissions.header(index), payload: transmission.payload,
+            for: transmission.receivers, into: buffer)
         return true
     }
 
@@ -128,6 +151,7 @@ extension UDPNetwork {
         transmission.inFlight -= 1
         transmissions[index] = transmission
         guard transmission.inFlight == 0, transmission.destinations == 0 else { return false }
+        if let encrypted = transmission.encrypted { encryptedCopies.release(encrypted) }
         sent.push(transmissions.end(index))
         return transmission.isAwaited
     }

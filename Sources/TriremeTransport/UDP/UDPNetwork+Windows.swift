@@ -47,6 +47,14 @@ public enum SocketAccounting {
     }
 }
 
+extension UDPNetworkOptions {
+    /// The length of a plain batch that takes as many datagrams as the largest batch does here. Encrypted fragments carry less.
+    func accountedBatchBytes(_ plan: FragmentPlan) -> Int {
+        guard keys != nil, !plan.fitsWhole(frameBytes: batchBytes) else { return batchBytes }
+        return batchBytes * plan.sliceBytes / (plan.sliceBytes - EncryptedMessage.addedFragmentBytes)
+    }
+}
+
 extension UDPNetwork {
     /// Bytes that the data socket may hold, as the kernel charges them.
     public var grantedReceiveBytes: Int { sockets.grantedBytes(.data) }
@@ -54,7 +62,8 @@ extension UDPNetwork {
     /// Largest batches of each of so many other lanes that the data socket holds while nobody reads it.
     public func batchesThatFit(otherLanes: Int) -> Int {
         SocketAccounting.batchesThatFit(
-            grantedBytes: grantedReceiveBytes, batchBytes: options.batchBytes, plan: plan, otherLanes: otherLanes)
+            grantedBytes: grantedReceiveBytes, batchBytes: options.accountedBatchBytes(plan), plan: plan,
+            otherLanes: otherLanes)
     }
 
     /// Batches that each of so many other lanes may have under way, so that none is dropped: three quarters of what

@@ -44,6 +44,8 @@ public struct UDPNetwork: Network, ~Copyable {
     /// When a datagram with another clusterID last came from each member's address.
     public internal(set) var otherClusterAt = InlineArray<16, UInt64>(repeating: 0)
 
+    var keyTroubles: KeyTroubles = KeyTroubles()
+
     // What reaches whom (UDPNetwork+Paths.swift).
     public internal(set) var paths: PathSizes
     var hearing = Hearing()
@@ -83,6 +85,7 @@ public struct UDPNetwork: Network, ~Copyable {
     let behindBatch: UnsafeMutableRawPointer
     var batchSlots: SendSlots
     var transmissions: Transmissions
+    var encryptedCopies: EncryptedCopies
     var sent: BoundedQueue<UInt32>
     var now: UInt64
 
@@ -108,7 +111,7 @@ public struct UDPNetwork: Network, ~Copyable {
         let joined = pieces && options.receiveOffload
         let sockets = try Sockets(options, interface: interface, plan: plan, joined: joined, timed: paces)
         if let refusal = SocketAccounting.refusal(
-            grantedBytes: sockets.grantedBytes(.data), batchBytes: options.batchBytes, plan: plan,
+            grantedBytes: sockets.grantedBytes(.data), batchBytes: options.accountedBatchBytes(plan), plan: plan,
             otherLanes: options.members.count - 1)
         {
             throw refusal
@@ -146,7 +149,7 @@ public struct UDPNetwork: Network, ~Copyable {
         self.ring = ring
         self.now = now
         let me = options.origin.me
-        framing = Framing(origin: options.origin, members: options.memberBits, addresses: options.addresses, plan: plan)
+        framing = options.makeFraming(plan: plan)
         others = options.memberBits & ~(1 << UInt16(me.rawValue))
         addresses = UnicastAddresses(options.addresses)
         paths = PathSizes(ceiling: mtu)
@@ -162,11 +165,13 @@ public struct UDPNetwork: Network, ~Copyable {
         zeros.initializeMemory(as: UInt8.self, repeating: 0, count: WireFormat.datagramBytesMaximum)
         behindBatch = .allocate(byteCount: Self.sharedBytes, alignment: 64)
         controlSlots = SendSlots(
-            count: options.controlSends, vectors: 2, bytes: Limits.datagramHeaderBytes + Limits.controlBodyBytes)
+            count: options.controlSends, vectors: 2, bytes: Framing.controlBytesMaximum)
         batchSlots = SendSlots(
             count: options.batchSends, vectors: 2 * FragmentPlan.segmentsMaximum + 1,
             bytes: FragmentPlan.segmentsMaximum * WireFormat.fragmentHeaderBytes)
         transmissions = Transmissions(capacity: options.batchQueue)
+        // Each transmission with a copy has a send in flight, but for the oldest one that waits.
+        encryptedCopies = EncryptedCopies(count: options.keys == nil ? 0 : options.batchSends + 1)
         // Tokens wait here from their last completion, or their refusal, to the next drain of `next()`.
         sent = BoundedQueue(capacity: 4 * options.batchQueue + 1_024)
         dataRing.arm()
@@ -272,6 +277,10 @@ public struct UDPNetwork: Network, ~Copyable {
         controlRing.arm()
         unicastRing.arm()
         pacer.tick(now: now)
+        // Greetings need no deadline: a status is due more often.
+        while let due = framing.encryption?.greetingDue(now: now) {
+            send(due, to: addresses.next(for: due.member.index))
+        }
         pump()
         if now >= watchAt {
             watchPaths()
@@ -279,6 +288,14 @@ public struct UDPNetwork: Network, ~Copyable {
             watchAt = pathDeadline
         }
         if paces, let advice = advisor.tick(now: now) { send(advice) }
+    }
+
+    /// Which secrets a member holds, and what is wrong with its datagrams.
+    package func keys(of member: ReplicaID, isHeard: Bool) -> (held: MemberKeys, trouble: KeyTrouble?) {
+        (
+            framing.encryption?.keys(of: member) ?? MemberKeys(),
+            keyTroubles.trouble(of: member, isHeard: isHeard, framing.encryption, now: now)
+        )
     }
 
     /// Reads how much the kernel dropped: ``refreshCalls`` system calls, so for a few times a second.

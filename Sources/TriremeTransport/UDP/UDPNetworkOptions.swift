@@ -68,6 +68,8 @@ public struct UDPNetworkOptions: Sendable {
     public var firstBufferGroup: UInt16 = 1
     /// Lanes whose multicast groups are joined: bit i for lane i. All but one's own; less only in tests.
     public var joinedLanes: UInt16 = .max
+    /// Nil: plaintext only.
+    package var keys: KeyRing?
 
     public init(
         origin: DatagramOrigin, members: [Member], interface: String, multicastAddress: UInt32, port: UInt16
@@ -85,6 +87,15 @@ public struct UDPNetworkOptions: Sendable {
         var addresses = MemberAddresses()
         for member in members { addresses.set(member.address, formerAddress: member.formerAddress, of: member.id) }
         return addresses
+    }
+
+    /// Each call draws new salts.
+    func makeFraming(plan: FragmentPlan) -> Framing {
+        var framing = Framing(origin: origin, members: memberBits, addresses: addresses, plan: plan)
+        framing.encryption = keys.map {
+            DatagramEncryption($0, origin: origin, address: addresses[origin.me], members: memberBits)
+        }
+        return framing
     }
 
     func validate() throws(TransportError) {

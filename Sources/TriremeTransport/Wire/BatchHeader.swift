@@ -4,7 +4,7 @@ import CTrireme
 import TriremeCore
 
 ///     0 … 39 as every datagram | 40 generation u64 | 48 sequence u64 | 56 count u32 | 60 stride u32 | 64 digest u64
-///     72 when it was sent u64, 0 where nobody measures | 80 … 95 zero | 96 … 107 nonce, 112 … 127 tag: reserved for sealing
+///     72 when it was sent u64, 0 where nobody measures | 80 … 127 zero: room for encryption
 public enum BatchHeader {
     /// Writes all 128 bytes, sealed. `lane` may be another's: any holder repairs with the same bytes.
     public static func write(to bytes: UnsafeMutableRawPointer, _ batch: BatchDescriptor, from origin: DatagramOrigin) {

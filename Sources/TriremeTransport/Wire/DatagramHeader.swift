@@ -43,7 +43,7 @@ public struct DatagramOrigin: Equatable, Sendable {
 
 /// Bytes 0 ..< 40 of every message, with which its datagram begins; decoded, and nothing of it is verified.
 ///
-///     0 magic u32 | 4 version u8 | 5 kind u8 | 6 sender u8 | 7 lane u8 | 8 cluster 16 bytes | 24 group u16 | 26 zero u16
+///     0 magic u32 | 4 version u8 | 5 kind u8 | 6 sender u8 | 7 lane u8 | 8 cluster 16 bytes | 24 group u16 | 26 secret u16, 0 for plaintext
 ///     28 payload bytes u32 | 32 header checksum u32 | 36 payload checksum u32                       (little endian)
 public struct DatagramHeader: Equatable, Sendable {
     public var magic: UInt32
@@ -81,6 +81,11 @@ public struct DatagramHeader: Equatable, Sendable {
         let headerBytes =
             datagram.byte(5) == DatagramKind.batch.rawValue ? Limits.headerBytes : Limits.datagramHeaderBytes
         return min(datagram.byteCount, headerBytes + Int(datagram.word32(28)))
+    }
+
+    /// Whether a message is a batch or a fragment.
+    static func isOfBatch(kind: UInt8) -> Bool {
+        kind == DatagramKind.batch.rawValue || kind == DatagramKind.fragment.rawValue
     }
 
     /// The sender that a datagram names.

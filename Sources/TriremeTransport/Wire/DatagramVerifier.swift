@@ -52,19 +52,14 @@ public struct DatagramVerifier: Sendable {
             isBatch ? Limits.headerBytes : isFragment ? WireFormat.fragmentHeaderBytes : Limits.datagramHeaderBytes
         // The length is asked first where it needs no field that a foreign datagram may lack; a datagram that is not
         // ours at all is better counted as such than as one of a wrong length.
-        guard header.magic == WireFormat.magic else { return .refused(.magic) }
-        guard header.version >= 1, header.version <= Versions.newestLevel else { return .refused(.version) }
+        if let reason = refusalOfForm(header) { return .refused(reason) }
         guard count >= headerBytes, Int(header.payloadBytes) == count - headerBytes else { return .refused(.length) }
         if isBatch {
             guard count <= batchBytes else { return .refused(.length) }
         } else if !isFragment, header.kind != DatagramKind.pathQuestion.rawValue {
             guard header.payloadBytes <= Limits.controlBodyBytes else { return .refused(.length) }
         }
-        guard header.cluster == origin.cluster else { return .refused(.cluster) }
-        guard header.group == origin.group else { return .refused(.group) }
-        guard header.sender < Limits.members, members & (1 << UInt16(header.sender)) != 0 else {
-            return .refused(.sender)
-        }
+        if let reason = refusalOfOrigin(header) { return .refused(reason) }
         let from = ReplicaID(header.sender)
         // Before the replica's own name is refused: that somebody else uses it has to be noticed.
         guard isFromItsAddress(from) else { return .refused(.address) }
@@ -86,6 +81,17 @@ public struct DatagramVerifier: Sendable {
         }
         guard let kind = DatagramKind(rawValue: header.kind) else { return .refused(.kind) }
         return .control(kind, from: from, bodyBytes: count - headerBytes)
+    }
+
+    @inline(__always) func refusalOfForm(_ header: DatagramHeader) -> Refusal? {
+        guard header.magic == WireFormat.magic else { return .magic }
+        return header.version >= 1 && header.version <= Versions.newestLevel ? nil : .version
+    }
+
+    @inline(__always) func refusalOfOrigin(_ header: DatagramHeader) -> Refusal? {
+        guard header.cluster == origin.cluster else { return .cluster }
+        guard header.group == origin.group else { return .group }
+        return header.sender < Limits.members && members & (1 << UInt16(header.sender)) != 0 ? nil : .sender
     }
 
     /// A member's, or that of snapshots' pieces: whoever takes the frame has memory for these only.

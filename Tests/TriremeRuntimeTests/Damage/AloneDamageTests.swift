@@ -49,7 +49,7 @@ import TriremeStorage
         func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws { executed += piece }
         func skipOwn(batches count: Int) {}
         private(set) var lostSlots: [UInt64] = []
-        func skipLost(in slot: UInt64) { lostSlots.append(slot) }
+        func skipLost(in slot: UInt64, lane: ReplicaID) { lostSlots.append(slot) }
     }
 
     /// One life of the replica.

@@ -45,6 +45,14 @@ struct ScriptedNetwork: Network, ~Copyable {
 }
 class Nothing: Application, Gateway {
     func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {}
+    func execute(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
+        -> Bool
+    {
+        apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn)
+        return true
+    }
+    var hasRoom: Bool { true }
+    func takeExecuted() -> Int { 0 }
     var stateDigest: UInt64 { 0 }
     func use(version: UInt16) {}
     func beginSnapshot() throws {}
@@ -57,6 +65,7 @@ class Nothing: Application, Gateway {
     func beginRestore() throws {}
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {}
     func skipOwn(batches count: Int) {}
+    func skipLost(in slot: UInt64, lane: ReplicaID) {}
     func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? { nil }
     var pendingSince: UInt64? { nil }
     var hasWork: Bool { false }

@@ -16,6 +16,15 @@ import TriremeRuntime
         #expect(estimate.length(former: 800, appended: 4_000, taken: 0) == expected)
     }
 
+    @Test mutating func aCompressedLogMayBecomeMoreStateThanItHasBytes() {
+        estimate.isLogCompressed = true
+        #expect(estimate.length(former: 800, appended: 4_000, taken: 8_000) == 9_000)
+        estimate.took(length: 12_800, former: 800, appended: 4_000)
+        #expect(estimate.length(former: 800, appended: 4_000, taken: 0) == 14_300)
+        estimate.took(length: 1 << 30, former: 0, appended: 4_000)
+        #expect(estimate.length(former: 800, appended: 4_000, taken: 0) == 64_800)
+    }
+
     @Test mutating func aSnapshotThatOutgrowsItsEstimateGetsTheCautiousOne() {
         estimate.took(length: 800, former: 800, appended: 4_000)
         #expect(estimate.length(former: 800, appended: 4_000, taken: 900) == 900)

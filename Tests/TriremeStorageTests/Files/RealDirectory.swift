@@ -74,12 +74,14 @@ struct FoundDirectory: Equatable {
     var unreadableSnapshot: String?
 }
 func start(
-    _ path: String, _ geometry: LogGeometry, owner: LogOwner? = nil, tell: @escaping (String) -> Void = { _ in },
+    _ path: String, _ geometry: LogGeometry, owner: LogOwner? = nil, logDevice: String? = nil,
+    tell: @escaping (String) -> Void = { _ in },
     afterStep: @escaping () -> Void = {}
 ) throws(StorageError) -> FoundDirectory {
     let recovered = Recovered()
     let directory = try DataDirectory(
-        at: path, geometry: geometry, patienceMilliseconds: 100, owner: owner, tell: tell, afterStep: afterStep)
+        at: path, geometry: geometry, patienceMilliseconds: logDevice == nil ? 100 : 10_000, owner: owner,
+        logDevice: logDevice, tell: tell, afterStep: afterStep)
     var log = try Log.open(
         RingDevice(directory), identity: TriremeStorageTests.owner, geometry: geometry, members: 3,
         options: smallOptions(), visit: { recovered.take($0) })

@@ -60,6 +60,15 @@ import TriremeRuntime
         #expect(cluster.keys == [2])
     }
 
+    @Test func piecesDoNotJoinAcrossABatchThatWasPassedOver() {
+        let (first, second) = (pieces(1), pieces(2))
+        cluster.order([first[0]])
+        for replica in cluster.replicas { replica.host.skipLost(in: cluster.slot, lane: ReplicaID(9)) }
+        cluster.order(Array(second[1...]))
+        cluster.settle()
+        #expect(cluster.keys.isEmpty)
+    }
+
     @Test func aLaterGenerationDiscardsTheUnfinishedCommand() throws {
         let all = pieces(1)
         cluster.order([all[0], all[1], all[2].moved(generation: 2)])

@@ -119,7 +119,7 @@ import TriremeRuntime
     @Test func aLostBatchIsAGapThroughItsSlot() throws {
         let cluster = HandCluster([(3, 2)], feeds: FeedSettings(commands: 1 << 20))
         cluster.ask(Scribe.command(1, reply: 1))
-        cluster[0].host.skipLost(in: 2)
+        cluster[0].host.skipLost(in: 2, lane: ReplicaID(0))
         for _ in 2...3 { cluster.ask(Scribe.command(1, reply: 1)) }
         for _ in 0..<2 {
             for kind in FeedKind.allCases {

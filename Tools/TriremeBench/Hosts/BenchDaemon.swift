@@ -17,6 +17,8 @@ package struct BenchDaemon {
     /// Daemons on this machine: their replicas share its processors.
     package var replicasHere = 1
     package var parent: Int32?
+    /// The raw device for its replica's log, if any.
+    package var devices: BenchDevices = BenchDevices()
     package var service: @Sendable (String, Labour) -> BenchService?
     package var readClusterFile: @Sendable (String) throws -> Configuration
 
@@ -40,6 +42,7 @@ package struct BenchDaemon {
             throw CLIError(
                 "--replica is \(replica); the cluster file has the members 0 to \(configuration.members.count - 1)")
         }
+        try devices.validate(replicas: 1, isDurable: true)
         guard let address = configuration.members[replica].benchAddress.flatMap(HostPort.init) else {
             throw CLIError(
                 "members.\(replica).benchAddress is missing in the cluster file: it says where this daemon listens, such as "
@@ -85,7 +88,7 @@ package struct BenchDaemon {
 
     var greeting: HostGreeting {
         HostGreeting(
-            build: BuildMark.own, clusterFile: ClusterFileText.json(configuration).text, replica: replica,
+            build: BuildMark.own, clusterFile: BenchHosts.comparedText(configuration), replica: replica,
             facts: HostFacts.here(interface: configuration.interface))
     }
 }
@@ -122,6 +125,7 @@ struct DaemonDirectory {
     private static func removeRuns(in path: String) {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
         for name in names where name.hasPrefix(runPrefix) {
+            BenchDevices.erase(of: "\(path)/\(name)/replica")
             try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
         }
     }

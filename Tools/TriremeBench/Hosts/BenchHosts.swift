@@ -24,7 +24,7 @@ package final class BenchHosts {
     /// - Throws: where one is missing, has another build, or another cluster's file.
     init(_ options: HostsOptions, pages: [BenchPage], counters: [String]) throws(CLIError) {
         let token = try BenchToken(path: options.tokenPath)
-        let clusterFile = ClusterFileText.json(options.configuration).text
+        let clusterFile = Self.comparedText(options.configuration)
         for member in options.configuration.members {
             guard let address = member.benchAddress.flatMap(HostPort.init) else {
                 throw CLIError(
@@ -45,6 +45,14 @@ package final class BenchHosts {
     func close() { for replica in replicas { replica.close() } }
 
     // MARK: Alike
+
+    /// The cluster file without the paths of secrets. Those depend on where a host keeps the file, and a run uses none of them.
+    static func comparedText(_ configuration: Configuration) -> String {
+        var compared = configuration
+        (compared.keyFile, compared.usersFile, compared.tls) = (nil, nil, nil)
+        BenchDevices().assign(in: &compared)
+        return ClusterFileText.json(compared).text
+    }
 
     /// Why a host cannot take part, in one sentence.
     package static func refusal(_ name: String, _ greeting: HostGreeting, _ id: Int, _ clusterFile: String) -> String? {

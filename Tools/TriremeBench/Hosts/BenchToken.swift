@@ -1,99 +1,46 @@
 // The secret that a benchmark's controller and the daemons share: who holds it may start runs. It never crosses the network.
-import CAuthentication
-import FoundationEssentials
-import Glibc
+import TriremeConfiguration
+import TriremeEncryption
 import TriremeTerminal
+import TriremeTransport
 
-package struct BenchToken: Sendable, Equatable {
-    private static let bytes = Int(TRM_PROOF_BYTES)
-    private let key: [UInt8]
+/// The newest secret of a key file.
+package struct BenchToken: Sendable {
+    private let secret: Secret
 
-    private init(key: [UInt8]) { self.key = key }
+    package init(_ file: KeyFile) { secret = file.newest }
 
-    /// A new one, that nobody can guess.
-    package static func random() -> BenchToken { BenchToken(key: BenchProof.random()) }
+    package init(path: String) throws(CLIError) {
+        do { self.init(try KeyFile(path: path)) } catch { throw CLIError(error.message) }
+    }
 
-    // MARK: Files
-
-    /// Where the token lies if nobody says otherwise.
+    /// Where the token is stored if nobody says otherwise.
     package static func path(beside clusterFile: String) -> String {
         (clusterFile.lastIndex(of: "/").map { String(clusterFile[...$0]) } ?? "") + "bench.token"
     }
 
-    /// Writes 64 hexadecimal digits to a new file that its owner alone can read.
-    package func write(to path: String) throws(CLIError) {
-        let file = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0o600)
-        guard file >= 0 else {
-            throw CLIError(
-                errno == EEXIST
-                    ? "\(path) exists, and a token in it may be in use: choose another name, or remove the file first"
-                    : "\(path) cannot be made (\(String(cString: strerror(errno)))): name a file in a folder that is writable"
-            )
-        }
-        defer { close(file) }
-        // Whatever the umask is.
-        fchmod(file, 0o600)
-        let text = key.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() + "\n"
-        guard Glibc.write(file, text, text.utf8.count) == text.utf8.count else {
-            let reason = String(cString: strerror(errno))
-            unlink(path)
-            throw CLIError("\(path) could not be written whole (\(reason)): free some room on its disk")
-        }
+    /// What only a holder of the token can say about both challenges. Tokens that differ only in their cipher have different proofs.
+    func proof(of side: BenchProof.Side, _ challenges: [UInt8]) -> [UInt8] {
+        secret.hmac(Array("trireme bench: proof of the \(side.rawValue) \(secret.cipher.rawValue) ".utf8) + challenges)
     }
 
-    package init(path: String) throws(CLIError) {
-        let file = open(path, O_RDONLY | O_CLOEXEC)
-        guard file >= 0 else {
-            throw CLIError(
-                "the token \(path) cannot be read (\(String(cString: strerror(errno)))): make one with trireme keygen, and copy it to "
-                    + "every host")
-        }
-        defer { close(file) }
-        var status = stat()
-        guard fstat(file, &status) == 0, status.st_mode & 0o077 == 0 else {
-            throw CLIError("other users can read the token \(path): chmod 600 it")
-        }
-        // A byte more than any form of it has, so that a wrong file is noticed.
-        var bytes = [UInt8](repeating: 0, count: 257)
-        let count = read(file, &bytes, bytes.count)
-        // Editors put a mark before the text and line ends behind it.
-        let text = String(decoding: bytes.prefix(max(0, count)), as: UTF8.self).filter {
-            !$0.isWhitespace && $0 != "\u{FEFF}"
-        }
-        let digits = text.compactMap(\.hexDigitValue)
-        guard count < bytes.count, digits.count == 2 * Self.bytes, digits.count == text.count else {
-            throw CLIError(
-                "\(path) holds no token: 64 hexadecimal digits are needed, as trireme keygen writes them")
-        }
-        key = stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
-    }
-
-    // MARK: Proofs
-
-    /// What only a holder of the token can say about these bytes.
-    func proof(of side: BenchProof.Side, _ message: [UInt8]) -> [UInt8] {
-        var proof = [UInt8](repeating: 0, count: Self.bytes)
-        let message = Array(side.rawValue.utf8) + message
-        trm_prove(key, message, message.count, &proof)
-        return proof
+    /// The key for what one side sends on one connection.
+    func key(of side: BenchProof.Side, _ challenges: [UInt8]) -> any MessageKey {
+        secret.key(salt: challenges, purpose: "trireme bench: frames of the \(side.rawValue)")
     }
 }
 
 /// Both sides draw a challenge, and each proves that it holds the token by signing both. No proof can be used again, nor by the other side.
-enum BenchProof {
-    static let bytes = Int(TRM_PROOF_BYTES)
+package enum BenchProof {
+    package enum Side: String { case controller, daemon }
 
-    enum Side: String {
-        case controller = "trireme bench: controller "
-        case daemon = "trireme bench: daemon "
-    }
+    /// Of a challenge, and of a proof.
+    static let bytes: Int = Cryptography.hashBytes
+    /// A challenge begins with it. Releases that did not encrypt drew all bytes, so they can read such a challenge and then a refusal.
+    private static let mark: [UInt8] = Array("trireme2".utf8)
 
-    static func random() -> [UInt8] {
-        var drawn = [UInt8](repeating: 0, count: bytes)
-        trm_random_bytes(&drawn, drawn.count)
-        return drawn
-    }
-    static func isSame(_ one: [UInt8], _ other: [UInt8]) -> Bool {
-        one.count == bytes && other.count == bytes && trm_same_proof(one, other)
-    }
+    static func drawChallenge() -> [UInt8] { mark + Cryptography.randomBytes(bytes - mark.count) }
+
+    /// Whether the release that drew this challenge encrypts the connection.
+    static func encrypts(_ challenge: [UInt8]) -> Bool { challenge.starts(with: mark) }
 }

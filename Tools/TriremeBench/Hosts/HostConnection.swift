@@ -1,46 +1,26 @@
-// The TCP connection between a benchmark's controller and a daemon, in frames: length, kind, body.
+// The TCP connection between a benchmark's controller and a daemon. Both prove that they hold the token, and then encrypt.
 import CTrireme
 import FoundationEssentials
 import Glibc
+import TriremeEncryption
 import TriremeTerminal
 
 /// Belongs to one thread.
 package final class HostConnection {
-    enum Kind: UInt8 {
-        /// Before both sides have proved that they hold the token.
-        case proof = 1
-        /// A sentence: why the other side is not served.
-        case refusal = 2
-        /// JSON.
-        case message = 3
-        /// Changes of the replica's shared page, of its counters, and of its process.
-        case page = 4
-        case counters = 5
-        case process = 6
-        /// Monotonic clocks: the controller's; and that with the daemon's.
-        case ping = 7
-        case pong = 8
-    }
-    struct Frame {
-        var kind: Kind
-        var body: [UInt8]
-    }
+    typealias Kind = HostFrames.Kind
+    typealias Frame = HostFrames.Frame
 
-    private static let headBytes = 5
-    /// A page that has changed as a whole has 70 KB.
-    private static let bodyMaximum = 1 << 20
     private static let sendSeconds = 10
 
     private let descriptor: Int32
     /// For messages: "host 1 (10.0.0.2:7500)".
     let peer: String
-    private var received: [UInt8] = []
-    /// Less until the other side has proved that it holds the token.
-    var bodyMaximum = 256
+    private var frames: HostFrames
 
     package init(_ descriptor: Int32, peer: String) {
         self.descriptor = descriptor
         self.peer = peer
+        frames = HostFrames(peer: peer)
         var yes: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &yes, socklen_t(MemoryLayout<Int32>.size))
         var patience = timeval(tv_sec: Self.sendSeconds, tv_usec: 0)
@@ -48,15 +28,10 @@ package final class HostConnection {
     }
     deinit { close(descriptor) }
 
-    /// From now on the other side is trusted.
-    func open() { bodyMaximum = Self.bodyMaximum }
-
     // MARK: Sending
 
     func send(_ kind: Kind, _ body: [UInt8]) throws(CLIError) {
-        var bytes = withUnsafeBytes(of: UInt32(body.count).littleEndian) { Array($0) }
-        bytes.append(kind.rawValue)
-        bytes += body
+        let bytes = frames.encode(kind, body)
         var offset = 0
         while offset < bytes.count {
             let count = bytes.withUnsafeBytes {
@@ -104,23 +79,15 @@ package final class HostConnection {
                 throw CLIError(
                     "\(peer) has closed the connection" + (count < 0 ? " (\(String(cString: strerror(errno))))" : ""))
             }
-            received += bytes.prefix(count)
+            frames.receive(bytes.prefix(count))
         }
     }
 
     private func takeFrame() throws(CLIError) -> Frame? {
-        guard received.count >= Self.headBytes else { return nil }
-        let length = received.withUnsafeBytes {
-            Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: 0, as: UInt32.self)))
+        do { return try frames.next() } catch {
+            shutdown(descriptor, Int32(SHUT_RDWR))
+            throw error
         }
-        guard length <= bodyMaximum, let kind = Kind(rawValue: received[4]) else {
-            throw CLIError(
-                "\(peer) does not speak this binary's benchmark protocol: is it a daemon of the same build?")
-        }
-        guard received.count >= Self.headBytes + length else { return nil }
-        let body = Array(received[Self.headBytes..<Self.headBytes + length])
-        received.removeFirst(Self.headBytes + length)
-        return Frame(kind: kind, body: body)
     }
 
     static func message<Message: Decodable>(_ type: Message.Type, in frame: Frame) throws(CLIError) -> Message {
@@ -135,31 +102,44 @@ package final class HostConnection {
 
     /// The daemon's part. Throws where the other side does not hold the token.
     package func challenge(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
-        let mine = BenchProof.random()
+        let mine = BenchProof.drawChallenge()
         try send(.proof, mine)
         guard let answer = try next(milliseconds: milliseconds), answer.kind == .proof,
             answer.body.count == 2 * BenchProof.bytes
         else { throw CLIError("\(peer) did not answer the challenge") }
         let theirs = Array(answer.body.prefix(BenchProof.bytes))
         let proof = Array(answer.body.suffix(BenchProof.bytes))
-        guard BenchProof.isSame(proof, token.proof(of: .controller, mine + theirs)) else {
+        guard BenchProof.encrypts(theirs) else {
+            try? send(.refusal, Array("it runs a newer release, which encrypts the connection: \(Self.sameBuild)".utf8))
+            throw olderRelease
+        }
+        guard Cryptography.areEqual(proof, token.proof(of: .controller, mine + theirs)) else {
             try? send(
                 .refusal, Array("it has another token: copy one file to every host, as trireme keygen made it".utf8))
             throw CLIError("\(peer) does not hold the token of this daemon")
         }
         try send(.proof, token.proof(of: .daemon, mine + theirs))
-        open()
+        frames.encrypt(as: .daemon, token, challenges: mine + theirs)
     }
 
     /// The controller's part. Throws where the daemon refuses, or does not hold the token itself.
     package func answerChallenge(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
         let theirs = try proof(milliseconds)
-        let mine = BenchProof.random()
+        guard BenchProof.encrypts(theirs) else {
+            // An older daemon does not know this kind, and so logs that the builds differ.
+            try? send(.encrypted, [])
+            throw olderRelease
+        }
+        let mine = BenchProof.drawChallenge()
         try send(.proof, mine + token.proof(of: .controller, theirs + mine))
-        guard BenchProof.isSame(try proof(milliseconds), token.proof(of: .daemon, theirs + mine)) else {
+        guard Cryptography.areEqual(try proof(milliseconds), token.proof(of: .daemon, theirs + mine)) else {
             throw CLIError("\(peer) does not hold this token: copy one file to every host, as trireme keygen made it")
         }
-        open()
+        frames.encrypt(as: .controller, token, challenges: theirs + mine)
+    }
+    private static let sameBuild: String = "install the same build on every host"
+    private var olderRelease: CLIError {
+        CLIError("\(peer) runs an older release, which does not encrypt the connection: \(Self.sameBuild)")
     }
     private func proof(_ milliseconds: Int) throws(CLIError) -> [UInt8] {
         guard let frame = try next(milliseconds: milliseconds) else {

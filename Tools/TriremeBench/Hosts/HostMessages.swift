@@ -1,11 +1,17 @@
 // What a benchmark's controller and the daemon on a host say to each other, once both have shown that they hold the token.
+import FoundationEssentials
 import Glibc
 import Trireme
 
 /// What the daemon is asked to do. It answers each request with one ``HostAnswer``, in their order.
 package enum HostRequest: Codable, Sendable {
+    /// A piece of this size fits into a frame as JSON.
+    static let pieceBytes: Int = 256 << 10
+
+    /// The next piece of a ``CommandPool``, before the start.
+    case commands(Data)
     /// Prepares a directory and starts this host's replica.
-    case start(ReplicaOrder, clusterFile: String)
+    case start(ReplicaOrder, clusterFile: String, keyFile: String?)
     /// A signal for the replica.
     case signal(Int32)
     case beginMeasuring
@@ -69,6 +75,8 @@ package struct ReplicaOrder: Codable, Sendable {
     package var lanes = 1
     /// Sessions of this replica's clients; `nil`: the run has none.
     package var sessions: Int?
+    package var payload: PayloadKind = .padding
+    package var tasks: Int?
 
     func arguments(
         clusterFile: String, data: String, page: String, counters: String, labour: Labour, namespace: String? = nil,
@@ -80,9 +88,12 @@ package struct ReplicaOrder: Codable, Sendable {
             "\(getpid())", "--offset", "\(offset)",
         ]
         if clients != .inprocess { arguments += ["--clients", clients.rawValue] }
+        if let tasks { arguments += ["--tasks", "\(tasks)"] }
         if let sessions { arguments += ["--sessions", "\(sessions)"] }
         if labour.steps > 0 { arguments += ["--labour", "\(labour.steps)"] }
-        if let readPath { arguments += ["--read-path", readPath.rawValue, "--lanes", "\(lanes)"] }
+        if let readPath { arguments += ["--read-path", readPath.rawValue] }
+        if lanes > 1 { arguments += ["--lanes", "\(lanes)"] }
+        if payload != .padding { arguments += ["--payload", payload.rawValue] }
         if isQuiet { arguments.append("--quiet") }
         if !isActive { arguments.append("--idle") }
         if let namespace { arguments += ["--network-namespace", namespace] }

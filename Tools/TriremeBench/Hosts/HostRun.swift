@@ -3,6 +3,8 @@ import CTrireme
 import FoundationEssentials
 import Glibc
 import Trireme
+import TriremeCLISupport
+import TriremeEncryption
 import TriremeReports
 import TriremeRuntime
 import TriremeStorage
@@ -33,7 +35,7 @@ final class HostRun {
     private static let inheritedIO = getenv("TRIREME_IO").map { String(cString: $0) }
 
     /// Makes the directory, and starts the replica.
-    init(_ daemon: BenchDaemon, _ order: ReplicaOrder, clusterFile: String) throws {
+    init(_ daemon: BenchDaemon, _ order: ReplicaOrder, clusterFile: String, keyFile: String?, commands: Data) throws {
         let labour = order.commandMicroseconds > 0 ? Labour(microseconds: order.commandMicroseconds) : Labour()
         guard let service = daemon.service(order.service, labour) else {
             throw CLIError("there is no service \"\(order.service)\" here")
@@ -51,7 +53,15 @@ final class HostRun {
             }
         }
         let file = directory + "/cluster.json"
-        try Data(clusterFile.utf8).write(to: URL(filePath: file))
+        if order.payload == .file { try CommandPool.write(commands, to: BenchWorkspace.commands(beside: file)) }
+        if let keyFile {
+            try KeyFile(text: keyFile, path: BenchWorkspace.keyName).create(
+                at: "\(directory)/\(BenchWorkspace.keyName)")
+        }
+        // The controller does not choose the device that this host writes to.
+        var sent = try ClusterFile.parse(clusterFile.utf8)
+        daemon.devices.assign(in: &sent, first: daemon.replica)
+        try ClusterFileText.write(sent, to: file)
         configuration = try daemon.readClusterFile(file)
         if configuration.durability == .disk {
             try BenchWorkspace.requireDisk(directory)
@@ -146,6 +156,7 @@ final class HostRun {
     /// Ends the replica and removes its files.
     func end() {
         endReplica()
+        BenchDevices.erase(of: data)
         try? FileManager.default.removeItem(atPath: directory)
     }
 }

@@ -15,6 +15,7 @@ struct HostSession: ~Copyable {
     private let connection: HostConnection
     private let listener: Int32
     private var run: HostRun?
+    private var commands: Data = Data()
     private var meter: MachineMeter?
     /// Takes seconds, while the controller still wants to hear that this host is there.
     private var work: HostWork?
@@ -99,9 +100,16 @@ struct HostSession: ~Copyable {
     /// `nil` where the answer follows, or none does.
     private mutating func answer(_ request: HostRequest) throws -> HostAnswer? {
         switch request {
-        case .start(let order, let clusterFile):
+        case .commands(let piece):
+            guard commands.count + piece.count <= CommandPool.bytesMaximum else {
+                throw CLIError("the commands have more than \(CommandPool.bytesMaximum >> 20) MiB")
+            }
+            commands += piece
+            return .done
+        case .start(let order, let clusterFile, let keyFile):
             guard run == nil else { throw CLIError("its replica has been started already") }
-            run = try HostRun(daemon, order, clusterFile: clusterFile)
+            run = try HostRun(daemon, order, clusterFile: clusterFile, keyFile: keyFile, commands: commands)
+            commands = Data()
             return .done
         case .signal(let signal):
             run?.replica.send(signal)

@@ -22,6 +22,7 @@ extension BenchRun {
             limits.append(try multicastLimit(&result, cluster))
         }
         if let disk = machine.durableBytesPerSecond { limits.append(diskLimit(result, disk)) }
+        if options.encrypts { limits.append(cipherLimit(result, machine)) }
         limits.append(wakeUpLimit(result, machine))
         try checkInterrupted()
         let found = BenchLimits(limits, isOpenLoop: options.commandsPerSecond != nil)
@@ -78,6 +79,14 @@ extension BenchRun {
             key: "checksumGigabytesPerSecond", name: "CRC32C", unit: "GB/s",
             machine: machine.checksumBytesPerSecond / 1e9,
             used: perSecond(result, "ownPayloadBytes", "batchBytesReceived") / 1e9, note: machine.checksum)
+    }
+
+    /// The origin encrypts a batch once, and every receiver decrypts it once.
+    private func cipherLimit(_ result: BenchResult, _ machine: MachineLimits) -> BenchLimit {
+        BenchLimit(
+            key: "cipherGigabytesPerSecond", name: "cipher", unit: "GB/s",
+            machine: machine.cipherBytesPerSecond / 1e9,
+            used: perSecond(result, "ownPayloadBytes", "batchBytesReceived") / 1e9)
     }
 
     /// Replicas behind links of a known rate: what the links allow is known and need not be measured.

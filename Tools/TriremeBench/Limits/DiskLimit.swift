@@ -21,7 +21,8 @@ enum DiskLimit {
     }
 
     private static func write(_ path: String, _ geometry: LogGeometry, batchBytes: Int) throws -> Double {
-        var device = RingDevice(try DataDirectory(at: path, geometry: geometry))
+        var device = RingDevice(
+            try DataDirectory(at: path, geometry: geometry, logDevice: LogDevice.lastPath(of: path)))
         let options = LogOptions()
         // As many batches as a log write takes, one after another in memory.
         let batch = roundedToPages(batchBytes)
@@ -60,7 +61,7 @@ enum DiskLimit {
             while let completion = device.next() {
                 guard completion.result == bytes else {
                     throw CLIError(
-                        "a write of \(bytes) bytes to \(path) ended with \(completion.result): the disk of --data is failing"
+                        "a write of \(bytes) bytes to \(path) ended with \(completion.result): the disk of its log is failing"
                     )
                 }
                 written += bytes

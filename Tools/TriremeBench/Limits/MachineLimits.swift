@@ -7,6 +7,7 @@ package struct MachineLimits: Codable, Sendable {
     package var copyBytesPerSecond: Double
     package var checksumBytesPerSecond: Double
     package var checksum: String
+    package var cipherBytesPerSecond: Double
     /// `nil` for replicas in memory.
     package var durableBytesPerSecond: Double?
     package var wakeUpMicroseconds: Double
@@ -22,11 +23,14 @@ package struct MachineLimits: Codable, Sendable {
         try goesOn()
         let checksum = try MemoryLimit.checksum(batchBytes: batchBytes)
         try goesOn()
+        let cipher = try MemoryLimit.cipher(batchBytes: batchBytes)
+        try goesOn()
         let durable = logs.isEmpty ? nil : try DiskLimit.measure(logs, geometry, batchBytes: batchBytes)
         try goesOn()
         return MachineLimits(
             copyBytesPerSecond: copy, checksumBytesPerSecond: checksum,
-            checksum: String(cString: trm_crc32c_implementation()), durableBytesPerSecond: durable,
+            checksum: String(cString: trm_crc32c_implementation()), cipherBytesPerSecond: cipher,
+            durableBytesPerSecond: durable,
             wakeUpMicroseconds: try WakeUpLimit.measure())
     }
 
@@ -36,6 +40,7 @@ package struct MachineLimits: Codable, Sendable {
         for limits in all.dropFirst() {
             sum.copyBytesPerSecond += limits.copyBytesPerSecond
             sum.checksumBytesPerSecond += limits.checksumBytesPerSecond
+            sum.cipherBytesPerSecond += limits.cipherBytesPerSecond
             if let more = limits.durableBytesPerSecond {
                 sum.durableBytesPerSecond = (sum.durableBytesPerSecond ?? 0) + more
             }
@@ -48,6 +53,7 @@ package struct MachineLimits: Codable, Sendable {
         .members([
             "memoryCopyGigabytesPerSecond": .number(Format.rounded(copyBytesPerSecond / 1e9, 4)),
             "checksumGigabytesPerSecond": .number(Format.rounded(checksumBytesPerSecond / 1e9, 4)),
+            "cipherGigabytesPerSecond": .number(Format.rounded(cipherBytesPerSecond / 1e9, 4)),
             "durableWriteMegabytesPerSecond": durableBytesPerSecond.map {
                 .number(Format.rounded($0 / 1e6, 4))
             } ?? .null,

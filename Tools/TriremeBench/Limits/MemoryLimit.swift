@@ -1,7 +1,9 @@
-// What all processors together copy and check, in pieces of a batch.
+// What all processors together copy, check and encrypt, in pieces of a batch.
 import CTrireme
 import Glibc
+import TriremeEncryption
 import TriremeTerminal
+import TriremeTransport
 
 enum MemoryLimit {
     private static let seconds = 0.4
@@ -26,6 +28,19 @@ enum MemoryLimit {
             // The result must be wanted, or the call would go.
             let checksum = trm_crc32c(UInt32(truncatingIfNeeded: done), memory + done % pieces * batchBytes, batchBytes)
             return checksum == 0 && done < 0 ? 0 : batchBytes
+        }
+    }
+
+    /// Bytes a second through the cipher of a new key file, in place. Decryption takes as long.
+    static func cipher(batchBytes: Int) throws -> Double {
+        // Encryption only reads the key, so the threads may share it.
+        nonisolated(unsafe) let key = KeyFile().newest.key(salt: [0], purpose: "trireme bench: limits")
+        return try measure(memoryBytes: batchBytes + Cryptography.tagBytes) { memory, done in
+            key.encrypt(
+                nonce: UInt64(done), open: UnsafeRawBufferPointer(start: nil, count: 0),
+                CipherPiece(batchBytes, from: memory, to: memory),
+                .empty, .empty, tag: memory + batchBytes)
+            return batchBytes
         }
     }
 

@@ -9,6 +9,8 @@ package enum BenchClients: String, Codable, Sendable, CaseIterable {
     case inprocess
     /// In a thread with a ``Trireme/Client``: what a service that embeds it gets.
     case threads
+    /// In many tasks that await a ``Trireme/Replica``: what most Swift services get.
+    case tasks
 }
 
 /// Submits generated commands as fast as they are taken, or at even intended times, and measures how long each takes to be answered.
@@ -104,7 +106,7 @@ final class ClientLoad: @unchecked Sendable {
 
     /// A new load begins when everything of the one before has been answered.
     private func follow(_ outstanding: Int) {
-        guard page.load != load, outstanding == 0 else { return }
+        guard page.load != load, outstanding == 0, page.phase != .drain else { return }
         load = page.load
         interval = page.commandsPerSecond > 0 ? 1e9 / page.commandsPerSecond : 0
         issued = 0

@@ -90,11 +90,15 @@ package struct BenchResult: Sendable {
     package var processors: ProcessorUse { MachineUse.together(hosts.map(\.use)).processors }
     package var standstill: MachineStandstill { MachineUse.together(hosts.map(\.use)).standstill }
     package var network: NetworkFigures?
+    package var payload: PayloadFigures
 
-    package init(options: BenchOptions) { self.options = options }
+    package init(options: BenchOptions) {
+        self.options = options
+        payload = PayloadFigures(options)
+    }
 
     package var commandsPerSecond: Double { seconds > 0 ? Double(commands) / seconds : 0 }
-    package var megabytesPerSecond: Double { commandsPerSecond * Double(options.commandBytes) / 1e6 }
+    package var megabytesPerSecond: Double { commandsPerSecond * options.meanCommandBytes / 1e6 }
 
     /// Where links are measured all datagrams are compared, and so what is lost within the network counts too.
     package var datagramsLost: UInt64 { network?.datagramsLost ?? knownLosses }
@@ -136,6 +140,8 @@ package struct BenchResult: Sendable {
         members.append(
             .init(name: "cpuNanosecondsPerOperation", value: .number(Format.rounded(cpuNanosecondsPerOperation, 2))))
         if options.unloggedPercent > 0 { members.append(.init(name: "reads", value: readsJSON)) }
+        members.append(.init(name: "payload", value: payload.json))
+        members.append(.init(name: "compression", value: compression.json))
         if let network { members.append(.init(name: "network", value: network.json)) }
         members.append(.init(name: "hosts", value: .array(hosts.map(\.json))))
         return members
@@ -210,6 +216,7 @@ package struct BenchResult: Sendable {
         lines.append(headline)
         if options.unloggedPercent < 100 { lines.append("latency " + percentiles.line) }
         lines += readLines
+        if options.readPercent < 100 { lines.append(payload.line + compression.remark) }
         if let slowReplica {
             lines.append("the latency leaves out the clients of replica \(slowReplica), which was made slow")
         }
@@ -222,6 +229,8 @@ package struct BenchResult: Sendable {
                 : "NO AGREEMENT: the replicas' commit indexes or state hashes differ")
         return lines + costLines + StageTable(counters).lines(seconds: seconds)
     }
+
+    var compression: CompressionFigures { CompressionFigures(options.compression, counters) }
 
     package var headline: String {
         "\(Format.grouped(Int(commandsPerSecond))) commands/s, \(Format.fixed(megabytesPerSecond, 1)) MB/s, "

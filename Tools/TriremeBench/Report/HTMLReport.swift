@@ -11,7 +11,11 @@ package struct HTMLReport {
 
     package var text: String {
         var body = "<header><h1>\(Format.grouped(Int(result.commandsPerSecond))) commands/s</h1>\n"
-        body += "<p>\(HTML.escaped(description))</p>\n<p class=\"dim\">\(HTML.escaped(machine))</p></header>\n"
+        body += "<p>\(HTML.escaped(description))</p>\n"
+        if result.options.readPercent < 100 {
+            body += "<p>\(HTML.escaped(result.payload.line + result.compression.remark))</p>\n"
+        }
+        body += "<p class=\"dim\">\(HTML.escaped(machine))</p></header>\n"
         body += tiles
         if !report.sweep.isEmpty { body += "<h2>Latency by load</h2>\n" + sweep }
         body += "<h2>\(report.sweep.isEmpty ? "The run" : "The closed loop")</h2>\n<div class=\"charts\">\n"

@@ -18,7 +18,9 @@ package struct BenchReplica {
     package var parent: Int32
     /// Heap allocations of this process so far; `UInt64.max` where they are not counted.
     package var allocations: @Sendable () -> UInt64
+    package var payload: BenchPayload = .padding
     package var clients = BenchClients.inprocess
+    package var tasks: Int = BenchOptions.defaultTasks
     /// Sessions that this replica's commands go to.
     package var sessions = 0
     /// `nil`: the run has no reads.
@@ -62,14 +64,19 @@ package struct BenchReplica {
             let host = try ReplicaHost.start(
                 configuration, replica: replica, dataDirectory: dataDirectory, format: true,
                 machine: service.machine(page, configuration.partitions),
-                load: clients == .threads
+                load: clients != .inprocess
                     ? nil
                     : { pool in
                         LoadGateway(
                             page: page, source: source, plan: plan, payloadBytes: pool.payloadBytes, reads: reads)
                     }, countersPath: countersPath,
                 replicasHere: replicasHere ?? configuration.members.count, logger: logger)
-            let worker = clients == .threads ? try startClients(of: host, page, source, reads) : nil
+            let worker: Workers.Worker<Void>? =
+                switch clients {
+                case .inprocess: nil
+                case .threads: try startClients(of: host, page, source, reads)
+                case .tasks: try startTasks(of: host, page, logger)
+                }
             page.isReady = true
             var diskSlowdown: UInt64 = 0
             while page.phase != .stop {
@@ -96,7 +103,10 @@ package struct BenchReplica {
 
     /// With reads, the lane's commands begin with those that write its keys.
     private func commands() -> any LoadSource {
-        let source = readPath == .log ? service.reads.queries(replica) : service.source(replica, commandBytes)
+        let source =
+            readPath == .log
+            ? service.reads.queries(replica)
+            : payload.source(service, lane: replica, lanes: lanes, commandBytes: commandBytes)
         let keys = service.reads.keys(of: replica, lanes: lanes)
         guard readPath != nil, !keys.isEmpty else { return source }
         return ChainedSource(service.reads.filling(keys, commandBytes), count: keys.count, then: source)
@@ -120,9 +130,17 @@ package struct BenchReplica {
         throws -> Workers.Worker<Void>
     {
         let load = ClientLoad(page: page, source: source, plan: plan, reads: reads)
+        return try startThread { try load.run(host, sessions: sessions) }
+    }
+    private func startTasks(of host: ReplicaHost, _ page: BenchPage, _ logger: Logger) throws -> Workers.Worker<Void> {
+        let replica = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger)
+        let load = TaskLoad(replica, page: page, plan: plan, tasks: tasks) { commands() }
+        return try startThread { try load.run() }
+    }
+    private func startThread(_ body: @escaping @Sendable () throws -> Void) throws -> Workers.Worker<Void> {
         let worker = Workers.Worker("trireme-client") { [self] in
             do {
-                try load.run(host, sessions: sessions)
+                try body()
             } catch {
                 complain("its client: \(error)")
             }

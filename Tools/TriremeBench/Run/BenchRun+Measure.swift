@@ -43,6 +43,7 @@ extension BenchRun {
         var chosen = options
         chosen.commandsPerSecond = commandsPerSecond
         var result = BenchResult(options: chosen)
+        result.payload.measure(options.payload.source(service, lane: 0, lanes: 1, commandBytes: options.commandBytes))
         let idle = try options.linkRate.map { _ in try datagrams() }
         let start = try warmUp(commandsPerSecond)
         for page in pages { page.phase = .measure }
@@ -105,9 +106,12 @@ extension BenchRun {
             let settled = try datagrams()
             result.network = NetworkFigures(
                 link: link, origins: options.oneLane ? 1 : options.replicas, replicas: options.replicas,
-                orderedBitsPerSecond: result.commandsPerSecond * Double(options.commandBytes) * 8,
+                orderedBitsPerSecond: result.commandsPerSecond * options.meanCommandBytes * 8,
                 datagramsExpected: settled.expected &- idle.expected,
                 datagramsReceived: settled.received &- idle.received)
+            // The links carry the batches as they are compressed.
+            let ratio = result.compression.ratio
+            result.network?.limitBitsPerSecond *= ratio
         }
         return result
     }

@@ -1,8 +1,10 @@
 // A whole run, seen from the process that measures: start the replicas, load, measure, drain, compare, end.
 import CTrireme
+import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeCLISupport
+import TriremeEncryption
 import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
@@ -85,6 +87,7 @@ package final class BenchRun {
     private func cleanUp() {
         endReplicas()
         hosts?.close()
+        if let workspace { for id in options.devices.paths.indices { BenchDevices.erase(of: workspace.replica(id)) } }
         workspace?.remove()
     }
     func endReplicas() {
@@ -116,7 +119,11 @@ package final class BenchRun {
                 group: try options.group ?? FreeGroup.choose(members: options.replicas), quorums: options.quorums,
                 durability: options.durability)
         }
+        options.devices.assign(in: &configuration)
         configuration.way = options.dissemination
+        configuration.keyFile = options.encrypts ? BenchWorkspace.keyName : nil
+        configuration.encryption = options.encrypts ? .require : .off
+        configuration.compression = options.compression
         configuration.sequencer = options.sequencer
         configuration.ordering = options.ordering
         configuration.announcedMembers = options.announcedMembers
@@ -158,7 +165,7 @@ package final class BenchRun {
         } else {
             try startHere(configuration, workspace)
         }
-        var logs = options.durability == .disk ? LogProgress(configuration) : nil
+        var logs = options.durability == .disk && options.devices.paths.isEmpty ? LogProgress(configuration) : nil
         try wait(seconds: 120, for: "the replicas to start") {
             logs?.tell {
                 self.hosts?.replicas.reduce(0) { $0 + $1.logBytes }
@@ -187,9 +194,12 @@ package final class BenchRun {
         try BenchWorkspace.checkRoom(
             workspace.directory, configuration, replicas: options.replicas, stateBytes: service.stateBytes)
         try ClusterFileText.write(configuration, to: workspace.clusterFile)
+        try options.payload.file?.write(to: BenchWorkspace.commands(beside: workspace.clusterFile))
+        if options.encrypts { try KeyFile().create(at: "\(workspace.directory)/\(BenchWorkspace.keyName)") }
         say(
             introduction
                 + (options.durability == .disk ? ", files in \(workspace.directory)" : "")
+                + (options.devices.paths.isEmpty ? "" : ", logs on \(options.devices.paths.joined(separator: ", "))")
                 + (workspace.detour.map { ", because \($0)" } ?? ""))
         var labour = Labour()
         if options.commandMicroseconds > 0 {
@@ -215,13 +225,22 @@ package final class BenchRun {
         }
         for difference in BenchHosts.differences(connected.facts) { Terminal.complain("trireme bench: \(difference)") }
         children = connected.replicas
+        let commands = options.payload.file?.bytes ?? []
+        for start in stride(from: 0, to: commands.count, by: HostRequest.pieceBytes) {
+            let piece = Data(commands[start...].prefix(HostRequest.pieceBytes))
+            _ = try askHosts("take the commands", seconds: 30) { _ in .commands(piece) }
+        }
         let file = ClusterFileText.json(configuration).text
-        _ = try askHosts("start its replica", seconds: 30) { .start(order($0), clusterFile: file) }
+        let key = options.encrypts ? KeyFile().text : nil
+        _ = try askHosts("start its replica", seconds: 30) { .start(order($0), clusterFile: file, keyFile: key) }
     }
 
     private var introduction: String {
         "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
+            + (options.encrypts ? "encrypted, " : "")
+            + (options.clients == .tasks
+                ? "\(Format.grouped(options.tasks ?? BenchOptions.defaultTasks)) tasks each, " : "")
             + (options.sessions.map { "\(Format.grouped(max($0, lanes))) sessions, " } ?? "")
             + (options.readPercent > 0
                 ? "\(options.readPercent) % reads\(options.readPath == .log ? " through the log" : ""), " : "")
@@ -236,7 +255,8 @@ package final class BenchRun {
             replica: replica, commandBytes: options.commandBytes, service: service.name,
             offset: Double(replica) / Double(lanes), isActive: replica < lanes, clients: options.clients,
             commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet,
-            readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica))
+            readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica),
+            payload: options.payload.kind, tasks: options.tasks)
     }
     func sessions(of replica: Int) -> Int? {
         options.sessions.map { ClientSessions.share(of: $0, lane: replica, lanes: lanes) }

@@ -72,13 +72,18 @@ package struct BenchWorkspace {
     package func page(_ id: Int) -> String { "\(pages)/page-\(id)" }
     package func counters(_ id: Int) -> String { "\(pages)/counters-\(id)" }
     package var clusterFile: String { "\(directory)/cluster.json" }
+    /// Beside the cluster file.
+    static let keyName: String = "cluster.key"
+    /// Where the commands of `--commands` are stored for the replicas.
+    package static func commands(beside clusterFile: String) -> String { clusterFile + ".commands" }
 
     /// Refuses to begin what the disk has no room for: the logs, and two snapshots of a replica at most.
     package static func checkRoom(
         _ directory: String, _ configuration: Configuration, replicas: Int, stateBytes: Int
     ) throws(CLIError) {
         guard configuration.durability == .disk else { return }
-        let log = UInt64(configuration.segmentMebibytes * configuration.segments) << 20
+        let isOnDevice = configuration.members.contains { $0.logDevice != nil }
+        let log = isOnDevice ? 0 : UInt64(configuration.segmentMebibytes * configuration.segments) << 20
         let needed = UInt64(replicas) * (log + 2 * UInt64(stateBytes))
         var free: UInt64 = 0
         guard trm_free_bytes(directory, &free) == 0, free < needed else { return }

@@ -57,6 +57,7 @@ package final class StateCluster {
             members: (0..<options.replicas).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
             group: try FreeGroup.choose(members: options.replicas))
         configuration.allowSingleCopy = true
+        configuration.encryption = .off
         configuration.segments = 16
         configuration.segmentMebibytes = max(4, options.logMebibytes / 16)
         configuration.catchUpPercent = options.catchUpPercent

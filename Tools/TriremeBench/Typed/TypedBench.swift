@@ -29,9 +29,10 @@ package struct TypedBench: Sendable {
     package func measure(_ layer: Layer) async throws -> Cost {
         let workspace = try BenchWorkspace(parent: nil, isDurable: false)
         defer { workspace.remove() }
-        let configuration = Configuration(
+        var configuration = Configuration(
             clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
             group: .init(address: "239.77.5.9", port: 24_590), durability: .memory)
+        configuration.encryption = .off
         switch layer {
         case .raw: return try await measureRaw(configuration, workspace)
         // The loops are not generic, as a service's own is not: there the compiler would put the closures on the heap.

@@ -19,6 +19,7 @@ package final class BatchNames {
     private var sequences: [UInt64]
     /// Batches without commands, which only have a slot decided for reads (PROTOCOL §11).
     package private(set) var emptyBatches = 0
+    private(set) var compressedBatches: Int = 0
 
     package init(referee: Referee) {
         self.referee = referee
@@ -63,6 +64,7 @@ package final class BatchNames {
         }
         contents[name] = content
         if batch.isEmpty { emptyBatches += 1 }
+        if batch.isCompressed { compressedBatches += 1 }
     }
     /// An older release would hand an empty batch to its state machine. It stops before the slot that raises the cluster version.
     ///
@@ -71,6 +73,11 @@ package final class BatchNames {
         referee.demand(
             emptyBatches == 0 || level >= Versions.emptyBatchLevel, "an empty batch is sent at cluster version \(level)"
         )
+    }
+    /// A member without LZ4 stops before the slot that switches compression on.
+    func checkCompressedBatches(decided: Versions) {
+        referee.demand(
+            compressedBatches == 0 || decided.compresses, "a compressed batch is sent before compression is in force")
     }
     package var count: Int { contents.count }
 }

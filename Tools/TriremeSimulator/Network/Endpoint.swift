@@ -15,6 +15,8 @@ package final class Endpoint {
     package let replica: ReplicaID
     package let incarnation: Int
     let wire: Wire
+    /// In the encrypted mix.
+    let process: EncryptingProcess?
     /// Bytes of a batch's payload that its buffers hold.
     var payloadRoom = Int.max
     /// The level of the datagrams that it sends, and the highest that its program reads.
@@ -36,6 +38,7 @@ package final class Endpoint {
         self.wire = wire
         self.replica = replica
         self.incarnation = incarnation
+        process = wire.encryption?.start(replica)
         // Notes about what has left are never lost, so there is room for many beyond the datagrams.
         items = .allocate(capacity: Self.capacity * 4)
     }

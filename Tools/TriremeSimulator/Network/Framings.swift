@@ -21,14 +21,17 @@ final class Framings {
         self.addresses = addresses
         framings = .allocate(capacity: members)
         for member in 0..<members {
-            let cluster = DatagramCluster(low: 0x5349_4D55, high: 1)
-            let plan = FragmentPlan(mtuBytes: Self.mtuBytes[member % Self.mtuBytes.count], segmentationOffload: false)
-            framings.initializeElement(
-                at: member,
-                to: Framing(
-                    origin: DatagramOrigin(cluster: cluster, group: 0, me: ReplicaID(member)),
-                    members: MemberSet.first(members).bits, addresses: addresses, plan: plan))
+            framings.initializeElement(at: member, to: Self.framing(of: member, members: members, addresses: addresses))
         }
+    }
+
+    static func origin(of member: Int) -> DatagramOrigin {
+        DatagramOrigin(cluster: DatagramCluster(low: 0x5349_4D55, high: 1), group: 0, me: ReplicaID(member))
+    }
+    static func framing(of member: Int, members: Int, addresses: MemberAddresses) -> Framing {
+        Framing(
+            origin: origin(of: member), members: MemberSet.first(members).bits, addresses: addresses,
+            plan: FragmentPlan(mtuBytes: mtuBytes[member % mtuBytes.count], segmentationOffload: false))
     }
     deinit {
         framings.deinitialize()
@@ -76,7 +79,7 @@ final class Framings {
             case .fragment(_, let (batch, buffer)?):
                 return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
             case .fragment: continue
-            case .control, .unknownSender, .refused: return nil
+            case .control, .greeting, .unknownSender, .refused: return nil
             }
         }
         return nil
@@ -90,7 +93,7 @@ final class Framings {
         switch receive(copy, datagram.from, receiver) {
         case .refused(let reason, _): return reason
         case .unknownSender(_, nil): return .address
-        case .control, .batch, .fragment, .unknownSender: return nil
+        case .control, .batch, .fragment, .greeting, .unknownSender: return nil
         }
     }
 

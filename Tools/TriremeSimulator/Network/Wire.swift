@@ -68,6 +68,7 @@ package final class Wire {
     /// Old datagrams that may come again, if any are kept (Wire+Replay.swift).
     var archive: Archive?
     let framings: Framings
+    var encryption: EncryptedWire?
     /// Another cluster in the same multicast group (Wire+Strangers.swift); whether this one hears it.
     var neighbour: Wire?
     var isDeaf = false
@@ -133,9 +134,20 @@ package final class Wire {
         }
         let index = pool.take(kind, from: from.replica, batch: .none, level: from.level, copying: body)
         framings.writeHeader(of: pool[index])
+        encryption?.note(index, from: from.process!, to: to)
         trace?.note(
             queue.now, from.replica.index,
             "send \(kind)\(name(kind, body)) \(body.count) bytes to \(to.map(\.description) ?? "all")")
+        dispatch(index, from: from.replica.index, to: to)
+        if archive != nil { keep(index, incarnation: from.incarnation) }
+        pool.release(index)
+    }
+    /// A greeting shares the fate of other datagrams. `encrypt` gives its place in the pool the real bytes.
+    func sendGreeting(from: Endpoint, to: ReplicaID, encrypt: (UInt32) -> Void) {
+        let index = pool.take(
+            .greeting, from: from.replica, batch: .none, copying: UnsafeRawBufferPointer(start: nil, count: 0))
+        framings.writeHeader(of: pool[index])
+        encrypt(index)
         dispatch(index, from: from.replica.index, to: to)
         if archive != nil { keep(index, incarnation: from.incarnation) }
         pool.release(index)
@@ -154,6 +166,7 @@ package final class Wire {
         framings.writeHeader(of: pool[index])
         trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
         if isWhole {
+            encryption?.note(index, from: from.process!, to: to)
             dispatch(index, from: from.replica.index, to: to)
             if archive != nil { keep(index, incarnation: from.incarnation) }
         } else {
@@ -215,7 +228,7 @@ package final class Wire {
 
     /// A delivery is due. `endpoint` is `nil` where the receiver is down.
     package func arrive(_ index: UInt32, at endpoint: Endpoint?) -> Bool {
-        guard let endpoint else {
+        guard let endpoint, encryption?.passes(index, at: endpoint) ?? true else {
             counts.lost += 1
             pool.release(index)
             return false

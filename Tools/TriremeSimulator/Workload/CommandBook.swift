@@ -27,6 +27,8 @@ package final class CommandBook {
     }
     /// Virtual time, if anybody keeps it.
     package var clock: EventQueue?
+    /// Whether three commands in four repeat one word, so that their batches shrink.
+    var repeats: Bool = false
     /// All executed commands, by their numbers, in the common order; the slot of each.
     private(set) var order: [(command: Int32, slot: UInt64)] = []
     /// All replies, in the order in which they were given.
@@ -63,7 +65,7 @@ package final class CommandBook {
         var at = 8
         while at + 8 <= length {
             to.storeBytes(of: filler, toByteOffset: at, as: UInt64.self)
-            filler = filler &* 6_364_136_223_846_793_005 &+ 1
+            if !repeats || id % 4 == 0 { filler = filler &* 6_364_136_223_846_793_005 &+ 1 }
             at += 8
         }
         while at < length {

@@ -18,6 +18,7 @@ package final class EngineParticipant: Participant {
             isForgetful: birth.scenario.isVolatile && (!birth.isFounding || birth.isJoining))
         settings.core.knows = birth.program.knows
         settings.core.offers = birth.program.offers
+        if birth.program.offers.compresses { settings.compression = birth.seed % 4 == 0 ? .automatic : .on }
         settings.executesApart = birth.execution != nil
         settings.clients = birth.clients.count
         let application: any Application = birth.execution ?? birth.application

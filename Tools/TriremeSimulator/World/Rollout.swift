@@ -43,6 +43,10 @@ package struct Program: Equatable, Sendable {
 extension Scenario {
     /// What runs at a replica's n-th start while there are faults. Most starts bring a newer program, some an older one.
     func program(_ replica: ReplicaID, incarnation: Int) -> Program {
+        let release = release(replica, incarnation: incarnation)
+        return release == .newest ? newestBuild(replica, incarnation: incarnation) : release
+    }
+    private func release(_ replica: ReplicaID, incarnation: Int) -> Program {
         if workload.sessions?.startsNewest ?? workload.reads?.startsNewest == true { return .newest }
         guard isUpgraded else { return .only }
         guard mix != .discordant else { return .newest }
@@ -64,16 +68,17 @@ extension World {
     /// The program of a replica's next life. Once the faults are over the upgrade is finished.
     func program(of node: Node) -> Program {
         let isFinished = scenario.isUpgraded && !scenario.isVolatile && (phase != .faults || node.needsNewest)
-        return isFinished ? .newest : scenario.program(node.replica, incarnation: node.incarnation)
+        return isFinished ? scenario.newest : scenario.program(node.replica, incarnation: node.incarnation)
     }
     func finishUpgrade(_ node: Node) {
-        guard scenario.isUpgraded, !scenario.isVolatile, node.isUp, node.program != .newest else { return }
+        guard scenario.isUpgraded, !scenario.isVolatile, node.isUp, node.program != scenario.newest else { return }
         trace.note(queue.now, node.replica.index, "is upgraded")
         crash(node, .process, restartAfter: 1_000_000)
     }
     /// The program has met what it does not know, and has ended or does not start: the operator starts a newer one.
     func refusesVersions(_ node: Node, _ sentence: String) {
         situations.refusedVersions += 1
+        if sentence.hasSuffix(Versions.compressionRefusal) { situations.refusedBuilds += 1 }
         node.needsNewest = true
         trace.note(queue.now, node.replica.index, "its release is too old: \(sentence)")
     }

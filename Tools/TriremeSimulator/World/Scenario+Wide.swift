@@ -23,6 +23,10 @@ package enum Mix: String, CaseIterable, Sendable {
     case discordant
     /// Clients with sessions retry at other replicas, and use deadlines, timers and large commands.
     case retrying
+    /// Datagrams are encrypted, keys are switched on and rotated, and an intruder replays, changes and forges.
+    case encrypted
+    /// Batches are compressed, once no member lacks LZ4 or has compression off.
+    case compressed
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined }
@@ -53,6 +57,8 @@ package enum Mix: String, CaseIterable, Sendable {
         case .distant: .distant(seed: seed)
         case .discordant: .discordant(seed: seed)
         case .retrying: .retrying(seed: seed)
+        case .encrypted: .encrypted(seed: seed)
+        case .compressed: .compressed(seed: seed)
         }
     }
 }

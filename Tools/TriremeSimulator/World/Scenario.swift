@@ -1,5 +1,6 @@
 // What kind of run a seed stands for: sizes, quorums, speeds, and which faults there are. Each seed leaves some faults
 // out, so that those that are left are met in calm too.
+import TriremeConfiguration
 import TriremeCore
 
 /// A fault that a run may contain.
@@ -100,6 +101,10 @@ package struct Scenario: Sendable {
     /// Whether batches go along a ring; `nil`: drawn from the seed.
     package var ring: Bool?
     package var waitsForSlowMembers = false
+    /// How the members begin, where datagrams pass through the real encryption.
+    var encryption: Configuration.Encryption?
+    /// Whether the newest release compresses its batches, and most commands shrink.
+    var compresses: Bool = false
     /// For tests: no replica looks at the address that a datagram comes from.
     package var believesStrangers = false
 

@@ -61,6 +61,7 @@ package struct Situations: Sendable {
     package var refusedDatagrams = 0
     package var replayed = 0
     package var replayedFormer = 0
+    package var encryption: EncryptionCounts = EncryptionCounts()
     package var lost = 0
     // Of what lasts for a whole run: runs by circumstance; starts with other settings than before, and batches larger than a receiver's
     // buffers; replicas that went through more lives without a snapshot than generations are kept.
@@ -77,6 +78,8 @@ package struct Situations: Sendable {
     /// Batches that members passed on along a ring.
     package var passedOn = 0
     package var refusedVersions = 0
+    package var refusedBuilds: Int = 0
+    package var compressedBatches: Int = 0
     package var tooLarge = 0
     package var outlasted = 0
     package var fullOverwrites = 0
@@ -163,6 +166,17 @@ package struct Situations: Sendable {
         ("large commands", \.sessions.largeCommands), ("restored between pieces", \.sessions.restoredPieces),
         ("restored with sessions", \.sessions.restoredSessions),
     ]
+    /// Of the encrypted mix.
+    package nonisolated(unsafe) static let ofEncryption: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
+        ("decrypted", \.encryption.decrypted), ("replays refused", \.encryption.replays),
+        ("of unknown starts", \.encryption.unknownStarts), ("changed", \.encryption.changed),
+        ("forged", \.encryption.forged),
+        ("switched on", \.encryption.switches), ("rotations", \.encryption.rotations),
+    ]
+    /// Of the compressed mix.
+    package nonisolated(unsafe) static let ofCompression: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
+        ("compressed batches", \.compressedBatches), ("builds without LZ4 refused", \.refusedBuilds),
+    ]
     package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("given up", \.retired),
         ("runs with no quorum left", \.hopeless),
@@ -170,7 +184,8 @@ package struct Situations: Sendable {
     ]
 
     package mutating func add(_ other: Situations) {
-        for (_, count) in Self.wanted + Self.ofCircumstances + Self.ofSessions + Self.excuses {
+        let ofMixes = Self.ofSessions + Self.ofEncryption + Self.ofCompression
+        for (_, count) in Self.wanted + Self.ofCircumstances + ofMixes + Self.excuses {
             self[keyPath: count] += other[keyPath: count]
         }
         for i in faults.indices { faults[i] += other.faults[i] }
@@ -191,6 +206,10 @@ package struct Situations: Sendable {
             none += Circumstance.allCases.filter { circumstances[$0.index] == 0 }.map { "runs under \($0)" }
         }
         if mixes.contains(.retrying) { none += Self.ofSessions.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
+        if mixes.contains(.encrypted) { none += Self.ofEncryption.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
+        if mixes.contains(.compressed) {
+            none += Self.ofCompression.filter { self[keyPath: $0.count] == 0 }.map(\.name)
+        }
         if mixes.contains(.mixed) {
             none += (fastRounds + systems).filter { $0.count == 0 }.map(\.name)
         }
@@ -209,8 +228,12 @@ package struct Situations: Sendable {
         let faults = Fault.allCases.map { "\($0) \(self.faults[$0.rawValue])" }
         let excuses = Self.excuses.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofSessions = Self.ofSessions.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let ofEncryption = Self.ofEncryption.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let ofCompression = Self.ofCompression.map { "\($0.name) \(self[keyPath: $0.count])" }
         let last =
-            Self.wrapped("sessions:", ofSessions) + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
+            Self.wrapped("sessions:", ofSessions) + Self.wrapped("encryption:", ofEncryption)
+            + Self.wrapped("compression:", ofCompression) + Self.wrapped("faults:", faults)
+            + Self.wrapped("excused:", excuses)
         return Self.wrapped("situations:", counts)
             + Self.wrapped("fast rounds:", fastRounds.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs with:", systems.map { "\($0.name) \($0.count)" })

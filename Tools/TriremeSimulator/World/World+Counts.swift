@@ -30,6 +30,7 @@ extension World {
         situations.refusedDatagrams = wire.counts.refused.reduce(0, +)
         situations.replayed = wire.counts.replayed
         situations.replayedFormer = wire.counts.replayedFormer
+        if let encryption = wire.encryption { situations.encryption = encryption.counts }
         situations.strange = wire.counts.strange
         situations.swallowed = wire.counts.swallowed
         situations.tooLarge = wire.counts.tooLarge

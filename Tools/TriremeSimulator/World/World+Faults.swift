@@ -9,6 +9,11 @@ extension World {
         guard queue.now >= faultsHeldUntil else { return }
         damageSomething()
         changeMembers()
+        if let encryption = wire.encryption,
+            let outdated = encryption.keys.step(running: nodes.map { $0.endpoint?.process }, counts: &encryption.counts)
+        {
+            crashAndRestart(outdated)
+        }
         if scenario.mix == .combined { replaceMachine() }
         if scenario.mix == .distant { disturbMachines() }
         if scenario.mix == .discordant { sowDiscord() }

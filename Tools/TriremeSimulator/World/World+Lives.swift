@@ -76,7 +76,7 @@ extension World {
             let stopped = node.image.isStopped || node.image.hasFailed
             trace.note(queue.now, node.replica.index, "does not start: \(error)")
             clear(node)
-            if !stopped, node.program != .newest, (error as? StorageError)?.code == .version {
+            if !stopped, node.program != scenario.newest, (error as? StorageError)?.code == .version {
                 refusesVersions(node, "\(error)")
                 return scheduleStart(node, after: 1_000_000)
             }

@@ -63,6 +63,7 @@ package final class World {
         }
         ledger.hasCallers = callers != nil
         book.clock = queue
+        book.repeats = scenario.compresses
         wire = Wire(
             queue: queue, members: scenario.members, batchBytes: scenario.largestBatchBytes, random: random.fork(),
             referee: referee)
@@ -86,6 +87,7 @@ package final class World {
         if let geography = scenario.geography { lay(geography) }
         if let wrong = scenario.wrongClock { setClocks(wrong: wrong) }
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
+        if let mode = scenario.encryption { wire.encryption = EncryptedWire(wire, mode: mode, random: random.fork()) }
         referee.replay = scenario.replay ?? (scenario.mix == .standard ? nil : "--mix \(scenario.mix)")
     }
     /// What watches the disks holds them, and they it.
@@ -190,6 +192,7 @@ package final class World {
             wake(node, after: 0)
             return
         }
+        if let encryption = wire.encryption { encryption.greet(from: node.endpoint!, now: node.local(queue.now)) }
         let due = participant.turn(now: node.local(queue.now), wallClock: node.wall(queue.now))
         if node.frozenHears == nil { observe(node, participant) } else { observeThawed(node, participant) }
         guard node.isUp else { return }
@@ -274,6 +277,9 @@ package final class World {
         if wire.names.emptyBatches > 0 {
             wire.names.checkEmptyBatches(level: entries.cut(entries.highest).versions.level)
         }
+        if wire.names.compressedBatches > 0 {
+            wire.names.checkCompressedBatches(decided: entries.cut(entries.highest).versions)
+        }
         let executed = participant.executedSlot
         if executed != node.executedSlot, let application = node.application {
             referee.demand(
@@ -303,6 +309,7 @@ package final class World {
         situations.reads = reads.counts
         if let callers { situations.sessions = callers.book.counts }
         situations.emptyBatches = wire.names.emptyBatches
+        situations.compressedBatches = wire.names.compressedBatches
         situations.slots = Int(entries.highest)
         situations.raises = entries.raises
         situations.epochs = max(1, Int(entries.cut(entries.highest).epoch)) - 1

@@ -1,0 +1,99 @@
+// BoringSSL as swift-nio-ssl builds it, so that a program with TLS links one such library. The Swift interfaces to it allocate for each message.
+#include "encryption.h"
+
+#include <CNIOBoringSSL_aead.h>
+#include <CNIOBoringSSL_digest.h>
+#include <CNIOBoringSSL_err.h>
+#include <CNIOBoringSSL_evp.h>
+#include <CNIOBoringSSL_hkdf.h>
+#include <CNIOBoringSSL_hmac.h>
+#include <CNIOBoringSSL_mem.h>
+#include <CNIOBoringSSL_rand.h>
+#include <stdlib.h>
+
+enum { KEY_BYTES = 32, NONCE_BYTES = 12 };
+
+struct trm_key {
+    EVP_AEAD_CTX context;
+    const EVP_AEAD *cipher;
+};
+
+/// These calls fail only for arguments that nobody passes. To go on would send plaintext.
+static void must(bool succeeded) {
+    if (!succeeded) abort();
+}
+
+static void spell_nonce(uint8_t bytes[NONCE_BYTES], uint64_t nonce) {
+    for (int place = 0; place < NONCE_BYTES; place++) bytes[place] = place < 8 ? (uint8_t)(nonce >> 8 * place) : 0;
+}
+
+trm_key *trm_key_new(bool is_chacha) {
+    trm_key *key = calloc(1, sizeof *key);
+    if (key) key->cipher = is_chacha ? EVP_aead_chacha20_poly1305() : EVP_aead_aes_256_gcm();
+    return key;
+}
+
+void trm_key_free(trm_key *key) {
+    EVP_AEAD_CTX_cleanup(&key->context);
+    OPENSSL_cleanse(key, sizeof *key);
+    free(key);
+}
+
+void trm_key_derive(trm_key *key, const void *secret, size_t secret_bytes, const void *salt, size_t salt_bytes,
+                    const void *purpose, size_t purpose_bytes) {
+    uint8_t bytes[KEY_BYTES];
+    must(HKDF(bytes, sizeof bytes, EVP_sha256(), secret, secret_bytes, salt, salt_bytes, purpose, purpose_bytes));
+    EVP_AEAD_CTX_cleanup(&key->context);
+    must(EVP_AEAD_CTX_init(&key->context, key->cipher, bytes, sizeof bytes, TRM_TAG_BYTES, NULL));
+    OPENSSL_cleanse(bytes, sizeof bytes);
+}
+
+void trm_encrypt(const trm_key *key, uint64_t nonce, const void *open, size_t open_bytes, trm_piece first,
+                 trm_piece second, trm_piece third, void *tag) {
+    uint8_t bytes[NONCE_BYTES];
+    spell_nonce(bytes, nonce);
+    const trm_piece pieces[] = {first, second, third};
+    CRYPTO_IOVEC text[3] = {0};
+    size_t count = 0;
+    for (size_t index = 0; index < 3; index++) {
+        if (pieces[index].bytes == 0) continue;
+        text[count++] = (CRYPTO_IOVEC){.out = pieces[index].out, .in = pieces[index].in, .len = pieces[index].bytes};
+    }
+    const CRYPTO_IVEC authenticated = {.in = open, .len = open_bytes};
+    size_t tag_bytes;
+    must(EVP_AEAD_CTX_sealv(&key->context, text, count, tag, &tag_bytes, TRM_TAG_BYTES, bytes, sizeof bytes,
+                            &authenticated, 1));
+}
+
+bool trm_decrypt(const trm_key *key, uint64_t nonce, const void *open, size_t open_bytes, void *text,
+                 size_t text_bytes, const void *tag) {
+    uint8_t bytes[NONCE_BYTES];
+    spell_nonce(bytes, nonce);
+    if (EVP_AEAD_CTX_open_gather(&key->context, text, bytes, sizeof bytes, text, text_bytes, tag, TRM_TAG_BYTES, open,
+                                 open_bytes)) {
+        return true;
+    }
+    // TLS on the same thread would take the queued error for its own.
+    ERR_clear_error();
+    return false;
+}
+
+bool trm_has_aes(void) { return EVP_has_aes_hardware(); }
+
+void trm_unpredictable_bytes(void *bytes, size_t count) { must(RAND_bytes(bytes, count)); }
+
+bool trm_equal_secrets(const void *one, const void *other, size_t count) {
+    return CRYPTO_memcmp(one, other, count) == 0;
+}
+
+void trm_erase(void *bytes, size_t count) { OPENSSL_cleanse(bytes, count); }
+
+void trm_hmac_sha256(const void *key, size_t key_bytes, const void *message, size_t message_bytes, void *hash) {
+    unsigned hash_bytes;
+    must(HMAC(EVP_sha256(), key, key_bytes, message, message_bytes, hash, &hash_bytes) != NULL);
+}
+
+void trm_pbkdf2_sha256(const void *password, size_t password_bytes, const void *salt, size_t salt_bytes,
+                       uint32_t rounds, void *hash) {
+    must(PKCS5_PBKDF2_HMAC(password, password_bytes, salt, salt_bytes, rounds, EVP_sha256(), TRM_HASH_BYTES, hash));
+}

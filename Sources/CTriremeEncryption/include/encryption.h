@@ -1,0 +1,55 @@
+// What Trireme uses of BoringSSL. Another library would replace encryption.c, and nothing else.
+#ifndef TRM_ENCRYPTION_H
+#define TRM_ENCRYPTION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#pragma clang assume_nonnull begin
+
+#define TRM_TAG_BYTES 16
+#define TRM_HASH_BYTES 32
+
+/// A key of AES-256-GCM or ChaCha20-Poly1305. Only `trm_key_new` allocates.
+typedef struct trm_key trm_key;
+
+trm_key *_Nullable trm_key_new(bool is_chacha);
+/// Overwrites the key before it frees it.
+void trm_key_free(trm_key *key);
+/// Sets the key to HKDF-SHA-256 of a secret. A key must be derived before it is used.
+void trm_key_derive(trm_key *key, const void *secret, size_t secret_bytes, const void *salt, size_t salt_bytes,
+                    const void *purpose, size_t purpose_bytes);
+
+/// Bytes that are read at `in` and written at `out`. The two are equal, or do not overlap.
+typedef struct {
+    void *_Nullable out;
+    const void *_Nullable in;
+    size_t bytes;
+} trm_piece;
+
+/// Encrypts up to three pieces as one message, and authenticates `open` with it.
+void trm_encrypt(const trm_key *key, uint64_t nonce, const void *_Nullable open, size_t open_bytes, trm_piece first,
+                 trm_piece second, trm_piece third, void *tag);
+/// Decrypts in place. Returns false if anything was changed; the text is then of no use.
+bool trm_decrypt(const trm_key *key, uint64_t nonce, const void *_Nullable open, size_t open_bytes,
+                 void *_Nullable text, size_t text_bytes, const void *tag);
+
+/// Whether this processor has instructions for AES-GCM.
+bool trm_has_aes(void);
+/// Fills a buffer with bytes that nobody can predict.
+void trm_unpredictable_bytes(void *_Nullable bytes, size_t count);
+/// Compares in a time that does not depend on the contents.
+bool trm_equal_secrets(const void *_Nullable one, const void *_Nullable other, size_t count);
+/// Overwrites memory in a way that the compiler keeps.
+void trm_erase(void *bytes, size_t count);
+/// Writes TRM_HASH_BYTES.
+void trm_hmac_sha256(const void *_Nullable key, size_t key_bytes, const void *_Nullable message, size_t message_bytes,
+                     void *hash);
+/// PBKDF2 with HMAC-SHA-256. Writes TRM_HASH_BYTES.
+void trm_pbkdf2_sha256(const void *_Nullable password, size_t password_bytes, const void *_Nullable salt,
+                       size_t salt_bytes, uint32_t rounds, void *hash);
+
+#pragma clang assume_nonnull end
+
+#endif

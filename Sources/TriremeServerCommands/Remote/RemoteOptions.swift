@@ -1,0 +1,105 @@
+// The options with which `member`, `status` and `backup` reach a replica on another host.
+import ArgumentParser
+import Glibc
+import Trireme
+import TriremeAccess
+import TriremeAdmin
+import TriremeEncryption
+import TriremeTerminal
+
+struct RemoteOptions: ParsableArguments {
+    static let title: String = "From another host"
+    private static let variable: String = "TRIREME_SECRET"
+
+    @Option(help: ArgumentHelp("The admin address of a running replica, or its URL.", valueName: "host:port"))
+    var at: String?
+    @Option(
+        help: ArgumentHelp(
+            "Who asks. The secret comes from --secret-file, from \(variable), or from a prompt.", valueName: "name"))
+    var user: String?
+    @Option(help: ArgumentHelp("A file whose only line is the user's secret.", valueName: "file"))
+    var secretFile: String?
+    @Option(
+        help: ArgumentHelp(
+            "The certificate of the authority that signed the replica's (default: those that the system trusts).",
+            valueName: "file"))
+    var authority: String?
+    @Option(help: ArgumentHelp("A client certificate, where the cluster asks for one.", valueName: "file"))
+    var certificate: String?
+    @Option(help: ArgumentHelp("The client certificate's private key.", valueName: "file"))
+    var privateKey: String?
+
+    func validate() throws {
+        if at == nil, [user, secretFile, authority, certificate, privateKey].contains(where: { $0 != nil }) {
+            throw ValidationError("users and certificates are for a replica on another host: name it with --at")
+        }
+        // Neither message quotes the value, since it may hold a secret.
+        if let user, !User.isName(user) {
+            throw ValidationError("--user takes a name without a secret: \(UsersFile.nameRule)")
+        }
+        if secretFile != nil, user == nil { throw ValidationError("--secret-file needs --user") }
+        if (certificate == nil) != (privateKey == nil) {
+            throw ValidationError("--certificate and --private-key belong together: give both")
+        }
+        guard let at, try RemoteAddress(at).isPlain, user != nil || authority != nil || certificate != nil else {
+            return
+        }
+        throw ValidationError("users and certificates need TLS, since no secret is sent in plaintext: use https")
+    }
+
+    /// - Parameter data: the replica's directory, where there is no `--at`.
+    func link(otherwise data: String?) throws -> any ReplicaLink {
+        guard let at else { return LocalReplica(data: data ?? "") }
+        let address = try RemoteAddress(at)
+        var client = AdminClient(host: address.host, port: address.port)
+        if !address.isPlain {
+            let identity = certificate.map { (certificate: $0, privateKey: privateKey ?? "") }
+            guard let context = try TLSFiles.clientContext(authority: authority, identity: identity) else {
+                throw CLIError(
+                    "this host has no system authorities, so it cannot verify the replica's certificate: give --authority"
+                )
+            }
+            client = AdminClient(host: address.host, port: address.port, tls: context)
+        }
+        Interruption.hold()
+        if let user { client.credentials = BasicCredentials(name: user, secret: Array(try secret(of: user).utf8)) }
+        return RemoteReplica(client, at: address)
+    }
+
+    private func secret(of user: String) throws -> String {
+        if let secretFile {
+            let file = SecretFile(secretFile, kind: "the secret file", remedy: "name a file with the user's secret")
+            let lines = try file.read().split(whereSeparator: \.isNewline).filter { !$0.allSatisfy(\.isWhitespace) }
+            guard lines.count == 1 else {
+                throw file.refusal("has \(lines.count) lines: one line with the secret alone is needed")
+            }
+            return String(lines[0])
+        }
+        if let value = getenv(Self.variable), value.pointee != 0 {
+            return String(cString: value).filter { !$0.isNewline }
+        }
+        return try askSecret(of: user)
+    }
+
+    /// Standard input and output may carry a backup, so it asks at the terminal itself.
+    private func askSecret(of user: String) throws -> String {
+        let terminal = open("/dev/tty", O_RDWR | O_CLOEXEC)
+        var settings = termios()
+        guard terminal >= 0, tcgetattr(terminal, &settings) == 0 else {
+            throw CLIError("there is no terminal to ask for the secret: give --secret-file, or set \(Self.variable)")
+        }
+        var silent = settings
+        silent.c_lflag &= ~tcflag_t(ECHO)
+        tcsetattr(terminal, TCSANOW, &silent)
+        defer {
+            tcsetattr(terminal, TCSAFLUSH, &settings)
+            Terminal.write("\n", to: terminal)
+            close(terminal)
+        }
+        Terminal.write("Secret of \(user): ", to: terminal)
+        guard let line = Interruption.line(from: terminal), !line.isEmpty else {
+            throw CLIError("no secret was given, so nothing was asked")
+        }
+        return line
+    }
+}

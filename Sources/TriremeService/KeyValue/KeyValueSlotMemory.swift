@@ -1,0 +1,56 @@
+// The memory of the index's shards. Large shards are stored on huge pages, since each command looks at a random place in them.
+import Glibc
+
+/// Shards of one size share a huge page. All shards double at about the same time, so a page is soon full, and later soon empty and freed.
+/// The owner gives every shard back.
+struct KeyValueSlotMemory {
+    private static var pageBytes: Int { 2 << 20 }
+    /// Smaller shards come from the system's allocator: all of them together would not fill two huge pages.
+    private static var sharedBytesMinimum: Int { 16 << 10 }
+
+    private struct Page {
+        let base: UnsafeMutableRawPointer
+        let shardBytes: Int
+        var givenBytes: Int
+        var shardsInUse: Int
+    }
+    /// At most one for each shard, and one more while a shard doubles.
+    private var pages: [Page] = []
+
+    /// Zeroed memory, aligned to a cache line.
+    /// - Parameter bytes: a power of two.
+    mutating func allocate(_ bytes: Int) -> UnsafeMutableRawPointer {
+        let memory = Self.isShared(bytes) ? carve(bytes) : Self.take(bytes)
+        memset(memory, 0, bytes)
+        return memory
+    }
+
+    mutating func deallocate(_ memory: UnsafeMutableRawPointer, bytes: Int) {
+        guard Self.isShared(bytes) else { return free(memory) }
+        guard let index = pages.firstIndex(where: { (0..<Self.pageBytes).contains(memory - $0.base) }) else {
+            preconditionFailure("a shard of another table")
+        }
+        pages[index].shardsInUse -= 1
+        if pages[index].shardsInUse == 0 { free(pages.remove(at: index).base) }
+    }
+
+    private static func isShared(_ bytes: Int) -> Bool { (sharedBytesMinimum..<pageBytes).contains(bytes) }
+
+    private mutating func carve(_ bytes: Int) -> UnsafeMutableRawPointer {
+        let index = pages.firstIndex { $0.shardBytes == bytes && $0.givenBytes < Self.pageBytes } ?? pages.count
+        if index == pages.count {
+            pages.append(Page(base: Self.take(Self.pageBytes), shardBytes: bytes, givenBytes: 0, shardsInUse: 0))
+        }
+        pages[index].shardsInUse += 1
+        pages[index].givenBytes += bytes
+        return pages[index].base + (pages[index].givenBytes - bytes)
+    }
+
+    private static func take(_ bytes: Int) -> UnsafeMutableRawPointer {
+        guard let memory = aligned_alloc(bytes < pageBytes ? 64 : pageBytes, bytes) else {
+            fatalError("no memory for the index")
+        }
+        if bytes >= pageBytes { madvise(memory, bytes, MADV_HUGEPAGE) }
+        return memory
+    }
+}

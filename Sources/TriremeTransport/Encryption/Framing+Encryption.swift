@@ -1,0 +1,111 @@
+// Messages on their way out, with the secret that is in use. The originals stay as they are, since the log and execution still read them.
+import TriremeCore
+
+/// A batch as encrypted datagrams, one after the other. All but the last have ``FragmentPlan/segmentBytes``.
+package struct EncryptedFrame {
+    /// The longest frame, cut for the narrowest path.
+    package static var bytesMaximum: Int {
+        let plan = FragmentPlan(mtuBytes: FragmentPlan.mtuBytesMinimum, segmentationOffload: false)
+        return (Limits.batchBytesMaximum / (plan.sliceBytes - EncryptedMessage.addedFragmentBytes) + 1)
+            * plan.segmentBytes
+    }
+
+    package let bytes: UnsafeMutableRawBufferPointer
+    let plan: FragmentPlan
+    let isWhole: Bool
+
+    /// Describes the next send, as ``Framing/cut(_:header:payload:offset:fragmentHeaders:append:)`` does. `offset` counts in ``bytes``.
+    package func cut(offset: inout Int, append: (UnsafeRawPointer, Int) -> Void) -> (bytes: Int, fragments: Int) {
+        let count = min(bytes.count - offset, plan.fragmentsPerSend * plan.segmentBytes)
+        append(bytes.baseAddress! + offset, count)
+        offset += count
+        return (count, isWhole ? 0 : (count + plan.segmentBytes - 1) / plan.segmentBytes)
+    }
+}
+
+extension Framing {
+    package var encrypts: Bool { encryption?.sending != nil }
+    /// What a control message takes beside its body, at present.
+    package var controlHeaderBytes: Int { Limits.datagramHeaderBytes + (encrypts ? EncryptedMessage.addedBytes : 0) }
+    /// Room for any control message.
+    package static var controlBytesMaximum: Int {
+        Limits.datagramHeaderBytes + EncryptedMessage.addedBytes + Limits.controlBodyBytes
+    }
+
+    /// Writes a control message of ``controlHeaderBytes`` and `body`, encrypted or not.
+    ///
+    /// - Parameters:
+    ///   - recipients: one bit for each member that may accept it.
+    ///   - padding: the caller sends it behind the message. It is not encrypted.
+    package func write(
+        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, for recipients: UInt16, to bytes: UnsafeMutableRawPointer,
+        padding: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    ) {
+        guard let channel = encryption?.sending else { return write(kind, body, to: bytes, padding: padding) }
+        encrypt(kind, body, for: recipients, to: bytes, channel)
+    }
+
+    /// Writes a greeting, which needs a datagram of its own, and returns its length.
+    package func write(_ due: DueGreeting, to bytes: UnsafeMutableRawPointer) -> Int {
+        let headerBytes = Limits.datagramHeaderBytes + EncryptedMessage.addedBytes
+        encryption!.greeting(due).write(to: bytes + headerBytes)
+        let body = UnsafeRawBufferPointer(start: bytes + headerBytes, count: Greeting.bytes)
+        encrypt(.greeting, body, for: 1 << UInt16(due.member.rawValue), to: bytes, due.channel)
+        return headerBytes + body.count
+    }
+
+    private func encrypt(
+        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, for recipients: UInt16, to bytes: UnsafeMutableRawPointer,
+        _ channel: KeyChannel
+    ) {
+        let plain = bytes + EncryptedMessage.addedBytes
+        write(kind, body, to: plain)
+        bytes.copyMemory(from: plain, byteCount: EncryptedMessage.commonBytes)
+        let message = EncryptedMessage(
+            bytes, count: EncryptedMessage.addedBytes + Limits.datagramHeaderBytes + body.count)
+        channel.encrypt(message, for: recipients, CipherPiece(inPlace: message.text))
+    }
+
+    /// Encrypts a batch, whole or in fragments, while ``encrypts`` holds. The cipher's pass is the only copy.
+    ///
+    /// - Parameter buffer: of ``EncryptedFrame/bytesMaximum``.
+    package func encrypt(
+        _ batch: BatchDescriptor, header: UnsafeRawPointer, payload: UnsafeRawPointer, for recipients: UInt16,
+        into buffer: UnsafeMutableRawPointer
+    ) -> EncryptedFrame {
+        let channel = encryption!.sending!
+        let (common, text, headerBytes) = (
+            EncryptedMessage.commonBytes, EncryptedMessage.textOffset, Limits.headerBytes
+        )
+        let frameBytes = headerBytes + Int(batch.payloadBytes)
+        guard !plan.fitsWhole(frameBytes: frameBytes) else {
+            buffer.copyMemory(from: header, byteCount: common)
+            channel.encrypt(
+                EncryptedMessage(buffer, count: frameBytes), for: recipients,
+                CipherPiece(headerBytes - text, from: header + common, to: buffer + text),
+                CipherPiece(frameBytes - headerBytes, from: payload, to: buffer + headerBytes))
+            return EncryptedFrame(
+                bytes: UnsafeMutableRawBufferPointer(start: buffer, count: frameBytes), plan: plan, isWhole: true)
+        }
+        var (offset, next) = (0, buffer)
+        while offset < frameBytes {
+            let slice = min(plan.sliceBytes - EncryptedMessage.addedFragmentBytes, frameBytes - offset)
+            let rest = WireFormat.fragmentHeaderBytes - common
+            writeHeader(ofFragment: batch, offset: offset, sliceBytes: slice, to: next)
+            (next + text).copyMemory(from: next + common, byteCount: rest)
+            (next + text + rest).initializeMemory(as: UInt8.self, repeating: 0, count: headerBytes - text - rest)
+            let ofHeader = max(0, min(headerBytes - offset, slice))
+            channel.encrypt(
+                EncryptedMessage(next, count: headerBytes + slice), for: recipients,
+                CipherPiece(headerBytes - text, from: next + text, to: next + text),
+                CipherPiece(ofHeader, from: header, to: next + headerBytes),
+                CipherPiece(
+                    slice - ofHeader, from: payload + (offset + ofHeader - headerBytes),
+                    to: next + headerBytes + ofHeader))
+            offset += slice
+            next += headerBytes + slice
+        }
+        return EncryptedFrame(
+            bytes: UnsafeMutableRawBufferPointer(start: buffer, count: next - buffer), plan: plan, isWhole: false)
+    }
+}

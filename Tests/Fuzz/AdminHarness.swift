@@ -1,0 +1,1 @@
+../TriremeServiceTests/AdminHarness.swift
