@@ -74,6 +74,13 @@ import TriremeTerminal
         }
     }
 
+    @Test func adminPortsAvoidTheRespPorts() throws {
+        let overlapping = Array(23_888...23_892)
+        let first = try #require(
+            ClusterDirectory.adminPorts(3, besideRespPort: 23_890, among: overlapping + Array(23_893..<23_990)))
+        #expect(first >= 23_893)
+    }
+
     @Test func aClusterIsMadeOnceAndFoundAgain() throws {
         let path = temporary()
         defer { try? FileManager.default.removeItem(atPath: path) }

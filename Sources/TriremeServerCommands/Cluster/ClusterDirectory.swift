@@ -100,7 +100,8 @@ package struct ClusterDirectory {
         guard Int(respPort) + replicas - 1 <= 65_535, respPort > 0 else {
             throw CLIError("--resp-port is \(respPort); \(replicas) ports from it on must be in 1 ... 65535")
         }
-        let pages = adminPorts(replicas)
+        let draws = (0..<64).map { _ in Int.random(in: 20_000...30_000) }
+        let pages = adminPorts(replicas, besideRespPort: Int(respPort), among: draws)
         var configuration = Configuration(
             clusterID: .random(),
             members: (0..<replicas).map {
@@ -120,9 +121,12 @@ package struct ClusterDirectory {
     }
 
     /// The first of so many TCP ports in a row that are free now; `nil`: the cluster does without a page.
-    private static func adminPorts(_ count: Int) -> Int? {
-        (0..<64).lazy.map { _ in Int.random(in: 20_000...30_000) }.first { first in
-            (first..<first + count).allSatisfy { HostPort("127.0.0.1:\($0)")?.isFree == true }
+    ///
+    /// The replicas' RESP ports are free too until they start, so they are passed over.
+    package static func adminPorts(_ count: Int, besideRespPort respPort: Int, among draws: [Int]) -> Int? {
+        draws.first { first in
+            abs(first - respPort) >= count
+                && (first..<first + count).allSatisfy { HostPort("127.0.0.1:\($0)")?.isFree == true }
         }
     }
 
