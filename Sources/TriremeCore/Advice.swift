@@ -9,6 +9,21 @@ public enum Advice {
         "if its data cannot be brought back, empty the directory and start this member once with --join, never with --format: it would vote "
         + "again without knowing what it has promised"
 
+    /// Why a replica ends whose seat is vacant.
+    public static func removed(_ member: ReplicaID) -> String {
+        "member \(member) was removed from the cluster: stop this replica for good. To bring this machine back, run trireme member add, "
+            + "and start it with --join and an empty directory"
+    }
+    /// Why a replica ends that was started as a witness and is none, or the reverse.
+    static func otherKind(_ member: ReplicaID, isWitness: Bool) -> String {
+        "member \(member) was started \(isWitness ? "as a witness" : "with a state machine"), and the cluster has it "
+            + "\(isWitness ? "with a state machine" : "as a witness"): start it with the cluster file that trireme member file prints"
+    }
+    /// Why a replica ends whose cluster file lists the present members as the founders.
+    static func otherFounders(_ founders: Int, found: Int) -> String {
+        "the cluster was founded with \(founders) member\(founders == 1 ? "" : "s"), and this replica's cluster file says \(found): empty its "
+            + "directory, and start it with --join and the cluster file that trireme member file prints"
+    }
     /// Why a replica ends whose place another machine has taken.
     public static func replaced(_ member: ReplicaID) -> String {
         "member \(member) was replaced: the other members refuse this data directory. Stop this replica for good; its place is for a machine "

@@ -51,6 +51,18 @@ public enum Ordering: String, CaseIterable, Sendable {
     case adaptive
 }
 
+/// The members that a cluster file lists for a later epoch than the first. They only tell a replica whom to ask: the log counts more ◆.
+public struct ListedMembers: Equatable, Sendable {
+    /// 0: the file lists the founders.
+    public var epoch: UInt32
+    public var members: MemberSet
+
+    public init(epoch: UInt32 = 0, members: MemberSet = MemberSet()) {
+        self.epoch = epoch
+        self.members = members
+    }
+}
+
 /// The configuration that a cluster begins with, as the core sees it, with this replica's place in it.
 public struct CoreConfiguration: Sendable {
     public var quorums: Quorums
@@ -71,12 +83,17 @@ public struct CoreConfiguration: Sendable {
     /// What this program speaks and executes, and what of it the others are told: less, where the operator holds it back (PROTOCOL §10).
     public var knows = Versions(level: Versions.newestLevel, machine: 1)
     public var offers = Versions.first
+    public var listed: ListedMembers = ListedMembers()
+    /// Whether this replica runs without a state machine.
+    public private(set) var isWitness: Bool = false
+    /// Lanes that the tables have from the start. They grow when more are used, which the explorer's states cannot follow.
+    public var reservedLanes: Int = 0
 
     public init(
         quorums: Quorums, me: ReplicaID, epoch: UInt32 = 1, timing: Timing = Timing(), entryHistorySlots: Int = 65_536,
         ordering: Ordering = .classic, announced: Int = 0
     ) {
-        precondition(me.index < quorums.members)
+        precondition(me.index < Limits.members)
         precondition(entryHistorySlots.nonzeroBitCount == 1 && entryHistorySlots >= Limits.votingWindowSlots)
         self.quorums = quorums
         self.me = me
@@ -86,8 +103,15 @@ public struct CoreConfiguration: Sendable {
         self.ordering = ordering
         self.announced = announced
     }
-    /// How many members found the cluster. It sizes tables; ``ReplicaCore/membership`` says who the members are.
+    /// How many members found the cluster. Messages and records have so many lanes unless they state more. ``ReplicaCore/membership`` says who the
+    /// members are.
     public var members: Int { quorums.members }
+
+    /// A witness executes nothing, so it accepts every version of the state machine. Call it after ``knows`` and ``offers`` are set.
+    public mutating func becomeWitness() {
+        isWitness = true
+        (knows.machine, offers.machine) = (.max, .max)
+    }
 }
 
 /// A small deterministic generator (SplitMix64): the core's waits come from its seed alone.

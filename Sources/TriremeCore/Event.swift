@@ -73,6 +73,8 @@ public enum Event {
     case end
     /// The operator asks for a change of the members.
     case change(SeatChange)
+    /// The operator asks for other roles or quorums.
+    indirect case reshape(ShapeChange)
     /// The operator takes that back. What was proposed already may still be decided.
     case withdrawChange
     /// ``Readmission/Step/recorded``, and the superblock says durably that this replica is whole.

@@ -39,6 +39,8 @@ public enum Fact {
     case lostBatches(ReplicaID, Generation, from: UInt64?)
     /// The start has found damage in the log. It is told after ``ReplicaCore/finishRecovery(generation:)``.
     case logIsDamaged
+    /// Whether a start would read the log as that of a cluster's only member. No epoch with other members begins meanwhile.
+    case logIsAlone(Bool)
     /// Another replica offers a snapshot of these versions, so they are in force.
     case offeredSnapshot(Versions)
 }

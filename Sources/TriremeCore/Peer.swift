@@ -37,6 +37,12 @@ struct Peer {
     mutating func learn(start: Generation, members: Int) {
         if start > startedAs { supersede(by: start, members: members) }
     }
+    /// The member has left. Its incarnations stay closed.
+    mutating func vacate() {
+        let (start, closed) = (startedAs, closed)
+        self = Peer()
+        (startedAs, self.closed) = (start, closed)
+    }
     @inline(never)
     private mutating func supersede(by start: Generation, members: Int) {
         if isStatusCurrent { memory.join(status, members: members) }

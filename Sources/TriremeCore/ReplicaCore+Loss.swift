@@ -19,11 +19,11 @@ extension ReplicaCore {
     /// Whether so many members have lost what they promised that the others decide nothing any more, or can elect nobody who would.
     /// Those that only observe for now are missing, too, if nothing is decided for long.
     public var isQuorumLost: Bool {
-        guard !membership.isAlone else { return false }
+        guard !membership.isAlone, membership.isLatest else { return false }
         let lastProgress = max(learner.lastCommitAt, recalling.startedAt ?? now)
         let isStandingStill = now - lastProgress > patienceNanoseconds
         var able = MemberSet()
-        for member in membership.all {
+        for member in membership.acceptors {
             let flags = status(of: member).pointee.flags
             let isLost =
                 member == me
@@ -31,7 +31,7 @@ extension ReplicaCore {
                 : flags.contains(.hasForgotten) || (isStandingStill && flags.contains(.observes))
             if !isLost { able.insert(member) }
         }
-        guard able != membership.all else { return false }
+        guard able != membership.acceptors else { return false }
         if !membership.quorums.isClassic(able) { return true }
         let reigns = election.role == .sequencer || now - election.heardSequencerAt <= timeouts.stuck
         return !reigns && !mayElect(able)
@@ -69,7 +69,7 @@ extension ReplicaCore {
         guard recalling.gaps.hasUnreadable else { return }
         for cell in 0..<UInt64(acceptor.votes.capacity) { acceptor.votes[cell].index = 0 }
         // Others know what was decided.
-        guard membership.isAlone else { return }
+        guard membership.isAlone, !recalling.mayHaveLostVows else { return }
         let before = learner.noted
         let last = highestKnown
         takeAsDecided { core, slot in core.knownEntry(slot) ?? core.lostEntry(slot, last) }

@@ -15,7 +15,8 @@ extension ReplicaCore {
         acceptor.runFirst = slot + 1
         acceptor.runDurable = slot
         acceptor.highestVoted = slot
-        executor = Executor(width: width, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
+        widen(to: cut.width(atLeast: width))
+        executor = Executor(width: founders, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
         lanes.executed(cut)
         for lane in 0..<width { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: cut[lane]) }
     }
@@ -23,6 +24,7 @@ extension ReplicaCore {
     /// A batch that the log holds. Those that the snapshot covers, or whose generation it has passed, are of no more use to
     /// the core. Returns whether it was taken.
     public mutating func recover(_ batch: BatchDescriptor) -> Bool {
+        widen(to: batch.lane.index + 1)
         let committed = learner.committed[batch.lane.index]
         if batch.sequence == 1 { lanes.open(batch.lane, batch.generation, committed: committed) }
         guard
@@ -58,6 +60,7 @@ extension ReplicaCore {
         case .members(let members): if members.epoch > epoch { take(members) }
         case .closedStarts(let member, let generation): recoverClosedStarts(of: member, before: generation)
         case .vote(let slot, let ballot, let half, let entry):
+            widen(to: entry.width(atLeast: width))
             recoverPromise(ballot)
             if ballot.kind == .fast {
                 fast.ballot = max(fast.ballot, ballot)
@@ -84,6 +87,7 @@ extension ReplicaCore {
             acceptor.vows[slot] = Vow(slot: slot, ballot: ballot, index: 0)
             fast.highestVow = max(fast.highestVow, slot)
         case .decidedEntry(let slot, let entry):
+            widen(to: entry.width(atLeast: width))
             guard slot > learner.commitIndex else { return }
             acceptor.proposals[slot] = ProposalRecord(slot: slot, ballot: .none, entry: entry)
         case .decided(let first, let last):
@@ -134,6 +138,8 @@ extension ReplicaCore {
         defer { milestones.check(self) }
         closeGaps()
         self.generation = generation
+        let members = epochs.current
+        if members.shape != nil { keepsSeat(in: members) }
         election.currentBallot = acceptor.promise.epoch < epoch ? .none : acceptor.promise
         _ = lanes.advanceDurable(0)
         beginRecall()

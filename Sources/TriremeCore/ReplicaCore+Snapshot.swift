@@ -70,7 +70,8 @@ extension ReplicaCore {
         // Neither entries nor batches up to the slot need be here.
         learner.oldestEntry = max(learner.oldestEntry, slot + 1)
         acceptor.highestVoted = max(acceptor.highestVoted, slot)
-        executor = Executor(width: width, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
+        widen(to: cut.width(atLeast: width))
+        executor = Executor(width: founders, timestampStep: timing.timestampStepMicroseconds, slot: slot, cut: cut)
         lanes.executed(cut)
         learner.lacksEntries = false
         learner.lackedSlot = 0

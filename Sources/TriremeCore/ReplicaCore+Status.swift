@@ -64,7 +64,7 @@ extension ReplicaCore {
     /// - Parameter isForAll: false for one that only the sequencer gets.
     public mutating func writeStatus(isForAll: Bool, into writer: inout WireWriter) {
         prepareStatus(isForAll: isForAll)
-        leaving.pointee.encode(into: &writer, members: width)
+        leaving.pointee.encode(into: &writer, members: founders)
     }
 
     /// Fills ``leaving``. Everything in it that binds is durable (PROTOCOL §2 ◆, §4 ◆). The memory still holds the last status, so this sets
@@ -79,6 +79,7 @@ extension ReplicaCore {
         let status = leaving
         status.pointee.number = StatusNumber(generation, reports.counter)
         status.pointee.epoch = epoch
+        status.pointee.width = width
         status.pointee.knows = configuration.offers
         // A forgetful replica takes part in no ballot: whoever orders need not give way to one that it has noted.
         status.pointee.promise =
@@ -131,20 +132,21 @@ extension ReplicaCore {
             status.pointee.released[lane] =
                 executed.generation == received.generation
                 ? min(executed.sequence, releaseLimit(lane, executed.generation)) : 0
-            status.pointee.echoes[lane] = lane != me.index && echoes ? peers[lane].echo(isWhole: isWhole) : .none
+            status.pointee.echoes[lane] =
+                echoes && membership.others.contains(ReplicaID(lane)) ? peers[lane].echo(isWhole: isWhole) : .none
         }
     }
 
     private var flags: StatusMessage.Flags {
         mutating get {
             var flags: StatusMessage.Flags = []
-            if isForgetful || !isInEpoch { flags.insert(.observes) }
+            if isForgetful || !isInEpoch || !membership.isAcceptor { flags.insert(.observes) }
             if recalling.mayHaveLostVows { flags.insert(.hasForgotten) }
             if isStranded { flags.insert(.stranded) }
             guard election.suspectedAt != nil else { return flags }
             flags.insert(.suspects)
             // Not in every status: two that suspect would answer each other's questions with questions for ever.
-            if now >= election.echoAskedAt + timing.retryNanoseconds {
+            if membership.isAcceptor, now >= election.echoAskedAt + timing.retryNanoseconds {
                 flags.insert(.wantsEcho)
                 election.echoAskedAt = now
             }
@@ -182,7 +184,7 @@ extension ReplicaCore {
             || peer.pointee.status.flags.contains(.observes)
     }
     func encodeMeasurements(into writer: inout WireWriter) {
-        placement.own.encode(into: &writer, members: width)
+        placement.own.encode(into: &writer, members: founders)
     }
     public func heardAt(_ member: ReplicaID) -> UInt64 { peers[member.index].heardAt }
 }

@@ -9,6 +9,7 @@ public struct ReplicaCore: ~Copyable {
     /// Who the members of the present epoch are, and what a quorum is.
     @inlinable public var membership: ActiveMembership { epochs.active }
     var width: Int { membership.width }
+    var founders: Int { configuration.members }
     var me: ReplicaID { configuration.me }
     var timing: Timing { configuration.timing }
 
@@ -41,6 +42,7 @@ public struct ReplicaCore: ~Copyable {
     public internal(set) var recalling: Recalling
     public internal(set) var readmission = Readmission()
     public internal(set) var epochs: Epochs
+    var quorumCache: QuorumCache
     public internal(set) var election = Election()
     var candidacy: Candidacy
     var sequencing = Sequencing()
@@ -67,15 +69,16 @@ public struct ReplicaCore: ~Copyable {
         self.configuration = configuration
         recalling = Recalling(isForgetful: isForgetful)
         epochs = Epochs(founding: configuration)
+        quorumCache = QuorumCache(founding: configuration.quorums)
         clock = AgreedClock(configuration)
         random = CoreRandom(seed: seed)
         timeouts = Timeouts(configuration.timing, me: configuration.me)
         placement = SequencerPlacement(configuration)
-        // Tables have a row for each founding member.
+        // Tables begin with a row for each founding member.
         let capacity = configuration.members
         lanes = Lanes(laneCapacity: capacity)
-        peers = .allocate(capacity: capacity)
-        peers.initialize(repeating: Peer(), count: capacity)
+        peers = .allocate(capacity: Limits.members)
+        peers.initialize(repeating: Peer(), count: Limits.members)
         arrived = .allocate(capacity: 1)
         arrived.initialize(to: StatusMessage())
         leaving = .allocate(capacity: 1)
@@ -85,7 +88,22 @@ public struct ReplicaCore: ~Copyable {
         lastSlot = windowSlots < Limits.votingWindowSlots ? UInt64(windowSlots) - 1 : Limits.slotMaximum
         learner = Learner(historySlots: configuration.entryHistorySlots, laneCapacity: capacity)
         candidacy = Candidacy(memberCapacity: capacity, windowSlots: windowSlots)
-        executor = Executor(width: epochs.active.width, timestampStep: configuration.timing.timestampStepMicroseconds)
+        executor = Executor(width: capacity, timestampStep: configuration.timing.timestampStepMicroseconds)
+        widen(to: configuration.reservedLanes)
+        activateMembers()
+    }
+
+    /// Gives every table at least so many lanes. It allocates, which happens once for each seat.
+    @inline(__always)
+    mutating func widen(to lanes: Int) { if lanes > width { grow(to: lanes) } }
+
+    @inline(never)
+    private mutating func grow(to wider: Int) {
+        lanes.widen(to: wider)
+        learner.history.widen(to: wider)
+        candidacy.widen(to: wider)
+        fast.proposals.widen(to: wider)
+        epochs.active.width = wider
     }
     deinit {
         peers.deallocate()
@@ -132,6 +150,7 @@ public struct ReplicaCore: ~Copyable {
         case .carriedBatch: appended += 1
         case .lostBatches(let lane, let generation, let sequence): lost(lane, generation, from: sequence)
         case .logIsDamaged: suspendVotes()
+        case .logIsAlone(let isAlone): epochs.isLogAlone = isAlone
         case .offeredSnapshot(let versions): awaitNote(of: versions)
         }
     }
@@ -177,7 +196,10 @@ public struct ReplicaCore: ~Copyable {
             readmitted()
         case .change(let wish):
             election.calmUntil = 0
-            (epochs.wish, epochs.wishedAt, epochs.hasStood) = (wish, now, false)
+            (epochs.wish, epochs.wishedAt, epochs.hasStood) = (.seat(wish), now, false)
+        case .reshape(let wish):
+            election.calmUntil = 0
+            (epochs.wish, epochs.wishedAt, epochs.hasStood) = (.shape(wish), now, false)
         case .withdrawChange:
             (epochs.wish, epochs.proposes) = (nil, false)
         }
@@ -214,26 +236,29 @@ public struct ReplicaCore: ~Copyable {
     private mutating func receive(
         _ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer, into effects: inout Effects
     ) {
-        guard membership.others.contains(from) else { return }
+        // A replica that was away for long may know none of the present members.
+        guard membership.others.contains(from) || (kind == .members && from != me) else {
+            return tellRemoved(kind, from: from, into: &effects)
+        }
         switch kind {
         case .status:
-            if StatusMessage.decode(body, members: width, into: arrived) {
+            if StatusMessage.decode(body, members: founders, into: arrived) {
                 // What it holds counts in every epoch. As an acceptor it has no part in this one ◆.
                 if arrived.pointee.epoch != epoch { arrived.pointee.flags.insert(.observes) }
                 received(UnsafePointer(arrived), from: from)
             }
-        case .propose: if let proposal = Propose.decode(body, members: width) { received(proposal, from: from) }
+        case .propose: if let proposal = Propose.decode(body, members: founders) { received(proposal, from: from) }
         case .prepare:
-            if let prepare = Prepare.decode(body, members: width) { received(prepare, from: from, into: &effects) }
+            if let prepare = Prepare.decode(body) { received(prepare, from: from, into: &effects) }
         case .promise: receivedPromise(body, from: from)
         case .close:
-            if let close = Close.decode(body, members: width) { received(close, from: from, into: &effects) }
-        case .reject: if let reject = Reject.decode(body, members: width) { saw(reject.promise) }
+            if let close = Close.decode(body) { received(close, from: from, into: &effects) }
+        case .reject: if let reject = Reject.decode(body) { saw(reject.promise) }
         case .entryRequest:
             if let request = EntryRequest.decode(body) { received(request, from: from, into: &effects) }
         case .entries: receivedEntries(body)
         case .handOver:
-            if let handOver = HandOver.decode(body, members: width) { received(handOver, into: &effects) }
+            if let handOver = HandOver.decode(body) { received(handOver, into: &effects) }
         case .recall:
             if let recall = Recall.decode(body) { received(recall, from: from, into: &effects) }
         case .memory: receivedMemory(body, from: from)
@@ -241,7 +266,7 @@ public struct ReplicaCore: ~Copyable {
         case .readmitAnswer: receivedReadmitAnswer(body, from: from)
         case .members: receivedMembers(body)
         case .measurements:
-            if let measured = Measurements.decode(body, members: width) {
+            if let measured = Measurements.decode(body, members: founders) {
                 placement.take(measured, from: from, now: now)
             }
         case .clock:

@@ -59,6 +59,12 @@ public struct Framing: ~Copyable {
         set { verifier.addresses = newValue }
     }
 
+    /// The seats whose datagrams and lanes are accepted, one bit each.
+    public var seats: UInt16 {
+        get { verifier.members }
+        set { verifier.members = newValue }
+    }
+
     // MARK: The way out
 
     /// Writes a control message: ``Limits/datagramHeaderBytes``, then `body`, which may already be in its place.

@@ -41,6 +41,9 @@ public protocol Network: ~Copyable {
     mutating func send(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32)
     /// The others' datagrams come from this address from now on, and go to it. IPv4, in host byte order.
     mutating func move(_ member: ReplicaID, to address: UInt32)
+    /// These are the members from now on. A machine in another of the first `seats` seats is still heard, so that it can be told that it has left.
+    mutating func follow(members: MemberSet, seats: Int)
+
     /// Lets everything leave that was sent since the last call, and log writes with it where they share a ring. Else that happens at the end
     /// of a turn.
     mutating func flush()
@@ -55,6 +58,7 @@ extension Network where Self: ~Copyable {
     public var unicastMembers: UInt16 { 0 }
     public mutating func flush() {}
     public mutating func move(_ member: ReplicaID, to address: UInt32) {}
+    public mutating func follow(members: MemberSet, seats: Int) {}
 
     /// Sends a control message to one member. `fill` writes its body.
     public mutating func send(_ kind: DatagramKind, to member: ReplicaID, _ fill: (inout WireWriter) -> Void) {

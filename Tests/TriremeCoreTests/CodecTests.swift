@@ -59,29 +59,29 @@ import TriremeCore
         }
         let prepare = Prepare(ballot: b(2, 1), from: 3)
         Packet.bytes { prepare.encode(into: &$0) }.withUnsafeBytes {
-            #expect(Prepare.decode($0, members: 5) == prepare)
+            #expect(Prepare.decode($0) == prepare)
         }
         // A ballot names members of its configuration, and some.
         let naming = Prepare(ballot: b(2, 1, of: 1, 4), from: 3)
         Packet.bytes { naming.encode(into: &$0) }.withUnsafeBytes {
-            #expect(Prepare.decode($0, members: 5) == naming)
-            #expect(Prepare.decode($0, members: 4) == nil)
+            #expect(Prepare.decode($0) == naming)
+            #expect(Prepare.decode($0) == nil)
         }
         var nobody = Packet.bytes { naming.encode(into: &$0) }
         nobody[10] = 0
-        nobody.withUnsafeBytes { #expect(Prepare.decode($0, members: 5) == nil) }
+        nobody.withUnsafeBytes { #expect(Prepare.decode($0) == nil) }
         let reject = Reject(ballot: b(2, 1), promise: b(3, 2))
-        Packet.bytes { reject.encode(into: &$0) }.withUnsafeBytes { #expect(Reject.decode($0, members: 5) == reject) }
+        Packet.bytes { reject.encode(into: &$0) }.withUnsafeBytes { #expect(Reject.decode($0) == reject) }
         let request = EntryRequest(first: 2, last: 8)
         Packet.bytes { request.encode(into: &$0) }.withUnsafeBytes { #expect(EntryRequest.decode($0) == request) }
         let batches = BatchRequest(lane: ReplicaID(3), generation: g2, first: 2, last: 8)
         Packet.bytes { batches.encode(into: &$0) }.withUnsafeBytes {
-            #expect(BatchRequest.decode($0, members: 5) == batches)
-            #expect(BatchRequest.decode($0, members: 3) == nil)
+            #expect(BatchRequest.decode($0) == batches)
+            #expect(BatchRequest.decode($0) == nil)
         }
         let handOver = HandOver(ballot: b(2, 1), successor: ReplicaID(4))
         Packet.bytes { handOver.encode(into: &$0) }.withUnsafeBytes {
-            #expect(HandOver.decode($0, members: 5) == handOver)
+            #expect(HandOver.decode($0) == handOver)
         }
         for (kind, body) in Self.bodies where kind == .status {
             body.withUnsafeBytes { bytes in
@@ -92,7 +92,7 @@ import TriremeCore
     }
     @Test func theLargestBodiesFitOneDatagram() {
         for members in 1...15 {
-            let perPart = PromiseHeader.votesPerPart(members: members)
+            let perPart = PromiseHeader.votesPerPart(entryBytes: WireWriter.entryBytes(members: members))
             #expect(perPart * PromiseHeader.maximumParts >= Limits.votingWindowSlots / 2 + Limits.votesAheadSlots)
             var status = StatusMessage()
             for ballot in [\StatusMessage.promise, \.votes.ballot, \.suspected, \.sequencing, \.marks.ballot] {

@@ -111,11 +111,11 @@ private func takeDatagrams(_ bytes: [UInt8]) {
                 return
             }
             let body = UnsafeRawBufferPointer(start: base + 40, count: length)
-            _ = BatchRequest.decode(body, members: members)
+            _ = BatchRequest.decode(body)
             _ = SnapshotRequest.decode(body)
             _ = SnapshotOffer.decode(body, members: members)
             _ = Digests.decode(body)
-            _ = SnapshotPull.decode(body, members: members)
+            _ = SnapshotPull.decode(body)
             core.step(.message(kind, from: from, body: body), into: &effects)
             effects.removeAll()
         }

@@ -14,14 +14,18 @@ public struct Executor {
     public private(set) var slot: UInt64
     /// `C(slot)`, with the timestamp as execution sees it.
     public private(set) var cut: Cut
-    private let width: Int
+    private let founders: Int
+    /// The lanes of the slot being handed out. They follow from `C(slot)`, so every replica rotates them alike ◆.
+    private var width: Int
     private let step: UInt64
     /// The slot being handed out, its cut, and how many of its lanes are done.
     private var next = Cut()
     private var hasNext = false
     private var lanesDone = 0
 
+    /// - Parameter width: the number of founders.
     public init(width: Int, timestampStep: UInt64, slot: UInt64 = 0, cut: Cut = Cut()) {
+        founders = width
         self.width = width
         self.step = timestampStep
         self.slot = slot
@@ -44,6 +48,7 @@ public struct Executor {
             }
             hasNext = true
             lanesDone = 0
+            width = next.width(atLeast: founders)
         }
         let current = slot + 1
         while lanesDone < width {
@@ -72,6 +77,7 @@ extension Executor {
         w.visit(&cut)
         w.visit(&hasNext)
         if hasNext { w.visit(&next) }
+        w.leaveOut(&width, as: next.width(atLeast: founders))
         w.visit(&lanesDone)
     }
 }

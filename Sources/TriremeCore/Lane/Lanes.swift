@@ -29,7 +29,7 @@ public struct Lanes: ~Copyable {
     public static let span: UInt64 = 4_096
     /// Places for generations. There are more where a start finds more of them above its snapshot, or where other members report more.
     private var tracksPerLane = Limits.generationsPerLane
-    private let laneCapacity: Int
+    private var laneCapacity: Int
     private var tracks: UnsafeMutablePointer<LaneTrack>
     /// The memory of all rings.
     private var rings: [UnsafeMutablePointer<UInt64>] = []
@@ -91,6 +91,19 @@ public struct Lanes: ~Copyable {
         tracksPerLane += added
         self.rings.append(rings)
     }
+    /// Adds lanes.
+    mutating func widen(to lanes: Int) {
+        let added = (lanes - laneCapacity) * tracksPerLane
+        let larger = UnsafeMutablePointer<LaneTrack>.allocate(capacity: count + added)
+        let rings = Self.makeRings(added)
+        larger.initialize(from: tracks, count: count)
+        for i in 0..<added { (larger + count + i).initialize(to: Self.track(i, in: rings)) }
+        tracks.deallocate()
+        tracks = larger
+        laneCapacity = lanes
+        self.rings.append(rings)
+    }
+
     /// What the durable snapshot reaches of a lane: nobody here needs what lies in lower generations any more.
     public func covered(_ lane: ReplicaID) -> Position { covered[lane.index] }
     private func find(_ lane: ReplicaID, _ generation: Generation) -> Int? {

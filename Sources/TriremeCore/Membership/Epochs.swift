@@ -14,11 +14,19 @@ public struct SeatChange: Equatable, Sendable {
     }
 }
 
+/// What an operator has asked of one replica.
+enum MemberRequest {
+    case seat(SeatChange)
+    case shape(ShapeChange)
+}
+
 public struct Epochs {
     /// Whose ballots, votes and promises count here.
     public internal(set) var current: Membership
-    /// The set of members and the quorums of ``current``. No entry changes them yet, so every epoch has the founding ones.
-    public let active: ActiveMembership
+    /// What follows from ``current`` and ``newest``.
+    public internal(set) var active: ActiveMembership
+    /// See ``Fact/logIsAlone(_:)``.
+    var isLogAlone = false
     /// Whether this replica holds everything up to the slot with which the epoch began. It takes no part in it before ◆.
     var isEntered = true
     /// The last members that the order decided, and the last that another replica told: one that installs a snapshot learns them no other way.
@@ -29,7 +37,7 @@ public struct Epochs {
     var opens = false
 
     /// What the operator has asked for here, and since when.
-    var wish: SeatChange?
+    var wish: MemberRequest?
     var wishedAt: UInt64 = 0
     /// Whether it has taken a ballot for it.
     var hasStood = false
@@ -61,11 +69,8 @@ extension Epochs {
         w.visit(&told)
         w.leaveOut(time: &toldAt)
         w.visit(&opens)
-        w.visit(&wish, or: SeatChange(ReplicaID(0))) {
-            $0.visit(&$1.member)
-            $0.visit(&$1.address)
-            $0.visit(&$1.keepsData)
-        }
+        w.visit(&isLogAlone)
+        w.visit(&wish, or: .seat(SeatChange(ReplicaID(0)))) { $0.visit(&$1) }
         w.leaveOut(time: &wishedAt)
         w.visit(&hasStood)
         // The next tick works them out anew.
@@ -83,5 +88,23 @@ extension StateWalk {
             visit(&value.seats[member].since)
             visit(&value.seats[member].address)
         }
+        visit(&value.shape, or: Shape(founders: 0)) { $0.visit(&$1) }
+    }
+
+    fileprivate mutating func visit(_ value: inout MemberRequest) {
+        var (seat, shape) = (SeatChange(ReplicaID(0)), ShapeChange?.none)
+        switch value {
+        case .seat(let change): seat = change
+        case .shape(let change): shape = change
+        }
+        visit(&shape, or: .quorums(.founding, of: Shape(founders: 0))) { $0.visit(&$1) }
+        if let shape {
+            value = .shape(shape)
+            return
+        }
+        visit(&seat.member)
+        visit(&seat.address)
+        visit(&seat.keepsData)
+        value = .seat(seat)
     }
 }

@@ -12,16 +12,27 @@ public struct Seat: BitwiseCopyable, Hashable, Sendable {
     }
 }
 
-/// All members of one epoch. ``ActiveMembership`` has their set and their quorums.
+/// All members of one epoch.
 public struct Membership: Sendable {
     public var epoch: UInt32
     /// The slot whose entry began the epoch; 0: the cluster's file did.
     public var slot: UInt64
     public var seats = InlineArray<16, Seat>(repeating: Seat())
+    /// `nil` while the roles and quorums are those of the founding.
+    public var shape: Shape?
 
     public init(epoch: UInt32, slot: UInt64 = 0) {
         self.epoch = epoch
         self.slot = slot
+    }
+
+    public func shape(founders: Int) -> Shape { shape ?? Shape(founders: founders) }
+
+    /// The highest seat that was ever used, plus one; at least `founders`.
+    public func width(founders: Int) -> Int {
+        guard let shape else { return founders }
+        let used = (0..<Limits.members).last { seats[$0] != Seat() }.map { $0 + 1 } ?? 0
+        return max(founders, used, shape.members.width)
     }
 }
 
@@ -31,10 +42,11 @@ extension Membership: Equatable, CustomStringConvertible {
     }
     func hasSeats(of other: Self) -> Bool {
         for member in 0..<Limits.members where seats[member] != other.seats[member] { return false }
-        return true
+        return shape == other.shape
     }
     public var description: String {
         var text = "members of epoch \(epoch)" + (slot > 0 ? " since slot \(slot)" : "")
+        if let shape { text += ", \(shape)" }
         for member in 0..<Limits.members {
             let seat = seats[member]
             if seat.since > .zero { text += ", \(member) from \(seat.since) on" }
@@ -52,32 +64,69 @@ extension Seat {
     }
 }
 
+/// What follows the number of founders.
+private enum Form: UInt8 {
+    /// A seat for each founder.
+    case founding = 0
+    /// The number of seats, the seats, and the ``Shape``.
+    case shaped = 1
+}
+
 extension WireWriter {
     /// Bytes of the members of an epoch, in messages and records.
-    public static func membershipBytes(members: Int) -> Int { 6 + 12 * members }
+    public static func bytes(of membership: @_addressable Membership, members founders: Int) -> Int {
+        let shape = membership.shape.map { 2 + 2 * Shape.setCount + $0.quorums.count } ?? 0
+        return 6 + 12 * membership.width(founders: founders) + shape
+    }
+
     /// Writes all but the slot.
-    public mutating func put(_ membership: @_addressable Membership, members: Int) {
-        raise(to: Versions.membershipLevel)
+    public mutating func put(_ membership: @_addressable Membership, members founders: Int) {
+        raise(to: membership.shape == nil ? Versions.membershipLevel : Versions.shapeLevel)
+        let width = membership.width(founders: founders)
         put(membership.epoch)
-        put(UInt8(members))
-        put(Self.foundingQuorums)
-        for member in 0..<members {
+        put(UInt8(founders))
+        put((membership.shape == nil ? Form.founding : Form.shaped).rawValue)
+        if membership.shape != nil { put(UInt8(width)) }
+        for member in 0..<width {
             put(membership.seats[member].since.rawValue)
             put(membership.seats[member].address)
         }
+        guard let shape = membership.shape else { return }
+        for place in 0..<Shape.setCount { put(shape[set: place].bits) }
+        put(UInt8(shape.quorums.count))
+        for place in 0..<shape.quorums.count { put(shape.quorums[place]) }
     }
-    /// The quorums are those of the cluster's file. Any other number belongs to a later level.
-    fileprivate static let foundingQuorums: UInt8 = 0
 }
 
 extension WireReader {
-    public mutating func takeMembership(members: Int, slot: UInt64 = 0) -> Membership {
+    public mutating func takeMembership(members founders: Int, slot: UInt64 = 0) -> Membership {
+        let taken = takeMembershipAndFounders(slot: slot)
+        if taken.founders != founders { fail() }
+        return taken.membership
+    }
+
+    public mutating func takeMembershipAndFounders(slot: UInt64 = 0) -> (membership: Membership, founders: Int) {
         var membership = Membership(epoch: take(), slot: slot)
-        if take() != UInt8(members) { fail() }
-        if take() != WireWriter.foundingQuorums { fail() }
-        for member in 0..<members {
+        let founders = Int(take(UInt8.self))
+        let form = Form(rawValue: take())
+        let width = form == .shaped ? Int(take(UInt8.self)) : founders
+        guard form != nil, width <= Limits.members else {
+            fail()
+            return (membership, founders)
+        }
+        for member in 0..<width {
             membership.seats[member] = Seat(since: Generation(rawValue: take()), address: take())
         }
-        return membership
+        if form == .shaped { membership.shape = takeShape() }
+        return (membership, founders)
+    }
+
+    private mutating func takeShape() -> Shape {
+        var shape = Shape(founders: 0)
+        for place in 0..<Shape.setCount { shape[set: place] = MemberSet(bits: take()) }
+        let count = Int(take(UInt8.self))
+        if count > QuorumCode.capacity || !shape.isSound { fail() }
+        for place in 0..<min(count, QuorumCode.capacity) { shape.quorums[place] = take() }
+        return shape
     }
 }

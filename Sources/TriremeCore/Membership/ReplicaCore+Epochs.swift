@@ -23,7 +23,8 @@ extension ReplicaCore {
 
     /// Each turn: goes on to the epoch that the order has reached.
     mutating func followEpochs(into effects: inout Effects) {
-        if isEpochOver, logHasRoom {
+        // A log that takes itself for the only one reads on after damage, which could hide that others have come ◆.
+        if isEpochOver, logHasRoom, !epochs.isLogAlone || epochs.decided.shape == nil && epochs.told.shape == nil {
             let reached = learner.committed.epoch
             let next = epochs.decided.epoch == reached ? epochs.decided : epochs.told
             // The note makes the log forget the former epoch's votes, so it comes behind what they have decided ◆.
@@ -33,9 +34,15 @@ extension ReplicaCore {
     }
 
     private mutating func begin(_ next: @_addressable Membership, into effects: inout Effects) {
-        guard next.seats[me.index].since <= generation else { return wasReplaced() }
+        guard keepsSeat(in: next) else { return }
         _ = append(.members(next), into: &effects)
+        let (last, fit) = (election.currentBallot, heard.intersection(caughtUp))
         take(next)
+        if !last.isNone, !membership.acceptors.contains(last.owner) {
+            // The sequencer has left the acceptors. Nobody has to wait for its silence.
+            epochs.opens = fit.intersection(membership.acceptors).member(after: last.owner) == me
+        }
+        if next.shape != nil { epochs.toldAt = 0 }
         endSuspicion()
         election.pendingSince = nil
         election.noteSequencer(now: now)
@@ -76,20 +83,58 @@ extension ReplicaCore {
         // Otherwise a late status could open the former epoch's fast round again, and this replica would vote in it ◆.
         if election.currentBallot.epoch < next.epoch { election.currentBallot = .none }
         election.proposedLast = 0
-        for member in membership.all {
+        widen(to: next.width(founders: founders))
+        for member in MemberSet.first(width) {
             let peer = peers + member.index
             peer.pointee.heardVoting = min(peer.pointee.heardVoting, slot)
             guard next.seats[member.index].since != epochs.current.seats[member.index].since else { continue }
             // What its earlier starts have said binds it no more, and none of it is taken any more ◆.
             peer.pointee.learn(start: next.seats[member.index].since, members: width)
             peer.pointee.memory.keepOnly(from: next.epoch)
+            // An answer of the machine that had the seat before says nothing of what the next one has heard ◆.
+            if next.shape != nil, member != me, peer.pointee.answeredAs < next.seats[member.index].since {
+                recalling.answered.remove(member)
+                recalling.dueAt = 0
+            }
         }
-        if let wish = epochs.wish, next.seats[wish.member.index] != epochs.current.seats[wish.member.index] {
+        switch epochs.wish {
+        case .seat(let wish) where next.seats[wish.member.index] != epochs.current.seats[wish.member.index]:
             epochs.wish = nil
+        case .shape(let wish) where wish.holds(in: next.shape(founders: founders)): epochs.wish = nil
+        default: break
         }
+        // A learner has not adopted what the others had promised, and that belongs to a former epoch now.
+        if !membership.isAcceptor, recalling.adopted.epoch < next.epoch { recalling.adopted = .none }
         epochs.proposes = false
         epochs.current = next
         epochs.isEntered = false
+        followMembers()
+    }
+
+    /// Works out whom this replica talks to, and its quorums. It forgets what it knew of members that have left.
+    mutating func followMembers() {
+        let former = membership.all
+        activateMembers()
+        for member in former.subtracting(membership.all) {
+            peers[member.index].vacate()
+            recalling.answered.remove(member)
+        }
+        if membership.all != former { (recalling.dueAt, election.calmUntil) = (0, 0) }
+    }
+
+    mutating func activateMembers() {
+        let (shape, newest) = (epochs.current.shape(founders: founders), epochs.newest)
+        let isListNewer = configuration.listed.epoch > newest.epoch
+        let members = newest.shape(founders: founders).members
+            .union(isListNewer ? configuration.listed.members : MemberSet())
+        widen(to: max(members.width, newest.width(founders: founders), me.index + 1))
+        let quorums = epochs.current.shape == nil ? configuration.quorums : quorumCache.quorums(of: shape)
+        if quorums == nil {
+            fatal = "the quorums of epoch \(epoch) do not meet: agreement is at risk; stop and report this"
+        }
+        epochs.active = ActiveMembership(
+            shape, quorums ?? configuration.quorums.placed(on: MemberSet()), talksTo: members,
+            isLatest: newest.epoch == epoch && !isListNewer, width: width, me: me)
     }
 
     /// Whether this replica holds everything up to the slot with which its epoch began, as its log says ◆: the new members may be all who are
@@ -115,21 +160,57 @@ extension ReplicaCore {
 
     /// A replica that was away for long may find no log with the entry, and one that was replaced hears of it nowhere else.
     mutating func tellMembers(into effects: inout Effects) {
-        guard epochs.current.slot > 0, now >= epochs.toldAt + timing.membersNanoseconds else { return }
+        guard epochs.current.slot > 0,
+            epochs.toldAt == 0 && epochs.current.shape != nil || now >= epochs.toldAt + timing.membersNanoseconds
+        else { return }
         epochs.toldAt = now
         effects.add(.immediate(.members, .all))
     }
     func encodeMembers(into w: inout WireWriter) {
-        w.put(epochs.current.slot)
-        w.put(epochs.current, members: width)
+        let newest = epochs.newest
+        w.put(newest.slot)
+        w.put(newest, members: founders)
     }
+
+    /// A machine speaks that has no seat any more. Nothing of it counts ◆, and it is told why.
+    func tellRemoved(_ kind: DatagramKind, from: ReplicaID, into effects: inout Effects) {
+        guard kind == .status || kind == .recall, from != me, from.index < width, epochs.newest.shape != nil else {
+            return
+        }
+        effects.add(.immediate(.members, .one(from)))
+    }
+
     mutating func receivedMembers(_ body: UnsafeRawBufferPointer) {
         var r = WireReader(body)
         let slot: UInt64 = r.take()
-        let told = r.takeMembership(members: width, slot: slot)
-        guard r.isComplete, slot > 0, slot <= Limits.slotMaximum, told.epoch > epochs.newest.epoch else { return }
+        let (told, toldFounders) = r.takeMembershipAndFounders(slot: slot)
+        guard r.isComplete, slot > 0, slot <= Limits.slotMaximum, told.epoch > epochs.newestEpoch else { return }
+        guard toldFounders == founders else {
+            // The number of founders shapes every message and the order of lanes in a slot ◆.
+            if told.shape != nil { fatal = Advice.otherFounders(toldFounders, found: founders) }
+            return
+        }
         epochs.told = told
-        if told.seats[me.index].since > generation { wasReplaced() }
+        if keepsSeat(in: told) { followMembers() }
+    }
+
+    /// Whether these members have a place for this replica. If not, it ends ◆.
+    @discardableResult
+    mutating func keepsSeat(in members: @_addressable Membership) -> Bool {
+        let shape = members.shape(founders: founders)
+        let isClosed = members.seats[me.index].since > generation
+        // A machine that joins reads epochs in which its seat was vacant, or another machine's.
+        let isLatest = members.epoch >= max(epochs.newestEpoch, configuration.listed.epoch)
+        if shape.role(of: me) == .vacant, isClosed || isLatest {
+            fatal = Advice.removed(me)
+        } else if isClosed {
+            wasReplaced()
+        } else if isLatest, shape.stateless.contains(me) != configuration.isWitness {
+            fatal = Advice.otherKind(me, isWitness: configuration.isWitness)
+        } else {
+            return true
+        }
+        return false
     }
 
     /// Another machine has this member's place ◆.

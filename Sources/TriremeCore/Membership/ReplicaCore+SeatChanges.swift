@@ -31,14 +31,19 @@ extension ReplicaCore {
     /// Works out what this sequencer proposes for the members.
     mutating func considerMembers() {
         epochs.proposes = false
-        guard epochs.wish != nil || hasForgetfulMember, mayChangeMembers, epoch < .max else { return }
-        var next = Membership(epoch: epoch + 1)
-        next.seats = epochs.current.seats
+        guard epochs.wish != nil || membership.hasPendingChange || hasForgetfulMember, mayChangeMembers, epoch < .max
+        else { return }
+        var next = epochs.current
+        (next.epoch, next.slot) = (epoch + 1, 0)
+        if versions.level >= Versions.shapeLevel, reshape(&next) {
+            (epochs.proposal, epochs.proposes) = (next, true)
+            return
+        }
         var able = voters
         for member in membership.others where isWaitingInVain(member) {
             next.seats[member.index].since = status(of: member).pointee.number.generation
         }
-        if let wish = epochs.wish, wish.member != me {
+        if case .seat(let wish) = epochs.wish, membership.others.contains(wish.member) {
             if !wish.keepsData {
                 next.seats[wish.member.index].since = successor(wish)
                 able.remove(wish.member)
@@ -50,6 +55,45 @@ extension ReplicaCore {
         guard !next.hasSeats(of: epochs.current), mayElect(able), membership.quorums.isClassic(able) else { return }
         epochs.proposal = next
         epochs.proposes = true
+    }
+
+    /// Makes `next` one step of the operator's wish, or else of an earlier change. Returns false where none can be taken now.
+    private mutating func reshape(_ next: inout Membership) -> Bool {
+        let shape = next.shape(founders: founders)
+        var able = MemberSet()
+        for member in membership.all where member == me || isFit(member) { able.insert(member) }
+        if case .shape(let wish) = epochs.wish {
+            if wish.holds(in: shape) {
+                epochs.wish = nil
+            } else if take(wish, able: able, in: &next) {
+                return true
+            }
+        }
+        return ShapeChange.pending(in: shape, ready: able).map { take($0, able: able, in: &next) } ?? false
+    }
+
+    private mutating func take(_ change: ShapeChange, able: MemberSet, in next: inout Membership) -> Bool {
+        let former = next.shape(founders: founders)
+        // There is no way back. So the new quorums are safe ◆, and members that are there can elect and decide with them ◆.
+        guard let shape = try? change.applied(to: former, quorums: membership.quorums),
+            shape.acceptors.subtracting(former.acceptors).isSubset(of: able),
+            let quorums = quorumCache.quorums(of: shape), quorums.isPhase1(able), quorums.isClassic(able)
+        else { return false }
+        next.shape = shape
+        if change.address != 0 { next.seats[change.member.index].address = change.address }
+        // No incarnation that the seat has had speaks for it any more ◆.
+        if shape.members != former.members { next.seats[change.member.index].since = nextMachine(of: change.member) }
+        return true
+    }
+
+    /// Whether a member could vote in the next epoch at once. A learner echoes nothing, so its progress has to show that it hears.
+    private func isFit(_ member: ReplicaID) -> Bool {
+        guard isNear(member) else { return false }
+        guard !membership.acceptors.contains(member) else { return voters.contains(member) }
+        let status = status(of: member)
+        return isPresent(member) && peers[member.index].isStatusCurrent && recalling.answered.contains(member)
+            && status.pointee.executedSlot >= epochs.current.slot && status.pointee.epoch == epoch
+            && status.pointee.flags.isDisjoint(with: [.hasForgotten, .stranded])
     }
 
     private var hasForgetfulMember: Bool {
@@ -73,14 +117,16 @@ extension ReplicaCore {
         let isWaiting =
             status.pointee.flags.contains(.hasForgotten) && now - peer.pointee.heardAt <= timeouts.absence
             && peer.pointee.closed.isAsked && peer.pointee.closed.before == status.pointee.number.generation
-            && epochs.current.seats[member.index].since != status.pointee.number.generation && isNear(member)
+            && epochs.current.seats[member.index].since != status.pointee.number.generation
+            && (isNear(member) || !membership.acceptors.contains(member))
         guard isWaiting else {
             peer.pointee.waitsSince = nil
             return false
         }
         let since = peer.pointee.waitsSince ?? now
         peer.pointee.waitsSince = since
-        return now - since >= readmissionPatience
+        // A learner has no other way.
+        return now - since >= readmissionPatience || !membership.acceptors.contains(member)
     }
 
     /// Whether a member was replaced, and no machine is known to have started in its place.
@@ -106,6 +152,11 @@ extension ReplicaCore {
         {
             return present
         }
+        return nextMachine(of: member)
+    }
+
+    /// The lowest start of a machine that joins in a member's seat from now on.
+    private func nextMachine(of member: ReplicaID) -> Generation {
         // The voters' statuses have named the member's latest incarnation, even if it died before this replica joined ◆.
         let known = highestStart(of: member)
         let last = max(known.epoch, configuration.epoch)

@@ -29,18 +29,24 @@ struct Candidacy: ~Copyable {
         var outstanding = Outstanding()
     }
     private var answers = InlineArray<16, Answer>(repeating: Answer())
-    private let memberCapacity: Int
+    /// Rows that are in use. The others take no memory, since nothing touches them.
+    private var memberCapacity: Int
 
     init(memberCapacity: Int, windowSlots: Int) {
         self.memberCapacity = memberCapacity
         window = windowSlots
-        reported = .allocate(capacity: memberCapacity * window)
-        stamps = .allocate(capacity: memberCapacity * window)
+        reported = .allocate(capacity: Limits.members * window)
+        stamps = .allocate(capacity: Limits.members * window)
         stamps.initialize(repeating: Stamp(), count: memberCapacity * window)
     }
     deinit {
         reported.deallocate()
         stamps.deallocate()
+    }
+
+    mutating func widen(to members: Int) {
+        (stamps + memberCapacity * window).initialize(repeating: Stamp(), count: (members - memberCapacity) * window)
+        memberCapacity = members
     }
 
     mutating func begin(_ ballot: Ballot, from: UInt64) {
@@ -133,7 +139,7 @@ struct Candidacy: ~Copyable {
     /// The entry to propose for a slot (PROTOCOL §6 ◆). Cost: a pass over the members.
     func pick(_ slot: UInt64, _ membership: ActiveMembership) -> Pick {
         var count = VoteCount()
-        guard let best = highest(slot, among: membership.all, into: &count) else { return .free }
+        guard let best = highest(slot, among: membership.acceptors, into: &count) else { return .free }
         func entry(_ i: Int) -> Entry { reported[place(slot, Int(count.key(i)))].entry }
         // All votes in one classic half agree: one owner proposed it.
         guard best.half == .fast else { return .classic(entry(0)) }
@@ -147,7 +153,7 @@ struct Candidacy: ~Copyable {
     /// answer leaves when what came before it in the log is durable. It needs no phase 2 (Howard, revision B).
     func decided(_ slot: UInt64, _ membership: ActiveMembership) -> Entry? {
         var count = VoteCount()
-        guard let best = highest(slot, among: membership.all, into: &count) else { return nil }
+        guard let best = highest(slot, among: membership.acceptors, into: &count) else { return nil }
         let quorums = membership.quorums
         for i in 0..<count.count {
             let voters = count.voters(i)

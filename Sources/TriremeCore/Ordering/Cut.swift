@@ -43,6 +43,13 @@ public struct Cut: Sendable {
     }
     /// The one that begins with the next members. A cut of no slot belongs to the first.
     var nextEpoch: UInt32 { max(epoch, 1) &+ 1 }
+    /// The highest lane that is not empty, plus one; at least `least`.
+    @_addressableSelf public func width(atLeast least: Int) -> Int {
+        var width = Limits.members
+        while width > least, positions[width - 1].isEmpty { width -= 1 }
+        return width
+    }
+
     /// Whether every position of `other` is at or below this cut's.
     public func covers(_ other: @_addressable Cut) -> Bool {
         for lane in 0..<Limits.members where positions[lane] < other.positions[lane] { return false }

@@ -25,7 +25,8 @@ public struct Entry: Equatable, Sendable {
         storage = Cut()
         storage.versions = versions
     }
-    /// Each seat takes the place of a lane's position, with its address as the sequence number.
+    /// Each seat takes the place of a lane's position, with its address as the sequence number. The sets of a shape lie above the first addresses,
+    /// and its quorums in the digests.
     public init(_ membership: Membership) {
         kind = .members
         storage = Cut(epoch: membership.epoch)
@@ -33,6 +34,9 @@ public struct Entry: Equatable, Sendable {
             let seat = membership.seats[member]
             storage[member] = Position(seat.since, UInt64(seat.address), digest: 0)
         }
+        guard let shape = membership.shape else { return }
+        for place in 0..<Shape.setCount { storage[place].sequence |= UInt64(shape[set: place].bits) << 32 }
+        for member in 0..<Limits.members { storage[member].digest = shape.quorums.words[member] }
     }
     public init() {
         kind = .nothing
@@ -62,8 +66,17 @@ public struct Entry: Equatable, Sendable {
             membership.seats[member] = Seat(
                 since: storage[member].generation, address: UInt32(truncatingIfNeeded: storage[member].sequence))
         }
+        var shape = Shape(founders: 0)
+        for place in 0..<Shape.setCount {
+            shape[set: place] = MemberSet(bits: UInt16(truncatingIfNeeded: storage[place].sequence >> 32))
+        }
+        for member in 0..<Limits.members { shape.quorums.words[member] = storage[member].digest }
+        if !shape.acceptors.isEmpty { membership.shape = shape }
         return membership
     }
+
+    /// The lanes that it needs; at least `least`.
+    @_addressableSelf func width(atLeast least: Int) -> Int { kind == .cut ? storage.width(atLeast: least) : least }
 
     /// Takes up what another entry orders: a cut joins, nothing adds nothing.
     mutating func join(_ other: @_addressable Entry) {
@@ -94,7 +107,7 @@ public struct Entry: Equatable, Sendable {
     }
 }
 
-// The compact form in which ``EntryHistory`` keeps entries: a header, and one cell for each lane.
+// The compact form in which ``EntryHistory`` keeps all entries but those of members: a header, and one cell for each lane.
 extension Entry {
     struct Header {
         var timestamp: UInt64 = 0
@@ -106,7 +119,7 @@ extension Entry {
     }
 
     @_addressableSelf func pack(into cells: UnsafeMutablePointer<Position>, width: Int) -> Header {
-        if kind == .cut || kind == .members { for lane in 0..<width { cells[lane] = storage[lane] } }
+        if kind == .cut { for lane in 0..<width { cells[lane] = storage[lane] } }
         return Header(
             timestamp: storage.timestamp, epoch: storage.epoch, kind: kind, levelByte: storage.versions.levelByte,
             machine: storage.versions.machine)
@@ -116,16 +129,20 @@ extension Entry {
         storage = Cut(epoch: header.epoch)
         storage.timestamp = header.timestamp
         storage.versions = Versions(levelByte: header.levelByte, machine: header.machine)
-        if kind == .cut || kind == .members { for lane in 0..<width { storage[lane] = cells[lane] } }
+        if kind == .cut { for lane in 0..<width { storage[lane] = cells[lane] } }
     }
 }
 
 extension Entry {
     mutating func walk(_ w: inout StateWalk) {
         w.visit(&kind)
-        if kind != .cut, kind != .members, w.isReading { storage = Cut() }
+        if kind != .cut, w.isReading { storage = Cut() }
         switch kind {
-        case .cut, .members: w.visit(&storage)
+        case .cut: w.visit(&storage)
+        case .members:
+            var membership = membership(at: 0)
+            w.visit(&membership)
+            self = Entry(membership)
         case .configuration: w.visit(&storage.versions)
         case .nothing: break
         }

@@ -7,8 +7,10 @@ public struct EntryHistory: ~Copyable {
         var entry = Entry.Header()
     }
     private let heads: SlotRing<Head>
-    private let positions: UnsafeMutablePointer<Position>
-    private let laneCapacity: Int
+    private var positions: UnsafeMutablePointer<Position>
+    private var laneCapacity: Int
+    /// Members entries, by their place in the ring. They are rare, and need all of a cut's room.
+    private var members: [UInt64: Entry] = [:]
 
     init(slots: Int, laneCapacity: Int) {
         heads = SlotRing(capacity: slots, repeating: Head())
@@ -22,13 +24,29 @@ public struct EntryHistory: ~Copyable {
     private func cells(_ slot: UInt64) -> UnsafeMutablePointer<Position> {
         positions + Int(slot & heads.mask) * laneCapacity
     }
-    func store(_ slot: UInt64, _ entry: @_addressable Entry) {
+    /// Adds lanes. Cost: one copy of the ring.
+    mutating func widen(to lanes: Int) {
+        let wider = UnsafeMutablePointer<Position>.allocate(capacity: heads.capacity * lanes)
+        wider.initialize(repeating: .empty, count: heads.capacity * lanes)
+        for cell in 0..<heads.capacity {
+            (wider + cell * lanes).update(from: positions + cell * laneCapacity, count: laneCapacity)
+        }
+        positions.deallocate()
+        (positions, laneCapacity) = (wider, lanes)
+    }
+
+    /// A cut must have no more lanes than the ring.
+    mutating func store(_ slot: UInt64, _ entry: @_addressable Entry) {
+        if entry.kind == .members || heads[slot].entry.kind == .members {
+            members[slot & heads.mask] = entry.kind == .members ? entry : nil
+        }
         heads[slot] = Head(slot: slot, entry: entry.pack(into: cells(slot), width: laneCapacity))
     }
     /// The decided entry of a slot, unless it was never known or is forgotten.
     public func entry(_ slot: UInt64) -> Entry? {
         let head = heads[slot]
         guard head.slot == slot, slot > 0 else { return nil }
+        if head.entry.kind == .members { return members[slot & heads.mask] }
         return Entry(unpacking: head.entry, cells: cells(slot), width: laneCapacity)
     }
     /// Adds what a slot decided to `cut`, as ``Cut/join(_:)`` with its ``entry(_:)`` does; false where that is not known.
@@ -63,7 +81,7 @@ public struct EntryHistory: ~Copyable {
 
 extension EntryHistory {
     /// The entries that are there, in the order of their cells.
-    func walk(_ w: inout StateWalk) {
+    mutating func walk(_ w: inout StateWalk) {
         var present = 0
         for cell in 0..<capacity where heads[cell].slot > 0 {
             present += 1

@@ -89,12 +89,23 @@ extension ReplicaCore {
 
     private func isReported(_ slot: UInt64) -> Bool { acceptor.votes[slot].slot == slot }
 
+    /// It follows from the votes alone, so that an answer which is repeated has the same parts ◆.
+    private func votesPerPart(from: UInt64) -> Int {
+        var bytes = WireWriter.entryBytes(members: founders)
+        if let range = promisedVotes(from: from) {
+            for slot in range where isReported(slot) {
+                bytes = max(bytes, WireWriter.bytes(of: acceptor.votes.place(slot).pointee.entry, members: founders))
+            }
+        }
+        return PromiseHeader.votesPerPart(entryBytes: bytes)
+    }
+
     /// How many datagrams the answer to a prepare takes; 0 when the promise was overtaken by a higher one meanwhile.
     public func promiseParts(ballot: Ballot, from: UInt64) -> Int {
         guard acceptor.promise == ballot, !isForgetful else { return 0 }
         var count = 0
         if let range = promisedVotes(from: from) { for slot in range where isReported(slot) { count += 1 } }
-        let perPart = PromiseHeader.votesPerPart(members: width)
+        let perPart = votesPerPart(from: from)
         let parts = max(1, (count + perPart - 1) / perPart)
         return parts <= PromiseHeader.maximumParts ? parts : 0
     }
@@ -104,7 +115,7 @@ extension ReplicaCore {
         precondition(
             acceptor.promise == ballot && acceptor.promiseIndex <= durable, "a promise is reported before it is durable"
         )
-        let perPart = PromiseHeader.votesPerPart(members: width)
+        let perPart = votesPerPart(from: from)
         let skipped = part * perPart
         var total = 0
         if let range = promisedVotes(from: from) { for slot in range where isReported(slot) { total += 1 } }
@@ -121,7 +132,7 @@ extension ReplicaCore {
             guard seen >= skipped, seen < skipped + count else { continue }
             let vote = acceptor.votes[slot]
             ReportedVote(slot: slot, ballot: vote.ballot, half: vote.half, entry: vote.entry)
-                .encode(into: &w, members: width)
+                .encode(into: &w, members: founders)
         }
     }
 
@@ -178,6 +189,7 @@ extension ReplicaCore {
 
     /// The batches under a cut exist: whoever lacks them asks for them.
     mutating func want(_ cut: @_addressable Cut) {
+        widen(to: cut.width(atLeast: width))
         for lane in 0..<width where !cut[lane].isEmpty {
             lanes.want(ReplicaID(lane), cut[lane].generation, cut[lane].sequence, committed: learner.committed[lane])
         }

@@ -193,7 +193,7 @@ extension ReplicaCore {
         let suspect = election.currentBallot.isNone ? nil : election.currentBallot.owner
         func rank(_ member: ReplicaID) -> Int {
             guard member != suspect else { return .max }
-            let place = (member.index + width - (suspect?.index ?? 0)) % width
+            let place = (member.index + Limits.members - (suspect?.index ?? 0)) % Limits.members
             return (fit.contains(member) ? 0 : 32) + (placement.isPreferred(member) ? 0 : 16) + place
         }
         var wait: UInt64 = 0
@@ -286,14 +286,14 @@ extension ReplicaCore {
 
     mutating func receivedPromise(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         var r = WireReader(body)
-        guard let header = PromiseHeader.decode(&r, members: width), election.role == .candidate,
+        guard let header = PromiseHeader.decode(&r), election.role == .candidate,
             header.ballot == candidacy.ballot, header.from == candidacy.from
         else { return }
         let votes = r.offset
         // Nothing of a malformed answer counts, so it is read twice.
         for _ in 0..<header.votes {
             // An acceptor's votes lie within a window above its commit index.
-            guard let vote = ReportedVote.decode(&r, members: width), vote.slot > header.commitIndex,
+            guard let vote = ReportedVote.decode(&r, members: founders), vote.slot > header.commitIndex,
                 vote.slot - header.commitIndex <= UInt64(Limits.votingWindowSlots)
             else { return }
         }
@@ -302,7 +302,7 @@ extension ReplicaCore {
             return
         }
         r.offset = votes
-        for _ in 0..<header.votes { candidacy.saw(ReportedVote.decode(&r, members: width)!, by: from) }
+        for _ in 0..<header.votes { candidacy.saw(ReportedVote.decode(&r, members: founders)!, by: from) }
         candidacy.answered(header, by: from)
     }
 

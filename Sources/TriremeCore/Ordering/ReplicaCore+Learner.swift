@@ -10,7 +10,7 @@ public struct Learner: ~Copyable {
     var notedVersions = Versions.first
     var versionsIndex: LogIndex = 0
     var isNoteAwaited = false
-    let history: EntryHistory
+    var history: EntryHistory
     public internal(set) var oldestEntry: UInt64 = 1
     var lastCommitAt: UInt64 = 0
     /// Slots up to here are noted in the log as decided.
@@ -51,7 +51,7 @@ extension ReplicaCore {
         // The votes in this status must not count together with those of an incarnation that its sender has closed (PROTOCOL §9 ◆).
         let echo = status.echo(of: me)
         guard !isSuperseded(by: echo.generation, from) else { return }
-        for member in membership.others {
+        for member in MemberSet.first(status.pointee.width) where member != me {
             let start = member == from ? status.pointee.number : status.echo(of: member)
             peers[member.index].learn(start: start.generation, members: width)
         }
@@ -128,7 +128,8 @@ extension ReplicaCore {
     private mutating func decideInRun() -> Bool {
         let slot = learner.commitIndex + 1
         let ballot = acceptor.proposals[slot].ballot
-        guard acceptor.proposals[slot].slot == slot, !ballot.isNone else { return false }
+        // Only a ballot of this epoch is counted with its quorums ◆.
+        guard acceptor.proposals[slot].slot == slot, !ballot.isNone, ballot.epoch == epoch else { return false }
         var voters = MemberSet()
         for member in membership.others {
             let run = peers[member.index].votes
@@ -153,6 +154,7 @@ extension ReplicaCore {
 
     mutating func commit(_ slot: UInt64, _ entry: @_addressable Entry) {
         precondition(slot == learner.commitIndex + 1)
+        widen(to: entry.width(atLeast: width))
         learner.history.store(slot, entry)
         learner.commitIndex = slot
         if slot - learner.oldestEntry >= learner.history.capacity {
@@ -332,9 +334,9 @@ extension ReplicaCore {
         var slot = max(request.first, learner.oldestEntry)
         let last = request.first + min(request.last - request.first, 127)
         guard slot == request.first, slot < learner.commitIndex + UInt64(Limits.votingWindowSlots) else { return }
-        let perDatagram = EntriesHeader.perDatagram(members: width)
+
         for _ in 0..<Self.burst where slot <= min(last, learner.commitIndex) {
-            let count = min(perDatagram, Int(min(last, learner.commitIndex) - slot) + 1)
+            let count = entriesThatFit(slot...min(last, learner.commitIndex))
             effects.add(.immediate(.entries(first: slot, count: count), .one(from)))
             slot += UInt64(count)
         }
@@ -357,11 +359,22 @@ extension ReplicaCore {
         }
     }
 
+    /// How many of these decided entries go into one datagram.
+    private func entriesThatFit(_ slots: ClosedRange<UInt64>) -> Int {
+        let cutBytes = WireWriter.entryBytes(members: width)
+        var room = EntriesHeader.room
+        return slots.prefix { slot in
+            let other = learner.history.positions(slot) == nil ? learner.history.entry(slot) : nil
+            room -= max(cutBytes, other.map { WireWriter.bytes(of: $0, members: founders) } ?? 0)
+            return room >= 0
+        }.count
+    }
+
     func encodeEntries(first: UInt64, count: Int, into w: inout WireWriter) {
         EntriesHeader(first: first, count: UInt8(count)).encode(into: &w)
         for slot in first..<first + UInt64(count) {
             guard let entry = decidedEntry(slot) else { preconditionFailure("an entry was promised and is forgotten") }
-            w.put(entry, members: width)
+            w.put(entry, members: founders)
         }
     }
 
@@ -369,7 +382,7 @@ extension ReplicaCore {
         var r = WireReader(body)
         guard let header = EntriesHeader.decode(&r) else { return }
         for slot in header.first..<header.first + UInt64(header.count) {
-            let entry = r.takeEntry(members: width)
+            let entry = r.takeEntry(members: founders)
             guard !r.failed, fatal == nil else { return }
             if slot == learner.commitIndex + 1, canCommit {
                 commit(slot, entry)

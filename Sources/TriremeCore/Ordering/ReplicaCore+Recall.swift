@@ -36,11 +36,18 @@ extension ReplicaCore {
     public var isForgetful: Bool { recalling.mayHaveLostVows || snapshot.isLost }
     /// Whether it may cast votes; for promises and echoes see ``mayPromise``. One that becomes whole again by a snapshot adopts the
     /// promises of those who answered first.
-    var mayVote: Bool {
+    var mayVote: Bool { membership.isAcceptor && isSound }
+    /// Whether a `Q2` of this epoch has said that it remembers nothing which is lost here ◆, and this replica has entered the epoch.
+    private var isSound: Bool {
         recalling.isProven && !isForgetful && readmission.step != .whole && isInEpoch && !hasToAdopt
+            && membership.quorums.isClassic(recalling.answered)
     }
+    /// Whether it may answer a member that asks to be readmitted. A learner does too, since it counts votes ◆.
+    var mayAnswerForHeard: Bool { isSound && membership.quorums.isPhase1(recalling.answered) }
     /// Promises of a later epoch are adopted with that.
-    private var hasToAdopt: Bool { recalling.adopted > acceptor.promise && recalling.adopted.epoch <= epoch }
+    private var hasToAdopt: Bool {
+        membership.isAcceptor && recalling.adopted > acceptor.promise && recalling.adopted.epoch <= epoch
+    }
     /// Whether it may promise, stand and echo: a `Q1` has said that it remembers nothing which is lost here.
     var mayPromise: Bool { mayVote && membership.quorums.isPhase1(recalling.answered) }
 
@@ -99,6 +106,7 @@ extension ReplicaCore {
     /// Another member has started. From here on nothing of its earlier starts is taken, so the answer stays true.
     mutating func received(_ recall: Recall, from: ReplicaID, into effects: inout Effects) {
         peers[from.index].learn(start: recall.generation, members: width)
+        if recall.epoch < epoch, epochs.current.shape != nil { effects.add(.immediate(.members, .one(from))) }
         effects.add(.immediate(.memory(of: from, asked: recall.generation), .one(from)))
         if versions.level >= Versions.clockLevel { tellClock(to: .one(from), into: &effects) }
     }
@@ -119,12 +127,12 @@ extension ReplicaCore {
         memory.votes.join(peer.pointee.votes)
         memory.sendersPromise = acceptor.promiseIndex <= durable ? acceptor.promise : .none
         memory.starts = latestStarts
-        memory.encode(into: &w, members: width)
+        memory.encode(into: &w, members: founders)
     }
 
     /// What a member remembers: less than this replica has, or it has lost something.
     mutating func receivedMemory(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
-        guard let memory = Memory.decode(body, members: width), memory.asker == me, memory.asked == generation,
+        guard let memory = Memory.decode(body, members: founders), memory.asker == me, memory.asked == generation,
             !recalling.answered.contains(from)
         else { return }
         // An equal one is a used one as long as this start has sent neither a status nor a batch.
@@ -171,7 +179,7 @@ extension ReplicaCore {
         if memory.marks.ballot.epoch >= epoch, let slot = lostMark(memory.marks) {
             return "what it voted or vowed for slot \(slot) in ballot \(memory.marks.ballot), which its log has not"
         }
-        for lane in 0..<width where recalling.durable[lane] < memory.durable[lane] {
+        for lane in 0..<Limits.members where recalling.durable[lane] < memory.durable[lane] {
             return
                 "lane \(lane) to be durable here to \(memory.durable[lane]); its log reaches to \(recalling.durable[lane])"
         }
@@ -189,7 +197,7 @@ extension ReplicaCore {
         return starts
     }
     mutating func learn(_ starts: @_addressable LatestStarts) {
-        for member in membership.others {
+        for member in MemberSet.first(Limits.members) where member != me {
             peers[member.index].learn(start: starts[member.index], members: width)
         }
     }

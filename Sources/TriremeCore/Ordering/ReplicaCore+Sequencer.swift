@@ -145,7 +145,7 @@ extension ReplicaCore {
 
     private func bounded(_ lane: ReplicaID, _ held: LaneTrack, above from: UInt64) -> Position? {
         var counts = InlineArray<16, UInt64>(repeating: 0)
-        for (sorted, member) in membership.all.enumerated() {
+        for (sorted, member) in membership.acceptors.enumerated() {
             let value = heldBy(member, lane, held)
             // Insertion sort, highest first: at most fifteen values.
             var i = sorted
@@ -178,7 +178,7 @@ extension ReplicaCore {
 
     /// The highest sequence that all of some `Q2` report; `counts` are what the members report, highest first.
     private func highestOnQ2(_ lane: ReplicaID, _ held: LaneTrack, _ counts: InlineArray<16, UInt64>) -> UInt64 {
-        for place in membership.quorums.classic - 1..<membership.all.count {
+        for place in membership.quorums.classic - 1..<membership.acceptors.count {
             var holders = MemberSet()
             for member in membership.all where heldBy(member, lane, held) >= counts[place] {
                 holders.insert(member)

@@ -43,6 +43,8 @@ extension ReplicaCore {
         }
         // At level 1 nobody tells of the state machine.
         if known.level == 1 { known.machine = 1 }
+        // Only witnesses were heard, and they accept any.
+        if configuration.isWitness, known.machine == .max { known.machine = 1 }
         if max(known.level, inForce.level) < Versions.compressionLevel { known.compresses = false }
         known.join(inForce)
         return known == inForce || known == sequencing.versions ? nil : known

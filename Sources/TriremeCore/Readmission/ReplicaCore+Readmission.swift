@@ -7,7 +7,7 @@ extension ReplicaCore {
     mutating func pursueReadmission(into effects: inout Effects) {
         if readmission.step == .opening { openRoundOfReturn(into: &effects) }
         guard isForgetful, readmission.isAllowed || readmission.isByEpoch, recalling.isProven, usedGeneration == nil,
-            !bindsAlone
+            !bindsAlone, membership.isLatest
         else { return }
         switch readmission.step {
         case .idle, .whole, .opening:
@@ -53,9 +53,9 @@ extension ReplicaCore {
     }
 
     mutating func receivedReadmitAnswer(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
-        guard let answer = ReadmitAnswer.decode(body, members: width), answer.asker == me,
+        guard let answer = ReadmitAnswer.decode(body, members: founders), answer.asker == me,
             answer.asked.generation == generation, answer.asked.epoch == epoch,
-            answer.asked.attempt == readmission.attempt, !readmission.answered.contains(from),
+            answer.asked.attempt == readmission.attempt, membership.isLatest, !readmission.answered.contains(from),
             answer.generation >= peers[from.index].startedAs, isLatest(answer.starts[from.index], of: from)
         else { return }
         peers[from.index].learn(start: answer.generation, members: width)
@@ -65,7 +65,8 @@ extension ReplicaCore {
             readmission.starts[from.index] = answer.generation
             readmission.answered.insert(from)
             // Not before all have closed them: until then one may hear a vote that another has been asked about already ◆.
-            if readmission.answered == membership.all { readmission.begin(.asking, me) }
+            // A learner can open no round of its own, so it waits for an epoch.
+            if readmission.answered == membership.all, membership.isAcceptor { readmission.begin(.asking, me) }
         case (.asking, .tell):
             guard areAnswerersLatest else {
                 readmission.attempt += 1
@@ -174,7 +175,7 @@ extension ReplicaCore {
     mutating func received(_ question: Readmit, from: ReplicaID, into effects: inout Effects) {
         let peer = peers + from.index
         // A member that may have forgotten something itself cannot answer for what it has heard.
-        guard question.epoch == epoch, mayPromise, peer.pointee.startedAs <= question.generation else {
+        guard question.epoch == epoch, mayAnswerForHeard, peer.pointee.startedAs <= question.generation else {
             return
         }
         if question.question == .tell {
@@ -221,12 +222,12 @@ extension ReplicaCore {
 
     /// Appended again whenever the promise is: the log must not let it go.
     mutating func carryClosedStarts(into effects: inout Effects) {
-        for member in membership.all where peers[member.index].closed.before > .zero {
+        for member in MemberSet.first(Limits.members) where peers[member.index].closed.before > .zero {
             _ = append(.closedStarts(of: member, before: peers[member.index].closed.before), into: &effects)
         }
     }
     mutating func recoverClosedStarts(of member: ReplicaID, before generation: Generation) {
-        guard membership.all.contains(member) else { return }
+
         peers[member.index].closed.before = max(peers[member.index].closed.before, generation)
         peers[member.index].learn(start: generation, members: width)
     }

@@ -17,7 +17,7 @@ extension ReplicaCore {
         timeouts.walk(&w)
         placement.walk(&w)
         lanes.walk(&w)
-        for member in membership.all { (peers + member.index).pointee.walk(&w) }
+        for seat in 0..<width { (peers + seat).pointee.walk(&w) }
 
         acceptor.walk(&w)
         learner.walk(&w)
@@ -25,6 +25,7 @@ extension ReplicaCore {
         recalling.walk(&w)
         readmission.walk(&w)
         epochs.walk(&w)
+        if w.isReading { activateMembers() }
         election.walk(&w)
         candidacy.walk(&w, election.role)
         sequencing.walk(&w)
@@ -55,7 +56,7 @@ extension ReplicaCore {
     }
     /// A number that rises whenever this replica learns of a later incarnation of a member, as long as generations are small.
     public var knownStarts: UInt64 {
-        membership.all.reduce(0) { sum, member in
+        MemberSet.first(width).reduce(0) { sum, member in
             let start = peers[member.index].startedAs
             return sum + UInt64(start.epoch) * 16 + UInt64(start.counter)
         }

@@ -63,6 +63,7 @@ extension StatusMessage {
     mutating func walk(_ w: inout StateWalk) {
         w.visit(&number)
         w.visit(&epoch)
+        w.leaveOut(&width, as: w.members)
         w.visit(&flags)
         w.visit(&knows)
         w.visit(&promise)

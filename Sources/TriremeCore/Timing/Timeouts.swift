@@ -143,7 +143,8 @@ public struct Timeouts: ~Copyable {
         if present.count > 1 { startedAt = startedAt ?? now }
         let isLearning = now - (startedAt ?? now) < timing.learnNanoseconds
         // The others' pauses hint at what the sequencer's may be. A slow member's do not, and none may delay a failover for long.
-        let hint = min(2 * lateness.worst(among: membership.all.subtracting(slow.members)), timing.suspicionNanoseconds)
+        let hint = min(
+            2 * lateness.worst(among: membership.acceptors.subtracting(slow.members)), timing.suspicionNanoseconds)
         let own = max(
             2 * lateness.worst(among: MemberSet(bits: 1 << sequencer.rawValue)), 4 * roundTrips[sequencer.index])
         suspicion = bounded(max(own, isLearning ? timing.suspicionNanoseconds : hint))

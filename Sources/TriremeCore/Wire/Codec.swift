@@ -36,8 +36,11 @@ public struct WireWriter: ~Copyable {
         put(position.sequence)
         put(position.digest)
     }
+    /// - Parameter members: the founders. A cut with more lanes states their number in the upper half of its first byte.
     public mutating func put(_ entry: @_addressable Entry, members: Int) {
-        put(entry.kind.rawValue)
+        let width = entry.width(atLeast: members)
+        if width > members { raise(to: Versions.shapeLevel) }
+        put(entry.kind.rawValue | (width > members ? UInt8(width) << 4 : 0))
         switch entry.kind {
         case .nothing: break
         case .configuration:
@@ -47,7 +50,7 @@ public struct WireWriter: ~Copyable {
         case .cut:
             put(entry.storage.timestamp)
             put(entry.storage.epoch)
-            for lane in 0..<members { put(entry.storage[lane]) }
+            for lane in 0..<width { put(entry.storage[lane]) }
         }
     }
     /// Programs of lower levels cannot read what follows.
@@ -58,8 +61,8 @@ public struct WireWriter: ~Copyable {
         switch entry.kind {
         case .nothing: 1
         case .configuration: 4
-        case .members: 1 + membershipBytes(members: members)
-        case .cut: entryBytes(members: members)
+        case .members: 1 + bytes(of: entry.membership(at: 0), members: members)
+        case .cut: entryBytes(members: entry.width(atLeast: members))
         }
     }
 }
@@ -95,24 +98,24 @@ public struct WireReader: ~Copyable, ~Escapable {
         defer { offset += MemoryLayout<T>.size }
         return T(littleEndian: bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: T.self))
     }
-    public mutating func takeReplica(members: Int) -> ReplicaID {
+    public mutating func takeReplica() -> ReplicaID {
         let raw: UInt8 = take()
-        if raw >= members { failed = true }
+        if raw >= Limits.members { failed = true }
         return ReplicaID(failed ? 0 : raw)
     }
-    public mutating func takeBallot(members: Int) -> Ballot {
+    public mutating func takeBallot() -> Ballot {
         guard has(Ballot.leastByteCount) else { return .none }
         let epoch: UInt32 = next()
         let round: UInt32 = next()
         let owner = ReplicaID(next(UInt8.self))
         let raw: UInt8 = next()
-        guard owner.rawValue < members else {
+        guard owner.rawValue < Limits.members else {
             failed = true
             return .none
         }
         if raw == WireWriter.announcedKind {
             let announced = MemberSet(bits: take())
-            if announced.isEmpty || !announced.isSubset(of: .first(members)) { failed = true }
+            if announced.isEmpty || !announced.isSubset(of: .first(Limits.members)) { failed = true }
             return failed ? .none : Ballot(epoch: epoch, round: round, owner: owner, announced: announced)
         }
         guard let kind = Ballot.Kind(rawValue: raw) else {
@@ -134,13 +137,16 @@ public struct WireReader: ~Copyable, ~Escapable {
     /// The cut of a snapshot, which is written as an entry. Zeros, where there is no snapshot, give the empty cut.
     public mutating func takeCut(members: Int) -> Cut { takeEntry(members: members).storage }
     public mutating func takeEntry(members: Int) -> Entry {
-        switch Entry.Kind(rawValue: take()) {
+        let first: UInt8 = take()
+        let (kind, stated) = (Entry.Kind(rawValue: first & 15), Int(first >> 4))
+        if stated > 0, kind != .cut || stated <= members { failed = true }
+        switch kind {
         case .nothing: return .nothing
         case .cut:
             var cut = Cut()
             cut.timestamp = take()
             cut.epoch = take()
-            for lane in 0..<members { cut[lane] = takePosition() }
+            for lane in 0..<max(members, stated) { cut[lane] = takePosition() }
             return Entry(cut)
         case .configuration: return Entry(takeVersions())
         case .members: return Entry(takeMembership(members: members))

@@ -10,6 +10,12 @@ public struct LatestStarts: Sendable {
         get { starts[member] }
         set { starts[member] = newValue }
     }
+    /// The highest seat with an incarnation, plus one; at least `least`.
+    func width(atLeast least: Int) -> Int {
+        (least..<Limits.members).last { starts[$0] > .zero }.map { $0 + 1 } ?? least
+    }
+
+    /// Writes those of the founders.
     func encode(into w: inout WireWriter, members: Int) {
         guard w.level >= Versions.incarnationLevel else { return }
         for member in 0..<members { w.put(starts[member].rawValue) }

@@ -9,14 +9,17 @@ public struct Measurements: Sendable {
     public init() {}
 
     public func encode(into w: inout WireWriter, members: Int) {
+        let width = (members..<Limits.members).last { roundTripMicroseconds[$0] > 0 }.map { $0 + 1 } ?? members
         w.put(slow.bits)
-        for member in 0..<members { w.put(roundTripMicroseconds[member]) }
+        for member in 0..<width { w.put(roundTripMicroseconds[member]) }
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Measurements? {
         var r = WireReader(bytes)
         var measurements = Measurements()
-        measurements.slow = MemberSet(bits: r.take()).intersection(.first(members))
-        for member in 0..<members { measurements.roundTripMicroseconds[member] = r.take() }
+        measurements.slow = MemberSet(bits: r.take()).intersection(.first(Limits.members))
+        for member in 0..<Limits.members where member < members || r.hasMore {
+            measurements.roundTripMicroseconds[member] = r.take()
+        }
         return r.isComplete ? measurements : nil
     }
 }

@@ -57,7 +57,11 @@ public struct Memory: Sendable {
         hasForgotten = false
         durable = InlineArray(repeating: .empty)
     }
+    /// - Parameter members: the founders. Further lanes come last.
     public func encode(into w: inout WireWriter, members: Int) {
+        let held = (members..<Limits.members).last { !durable[$0].isEmpty }.map { $0 + 1 } ?? members
+        let width = starts.width(atLeast: held)
+        if width > members { w.raise(to: Versions.shapeLevel) }
         w.put(asker.rawValue)
         w.put(asked.rawValue)
         w.put(epoch)
@@ -71,21 +75,29 @@ public struct Memory: Sendable {
         for lane in 0..<members { w.put(durable[lane]) }
         marks.encode(into: &w)
         starts.encode(into: &w, members: members)
+        for lane in members..<width {
+            w.put(durable[lane])
+            w.put(starts[lane].rawValue)
+        }
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Memory? {
         var r = WireReader(bytes)
         var memory = Memory()
-        memory.asker = r.takeReplica(members: members)
+        memory.asker = r.takeReplica()
         memory.asked = Generation(rawValue: r.take())
         memory.epoch = r.take()
         memory.generation = Generation(rawValue: r.take())
-        memory.promise = r.takeBallot(members: members)
-        memory.votes = VoteRun(ballot: r.takeBallot(members: members), first: r.take(), last: r.take())
-        memory.sendersPromise = r.takeBallot(members: members)
+        memory.promise = r.takeBallot()
+        memory.votes = VoteRun(ballot: r.takeBallot(), first: r.take(), last: r.take())
+        memory.sendersPromise = r.takeBallot()
         memory.hasForgotten = r.take(UInt8.self) != 0
         for lane in 0..<members { memory.durable[lane] = r.takePosition() }
-        VoteMarks.decode(&r, members: members, into: &memory.marks)
+        VoteMarks.decode(&r, into: &memory.marks)
         memory.starts = .decode(&r, members: members)
+        for lane in members..<Limits.members where r.hasMore {
+            memory.durable[lane] = r.takePosition()
+            memory.starts[lane] = Generation(rawValue: r.take())
+        }
         return r.isComplete ? memory : nil
     }
 }

@@ -21,7 +21,7 @@ extension FreeMessage {
 
     public func encode(from core: borrowing ReplicaCore, to destination: Destination, into w: inout WireWriter) {
         switch self {
-        case .propose(let proposal): proposal.encode(into: &w, members: core.width)
+        case .propose(let proposal): proposal.encode(into: &w, members: core.founders)
         case .reject(let reject): reject.encode(into: &w)
         case .close(let close): close.encode(into: &w)
         case .entryRequest(let request): request.encode(into: &w)
@@ -35,7 +35,7 @@ extension FreeMessage {
         case .readmit(let question): question.encode(into: &w)
         case .readmitAnswer(let question):
             guard case .one(let asker) = destination else { preconditionFailure("an answer goes to whoever asked") }
-            core.readmitAnswer(to: asker, question).encode(into: &w, members: core.width)
+            core.readmitAnswer(to: asker, question).encode(into: &w, members: core.founders)
         }
     }
 }

@@ -16,9 +16,9 @@ public struct Prepare: Equatable, Sendable {
         w.put(from)
         if w.level >= Versions.incarnationLevel { w.put(start.rawValue) }
     }
-    public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Prepare? {
+    public static func decode(_ bytes: UnsafeRawBufferPointer) -> Prepare? {
         var r = WireReader(bytes)
-        var prepare = Prepare(ballot: r.takeBallot(members: members), from: r.take())
+        var prepare = Prepare(ballot: r.takeBallot(), from: r.take())
         if r.hasMore { prepare.start = Generation(rawValue: r.take()) }
         return r.isComplete && !prepare.ballot.isNone && prepare.from > 0 ? prepare : nil
     }
@@ -44,7 +44,7 @@ public struct ReportedVote: Equatable, Sendable {
     }
     public static func decode(_ r: inout WireReader, members: Int) -> ReportedVote? {
         let slot: UInt64 = r.take()
-        let ballot = r.takeBallot(members: members)
+        let ballot = r.takeBallot()
         let half = Half(rawValue: r.take())
         let entry = r.takeEntry(members: members)
         guard !r.failed, let half, !ballot.isNone else { return nil }
@@ -70,9 +70,9 @@ public struct PromiseHeader: Equatable, Sendable {
     /// be decided, and half a voting window of those that it had not noted yet: 640, three to a datagram at fifteen members.
     public static let maximumParts = 255
     /// Votes that fit into one datagram.
-    public static func votesPerPart(members: Int) -> Int {
+    public static func votesPerPart(entryBytes: Int) -> Int {
         (Limits.controlBodyBytes - byteCount - PromiseStarts.byteCount)
-            / (8 + Ballot.byteCount + 1 + WireWriter.entryBytes(members: members))
+            / (8 + Ballot.byteCount + 1 + entryBytes)
     }
     public init(
         ballot: Ballot, from: UInt64, commitIndex: UInt64, part: UInt8, parts: UInt8, votes: UInt8,
@@ -95,10 +95,10 @@ public struct PromiseHeader: Equatable, Sendable {
         w.put(votes)
         w.put(outstanding)
     }
-    public static func decode(_ r: inout WireReader, members: Int) -> PromiseHeader? {
+    public static func decode(_ r: inout WireReader) -> PromiseHeader? {
         let header = PromiseHeader(
-            ballot: r.takeBallot(members: members), from: r.take(), commitIndex: r.take(), part: r.take(),
-            parts: r.take(), votes: r.take(), outstanding: r.takeOutstanding(members: members))
+            ballot: r.takeBallot(), from: r.take(), commitIndex: r.take(), part: r.take(),
+            parts: r.take(), votes: r.take(), outstanding: r.takeOutstanding())
         guard !r.failed, !header.ballot.isNone, header.part < header.parts, header.commitIndex <= Limits.slotMaximum
         else {
             return nil
@@ -142,9 +142,9 @@ public struct Reject: Equatable, Sendable {
         w.put(ballot)
         w.put(promise)
     }
-    public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Reject? {
+    public static func decode(_ bytes: UnsafeRawBufferPointer) -> Reject? {
         var r = WireReader(bytes)
-        let reject = Reject(ballot: r.takeBallot(members: members), promise: r.takeBallot(members: members))
+        let reject = Reject(ballot: r.takeBallot(), promise: r.takeBallot())
         return r.isComplete ? reject : nil
     }
 }
@@ -161,9 +161,9 @@ public struct HandOver: Equatable, Sendable {
         w.put(ballot)
         w.put(successor.rawValue)
     }
-    public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> HandOver? {
+    public static func decode(_ bytes: UnsafeRawBufferPointer) -> HandOver? {
         var r = WireReader(bytes)
-        let handOver = HandOver(ballot: r.takeBallot(members: members), successor: r.takeReplica(members: members))
+        let handOver = HandOver(ballot: r.takeBallot(), successor: r.takeReplica())
         return r.isComplete && !handOver.ballot.isNone ? handOver : nil
     }
 }

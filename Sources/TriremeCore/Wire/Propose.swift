@@ -25,7 +25,7 @@ public struct Propose: Equatable, Sendable {
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Propose? {
         var r = WireReader(bytes)
-        let ballot = r.takeBallot(members: members)
+        let ballot = r.takeBallot()
         let half = Half(rawValue: r.take())
         let slot: UInt64 = r.take()
         let first: UInt64 = r.take()
@@ -54,9 +54,9 @@ public struct Close: Equatable, Sendable {
         w.put(first)
         w.put(last)
     }
-    public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> Close? {
+    public static func decode(_ bytes: UnsafeRawBufferPointer) -> Close? {
         var r = WireReader(bytes)
-        let close = Close(ballot: r.takeBallot(members: members), first: r.take(), last: r.take())
+        let close = Close(ballot: r.takeBallot(), first: r.take(), last: r.take())
         guard r.isComplete, close.ballot.kind == .fast, close.first > 0, close.first <= close.last else { return nil }
         return close
     }

@@ -62,21 +62,24 @@ public struct ReadmitAnswer: Sendable {
         self.slot = slot
     }
     public func encode(into w: inout WireWriter, members: Int) {
+        let width = starts.width(atLeast: members)
+        if width > members { w.raise(to: Versions.shapeLevel) }
         w.put(asker.rawValue)
         asked.encode(into: &w)
         w.put(generation.rawValue)
         w.put(promise)
         w.put(slot)
-        starts.encode(into: &w, members: members)
+        starts.encode(into: &w, members: width)
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> ReadmitAnswer? {
         var r = WireReader(bytes)
-        let asker = r.takeReplica(members: members)
+        let asker = r.takeReplica()
         guard let asked = Readmit.take(&r) else { return nil }
         var answer = ReadmitAnswer(
             asker: asker, asked: asked, generation: Generation(rawValue: r.take()),
-            promise: r.takeBallot(members: members), slot: r.take())
+            promise: r.takeBallot(), slot: r.take())
         answer.starts = .decode(&r, members: members)
+        for seat in members..<Limits.members where r.hasMore { answer.starts[seat] = Generation(rawValue: r.take()) }
         return r.isComplete && answer.slot <= Limits.slotMaximum ? answer : nil
     }
 }

@@ -18,10 +18,10 @@ public struct BatchRequest: Equatable, Sendable {
         w.put(first)
         w.put(last)
     }
-    public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> BatchRequest? {
+    public static func decode(_ bytes: UnsafeRawBufferPointer) -> BatchRequest? {
         var r = WireReader(bytes)
         let request = BatchRequest(
-            lane: r.takeReplica(members: members), generation: Generation(rawValue: r.take()), first: r.take(),
+            lane: r.takeReplica(), generation: Generation(rawValue: r.take()), first: r.take(),
             last: r.take())
         return r.isComplete && request.first > 0 && request.first <= request.last ? request : nil
     }
@@ -54,9 +54,8 @@ public struct EntriesHeader: Equatable, Sendable {
         self.first = first
         self.count = count
     }
-    public static func perDatagram(members: Int) -> Int {
-        (Limits.controlBodyBytes - 9) / WireWriter.entryBytes(members: members)
-    }
+    /// Bytes that a datagram has for the entries.
+    public static var room: Int { Limits.controlBodyBytes - 9 }
     public func encode(into w: inout WireWriter) {
         w.put(first)
         w.put(count)

@@ -21,9 +21,9 @@ public struct SnapshotName: Hashable, Sendable {
         w.put(generation.rawValue)
         w.put(slot)
     }
-    static func decode(_ r: inout WireReader, members: Int) -> SnapshotName {
+    static func decode(_ r: inout WireReader) -> SnapshotName {
         SnapshotName(
-            origin: r.takeReplica(members: members), generation: Generation(rawValue: r.take()), slot: r.take())
+            origin: r.takeReplica(), generation: Generation(rawValue: r.take()), slot: r.take())
     }
 }
 
@@ -73,7 +73,7 @@ public struct SnapshotOffer: Equatable, Sendable {
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> SnapshotOffer? {
         var r = WireReader(bytes)
         var offer = SnapshotOffer(
-            name: .decode(&r, members: members), lengthBytes: r.take(), blockBytes: r.take(), checksum: r.take(),
+            name: .decode(&r), lengthBytes: r.take(), blockBytes: r.take(), checksum: r.take(),
             cut: r.takeCut(members: members))
         if r.hasMore { offer.cut.versions = r.takeVersions() }
         if r.hasMore { offer.digest = r.take(UInt64.self) }
@@ -99,10 +99,10 @@ public struct SnapshotPull: Equatable, Sendable {
         w.put(offset)
         w.put(bytes)
     }
-    public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> SnapshotPull? {
+    public static func decode(_ bytes: UnsafeRawBufferPointer) -> SnapshotPull? {
         var r = WireReader(bytes)
         let pull = SnapshotPull(
-            name: .decode(&r, members: members), block: r.take(), offset: r.take(), bytes: r.take())
+            name: .decode(&r), block: r.take(), offset: r.take(), bytes: r.take())
         return r.isComplete && pull.bytes > 0 && pull.block < 1 << 39 ? pull : nil
     }
 }

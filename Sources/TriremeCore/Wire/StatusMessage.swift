@@ -75,6 +75,8 @@ public struct StatusMessage: Sendable {
     }
     public var number = StatusNumber.none
     public var epoch: UInt32 = 0
+    /// The lanes that it tells of. The others are empty.
+    public var width: Int = 0
     public var flags: Flags = []
     /// What the sender offers to speak and execute (PROTOCOL §10).
     public var knows = Versions.first
@@ -128,7 +130,9 @@ public struct StatusMessage: Sendable {
     /// What a status says of one lane and its owner.
     private static var laneBytes: Int { 72 }
 
+    /// - Parameter members: the founders. Further lanes come last.
     @_addressableSelf public func encode(into w: inout WireWriter, members: Int) {
+        if width > members { w.raise(to: Versions.shapeLevel) }
         w.put(number.generation.rawValue)
         w.put(number.counter)
         w.put(epoch)
@@ -151,13 +155,7 @@ public struct StatusMessage: Sendable {
         w.put(anyFrom)
         w.put(decideMicroseconds)
         w.put(decideSamples)
-        for i in 0..<members {
-            w.put(received[i])
-            w.put(durable[i])
-            w.put(released[i])
-            w.put(echoes[i].generation.rawValue)
-            w.put(echoes[i].counter)
-        }
+        for lane in 0..<members { encode(lane: lane, into: &w) }
         marks.encode(into: &w)
         if w.level > 1 { w.put(knows.machine) }
         if w.level >= Versions.ringLevel {
@@ -168,8 +166,22 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.slots)
             w.put(passedVotes.starts)
         }
-        // Capabilities, one bit each. A sender that offers none leaves the byte out.
-        if knows.compresses, w.level >= Versions.compressionLevel { w.put(UInt8(1)) }
+        // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
+        if knows.compresses, w.level >= Versions.compressionLevel {
+            w.put(UInt8(1))
+        } else if width > members {
+            w.put(UInt8(0))
+        }
+        for lane in members..<max(members, width) { encode(lane: lane, into: &w) }
+    }
+
+    @inline(__always)
+    @_addressableSelf private func encode(lane: Int, into w: inout WireWriter) {
+        w.put(received[lane])
+        w.put(durable[lane])
+        w.put(released[lane])
+        w.put(echoes[lane].generation.rawValue)
+        w.put(echoes[lane].counter)
     }
 
     /// `nil` when the bytes are no status of a configuration of `members`.
@@ -190,8 +202,8 @@ public struct StatusMessage: Sendable {
         let flags: UInt8 = r.next()
         s.pointee.flags = Flags(rawValue: flags & (1 << Flags.bits - 1))
         s.pointee.knows = Versions(level: flags >> Flags.bits + 1, machine: 1)
-        s.pointee.promise = r.takeBallot(members: members)
-        s.pointee.votes.ballot = r.takeBallot(members: members)
+        s.pointee.promise = r.takeBallot()
+        s.pointee.votes.ballot = r.takeBallot()
         guard r.has(60) else { return false }
         s.pointee.votes.first = r.next()
         s.pointee.votes.last = r.next()
@@ -201,21 +213,16 @@ public struct StatusMessage: Sendable {
         s.pointee.oldestEntry = r.next()
         s.pointee.sentSequence = r.next()
         s.pointee.waitedForData = r.next()
-        s.pointee.suspected = r.takeBallot(members: members)
-        s.pointee.sequencing = r.takeBallot(members: members)
+        s.pointee.suspected = r.takeBallot()
+        s.pointee.sequencing = r.takeBallot()
         guard r.has(32 + members * laneBytes) else { return false }
         s.pointee.firstProposed = r.next()
         s.pointee.lastProposed = r.next()
         s.pointee.anyFrom = r.next()
         s.pointee.decideMicroseconds = r.next()
         s.pointee.decideSamples = r.next()
-        for i in 0..<members {
-            s.pointee.received[i] = r.nextPosition()
-            s.pointee.durable[i] = r.nextPosition()
-            s.pointee.released[i] = r.next()
-            s.pointee.echoes[i] = StatusNumber(Generation(rawValue: r.next()), r.next())
-        }
-        VoteMarks.decode(&r, members: members, into: s.pointer(to: \.marks)!)
+        for lane in 0..<members { decode(lane: lane, &r, into: s) }
+        VoteMarks.decode(&r, into: s.pointer(to: \.marks)!)
         if r.hasMore { s.pointee.knows.machine = max(1, r.take()) }
         let way: UInt8 = r.hasMore ? r.take() : 0
         s.pointee.usesRing = way & 1 != 0
@@ -223,12 +230,31 @@ public struct StatusMessage: Sendable {
         s.pointee.knows.level += way >> 2
         s.pointee.passedVotes = PassedVotes()
         if r.hasMore {
-            s.pointee.passedVotes.voters = MemberSet(bits: r.take()).intersection(.first(members))
+            s.pointee.passedVotes.voters = MemberSet(bits: r.take()).intersection(.first(Limits.members))
             s.pointee.passedVotes.slots = r.take()
             s.pointee.passedVotes.starts = r.take()
         }
         if r.hasMore { s.pointee.knows.compresses = r.take(UInt8.self) & 1 != 0 }
+        var width = members
+        while r.hasMore, width < Limits.members, r.has(laneBytes) {
+            decode(lane: width, &r, into: s)
+            width += 1
+        }
+        // The memory still holds another status.
+        for lane in width..<max(width, s.pointee.width) {
+            (s.pointee.received[lane], s.pointee.durable[lane]) = (.empty, .empty)
+            (s.pointee.released[lane], s.pointee.echoes[lane]) = (0, .none)
+        }
+        s.pointee.width = width
         return r.isComplete
+    }
+
+    @inline(__always)
+    private static func decode(lane: Int, _ r: inout WireReader, into s: UnsafeMutablePointer<StatusMessage>) {
+        s.pointee.received[lane] = r.nextPosition()
+        s.pointee.durable[lane] = r.nextPosition()
+        s.pointee.released[lane] = r.next()
+        s.pointee.echoes[lane] = StatusNumber(Generation(rawValue: r.next()), r.next())
     }
 }
 

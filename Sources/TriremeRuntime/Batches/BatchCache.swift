@@ -29,7 +29,7 @@ package struct BatchCache: ~Copyable {
     package init(_ settings: EngineSettings, store: consuming BatchStore, pool: BufferPool) {
         self.store = store
         self.pool = pool
-        early = EarlyBatches(members: settings.core.members)
+        early = EarlyBatches()
         batchBytes = settings.batchBytes
         laneShare = settings.laneShare
         retained = Retained(own: settings.retainedOwn, received: settings.retainedReceived)

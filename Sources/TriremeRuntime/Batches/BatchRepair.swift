@@ -197,7 +197,7 @@ package struct BatchRepair {
         {
             return nearest
         }
-        if attempt % 3 == 0, owner != me, isHeard(owner, core, now),
+        if attempt % 3 == 0, members.contains(owner), isHeard(owner, core, now),
             core.status(of: owner).pointee.number.generation == request.generation
         {
             return owner

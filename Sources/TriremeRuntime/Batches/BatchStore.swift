@@ -40,27 +40,29 @@ package struct BatchStore: ~Copyable {
     private struct Table {
         var tracks: UnsafeMutablePointer<Track>
         var perLane = Limits.generationsPerLane
+        /// The highest lane that has had a batch, plus one.
+        var width = 0
         /// Batches of slots up to this one may have lost their ring: nobody can have them from here.
         var forgottenSlot: UInt64 = 0
         /// Of the largest batch that was seen.
         var frameBytes = 0
     }
     let capacity: UInt64
-    private let laneCapacity: Int
+    private var width: Int { table.pointee.width }
     private let table: UnsafeMutablePointer<Table>
     private var tracks: UnsafeMutablePointer<Track> { table.pointee.tracks }
 
     /// - Parameter capacity: batches remembered per lane and generation, a power of two. A generation takes its ring when its
     ///   first batch comes, which is when a member has started: never on the hot path.
-    package init(laneCapacity: Int, capacity: Int) {
+    package init(capacity: Int) {
         precondition(capacity.nonzeroBitCount == 1)
         self.capacity = UInt64(capacity)
-        self.laneCapacity = laneCapacity
+
         table = .allocate(capacity: 1)
-        table.initialize(to: Table(tracks: Self.makeTracks(laneCapacity * Limits.generationsPerLane)))
+        table.initialize(to: Table(tracks: Self.makeTracks(Limits.members * Limits.generationsPerLane)))
     }
     deinit {
-        for i in 0..<laneCapacity * table.pointee.perLane { tracks[i].cells?.deallocate() }
+        for i in 0..<Limits.members * table.pointee.perLane { tracks[i].cells?.deallocate() }
         tracks.deallocate()
         table.deallocate()
     }
@@ -82,7 +84,7 @@ package struct BatchStore: ~Copyable {
     /// Most generations of a lane that `cut` has not passed.
     func mostGenerations(above cut: @_addressable Cut) -> Int {
         var most = 0
-        for lane in 0..<laneCapacity {
+        for lane in 0..<width {
             let reached = cut[lane].generation
             var count = 0
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].generation >= reached {
@@ -120,6 +122,7 @@ package struct BatchStore: ~Copyable {
     private func open(
         _ lane: ReplicaID, _ generation: Generation, _ lanes: borrowing Lanes
     ) -> UnsafeMutablePointer<Track> {
+        table.pointee.width = max(width, lane.index + 1)
         let covered = lanes.covered(lane).generation
         var victim: Int?
         for i in slots(lane) {
@@ -151,8 +154,8 @@ package struct BatchStore: ~Copyable {
     private func grow(_ lane: ReplicaID) -> Int {
         let before = table.pointee.perLane
         let perLane = 2 * before
-        let larger = Self.makeTracks(laneCapacity * perLane)
-        for lane in 0..<laneCapacity { (larger + lane * perLane).update(from: tracks + lane * before, count: before) }
+        let larger = Self.makeTracks(Limits.members * perLane)
+        for lane in 0..<width { (larger + lane * perLane).update(from: tracks + lane * before, count: before) }
         tracks.deallocate()
         table.pointee.tracks = larger
         table.pointee.perLane = perLane
@@ -188,7 +191,7 @@ package struct BatchStore: ~Copyable {
     }
     /// Calls `body` with every batch that `cut` does not cover, until it returns false.
     func forEach(notCoveredBy cut: Cut, _ body: (UnsafeMutablePointer<StoredBatch>) -> Bool) {
-        for lane in 0..<laneCapacity {
+        for lane in 0..<width {
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].last > 0 {
                 let track = tracks[i]
                 guard track.generation >= cut[lane].generation else { continue }
@@ -219,7 +222,7 @@ package struct BatchStore: ~Copyable {
 
     /// Calls `body` with every batch that `cut` covers or has passed and that lies in a buffer.
     func forEachBuffered(coveredBy cut: Cut, _ body: (UnsafeMutablePointer<StoredBatch>) -> Void) {
-        for lane in 0..<laneCapacity {
+        for lane in 0..<width {
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].generation <= cut[lane].generation
             {
                 let track = tracks[i]
@@ -236,7 +239,7 @@ package struct BatchStore: ~Copyable {
     /// Most batches of any generation above what `cut` covers: how close the rings are to forgetting what is needed.
     func mostUncovered(by cut: @_addressable Cut) -> UInt64 {
         var most: UInt64 = 0
-        for lane in 0..<laneCapacity {
+        for lane in 0..<width {
             let reached = cut[lane]
             for i in slots(ReplicaID(lane)) where tracks[i].cells != nil {
                 let covered = tracks[i].generation == reached.generation ? reached.sequence : 0

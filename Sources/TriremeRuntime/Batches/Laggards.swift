@@ -2,7 +2,7 @@
 import TriremeCore
 
 /// An origin waits for a member that lags behind its lane, because a member that loses batches is slow to catch up. It does not wait for a
-/// straggler, as long as a `Q2` keeps up.
+/// straggler, as long as a `Q2` keeps up, and never for a learner.
 struct Laggards {
     /// How far a lagging member has released this lane, and since when it has got no further.
     private struct Stall {
@@ -39,7 +39,7 @@ struct Laggards {
     /// Once per turn. A member whose disk stalls is heard, and follows what is decided, and releases nothing.
     mutating func review(sealed: UInt64, core: borrowing ReplicaCore, now: UInt64) {
         releasedByAll = .max
-        for member in core.membership.others {
+        for member in core.membership.otherAcceptors {
             let released = released(by: member, core)
             releasedByAll = min(releasedByAll, released)
             if sealed - min(sealed, released) < limit {
@@ -62,7 +62,7 @@ struct Laggards {
             return last.pointee.sealedAt + core.timeouts.roundTrip(to: member) <= time
         }
         var behind = MemberSet()
-        for member in core.membership.others {
+        for member in core.membership.otherAcceptors {
             // A member that this replica cannot hear may keep up through others. A Q2 has every own batch that is executed here.
             if lags(member, by: limit, at: now), !isLongSilent(member, core, now: now) { behind.insert(member) }
         }

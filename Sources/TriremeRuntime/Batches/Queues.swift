@@ -110,8 +110,8 @@ struct EarlyBatches: ~Copyable {
     private static var perLane: Int { EngineSettings.earlyBatches }
     private let count: Int
 
-    init(members: Int) {
-        count = members * Self.perLane
+    init() {
+        count = Limits.members * Self.perLane
         cells = .allocate(capacity: count)
         let none = BatchDescriptor(
             lane: ReplicaID(0), generation: .zero, sequence: 0, payloadBytes: 0, payloadChecksum: 0, count: 0,

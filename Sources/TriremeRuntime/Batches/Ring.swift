@@ -100,7 +100,8 @@ package struct Ring {
     ) -> Receivers {
         var receivers = Receivers()
         if let skipped = skippedMember(core, now), skipped != batch.lane { receivers.add(skipped, for: batch, core) }
-        guard batch.lane == me || !isSkipped(core, now) else { return receivers }
+        // The ring goes past learners, so that a distant one delays nobody.
+        guard batch.lane == me || (core.membership.isAcceptor && !isSkipped(core, now)) else { return receivers }
         // Where nobody is heard yet an own batch goes to the next member all the same.
         var isAlone = batch.lane == me
         for member in core.membership.others where isAlone && isReached(member, core, now) { isAlone = false }
@@ -108,6 +109,7 @@ package struct Ring {
             guard next != batch.lane else { break }
             guard isReached(next, core, now) || isAlone else { continue }
             let has = receivers.add(next, for: batch, core)
+            guard core.membership.acceptors.contains(next) else { continue }
             // One that has fallen behind gets its batches beside the ring: the next one does not wait for it.
             guard let lacking = store.cell(batch.lane, batch.generation, has + 1),
                 now - min(now, lacking.pointee.sealedAt) > Self.delayNanoseconds + core.timeouts.roundTrip(to: next)
@@ -119,7 +121,8 @@ package struct Ring {
     /// The member before this one, if the ring goes round it because its link with its own predecessor is broken. It gets its batches from here.
     private func skippedMember(_ core: borrowing ReplicaCore, _ now: UInt64) -> ReplicaID? {
         var nearest: ReplicaID?
-        for before in core.membership.others.circle(before: me) where isInRing(before, core, now) {
+        for before in core.membership.otherAcceptors.circle(before: me)
+        where core.membership.isAcceptor && isInRing(before, core, now) {
             guard let skipped = nearest else {
                 nearest = before
                 continue
@@ -131,7 +134,7 @@ package struct Ring {
     }
     /// Whether the ring goes round this replica: the next member hears the one before, whose link with this replica is broken.
     private func isSkipped(_ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
-        let others = core.membership.others
+        let others = core.membership.otherAcceptors
         guard let before = others.member(before: me), let next = others.member(after: me) else { return false }
         // The links are judged a little late, so a member that has just died still looks heard by the next one.
         let isCutOff =
@@ -148,7 +151,7 @@ package struct Ring {
         core: borrowing ReplicaCore, now: UInt64
     ) -> Bool {
         var timeout = Self.timeoutNanoseconds
-        for member in core.membership.all { timeout += core.timeouts.roundTrip(to: member) }
+        for member in core.membership.acceptors { timeout += core.timeouts.roundTrip(to: member) }
         guard now - since < timeout, let track = core.lanes.track(lane, generation) else { return false }
         // Batches come one after another: once a later one is here, this one was lost.
         for ahead in 2...9 as ClosedRange<UInt64> where early.holds(lane, generation, track.appended + ahead) {
@@ -165,7 +168,7 @@ package struct Ring {
     ) -> ReplicaID? {
         for before in core.membership.others.circle(before: me) {
             guard before != lane else { break }
-            guard isInRing(before, core, now) else { continue }
+            guard isInRing(before, core, now), core.membership.acceptors.contains(before) else { continue }
             let held = core.status(of: before).received(lane.index)
             return held.generation > generation || (held.generation == generation && held.sequence >= sequence)
                 ? before : nil

@@ -46,14 +46,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// What the log has lost, before anything is sent: its votes for such batches wait (PROTOCOL §4 ◆).
     mutating func tellStart() {
         tellDamagedPlaces()
-        if core.membership.isAlone, log.isForgetful {
+        if core.membership.isAlone, log.isForgetful, !core.recalling.mayHaveLostVows {
             note(
                 (log.recovery.loss
-                    ?? "log: an earlier start cut it off where it was damaged; commands that execution.followed may be lost")
+                    ?? "log: an earlier start cut it off where it was damaged; commands that followed may be lost")
                     + "; " + (settings.core.skipsLost ? "it goes on, as --skip-lost says" : DamageRepair.adviceAlone))
         } else if let loss = log.recovery.loss {
             note(loss)
-        } else if core.recalling.mayHaveLostVows {
+        } else if core.recalling.mayHaveLostVows, core.configuration.listed.epoch == 0 || log.generation.counter > 1 {
             note(
                 "this replica is non-voting: it may have lost a promise or a vote. It executes commands and serves its clients, but its votes "
                     + "do not count; \(Advice.forgottenMember)")

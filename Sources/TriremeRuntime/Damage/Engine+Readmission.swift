@@ -46,7 +46,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
         // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
         guard core.versions.level >= Versions.readmissionLevel, retention.damagedBefore == nil else { return false }
-        if loss.readmission.isAsked { return true }
+        // Nobody relies on what a learner remembers of its votes.
+        if loss.readmission.isAsked || !core.membership.isAcceptor { return true }
         // A note from far in the future was made by a wrong clock.
         let since = UInt64(log.readmittedAt)
         let isEarly = since > 0 && max(seconds, since) - min(seconds, since) < settings.readmissionPauseSeconds

@@ -9,7 +9,7 @@ struct RestoreCheck {
     /// - Parameter written: the digest in the snapshot, if it has one.
     /// - Returns: a warning for the log, where another digest is accepted.
     func check(_ application: any Application, written: UInt64?, slot: UInt64) throws(EngineFailure) -> String? {
-        guard let written else { return nil }
+        guard let written, !(application is NoState) else { return nil }
         let restored = application.stateDigest
         guard restored != written else { return nil }
         let found =

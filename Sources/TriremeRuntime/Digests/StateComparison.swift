@@ -41,8 +41,9 @@ package struct StateComparison {
     }
 
     private let me: Int
-    /// The members of the membership, whose majority outvotes.
-    private let voters: MemberSet
+    /// The members whose majority outvotes.
+    private var voters: MemberSet
+    private var present: MemberSet
     private var members: [Member]
     /// This replica's state against that of a majority which agrees. A difference stays until the state is replaced.
     package private(set) var verdict = Comparison()
@@ -53,14 +54,25 @@ package struct StateComparison {
     package init(members voters: MemberSet, me: ReplicaID, start: Generation, divergedSlot: UInt64 = 0) {
         self.me = me.index
         self.voters = voters
-        members = Array(repeating: Member(), count: voters.members.last! + 1)
+        present = voters
+        members = Array(repeating: Member(), count: max(voters.width, me.index + 1))
         members[me.index].start = start
         verdict.firstUnequalSlot = divergedSlot
     }
 
     /// For this replica itself, the ``verdict``.
-    package subscript(member: Int) -> Comparison { member == me ? verdict : members[member].comparison }
-    func isOutvoted(_ member: Int) -> Bool { member == me ? verdict.differs : members[member].isOutvoted }
+    package subscript(member: Int) -> Comparison {
+        member == me ? verdict : member < members.count ? members[member].comparison : Comparison()
+    }
+    func isOutvoted(_ member: Int) -> Bool {
+        member == me ? verdict.differs : member < members.count && members[member].isOutvoted
+    }
+
+    /// The members may have changed. What was known of one that has left is forgotten.
+    package mutating func follow(voters: MemberSet, among all: MemberSet) {
+        for left in present.subtracting(all) where left.index < members.count { members[left.index] = Member() }
+        (self.voters, present) = (voters, all)
+    }
 
     /// What this replica tells the others.
     package var digests: Digests {
@@ -81,6 +93,7 @@ package struct StateComparison {
 
     package mutating func take(_ digests: Digests, from sender: ReplicaID) {
         let member = sender.index
+        while members.count <= member { members.append(Member()) }
         let known = (members[member].start, members[member].restores)
         guard member != me, known <= (digests.start, digests.restores) else { return }
         if known < (digests.start, digests.restores) {
@@ -123,7 +136,7 @@ package struct StateComparison {
             var alike = MemberSet()
             for member in voters where digests[member.index] == digests[first.index] { alike.insert(member) }
             guard alike.count > voters.count / 2 else { continue }
-            guard !alike.contains(ReplicaID(me)) else { return agree(at: slot) }
+            guard digests[first.index] != own else { return agree(at: slot) }
             let votes = members.indices.count { alike.contains(ReplicaID($0)) && !members[$0].isCopy }
             if votes > voters.count / 2 { lose(to: alike, at: slot) }
             return

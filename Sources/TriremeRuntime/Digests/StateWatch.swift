@@ -87,8 +87,8 @@ package struct StateWatch {
 
     // MARK: The others
 
-    mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID, members: MemberSet) {
-        guard members.contains(member), let digests = Digests.decode(body) else { return }
+    mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID) {
+        guard !settings.core.isWitness, let digests = Digests.decode(body) else { return }
         comparison.take(digests, from: member)
     }
 
@@ -105,7 +105,8 @@ package struct StateWatch {
             log.note(divergedSlot: diverged)
         }
         let interval = settings.core.timing.readingNanoseconds
-        guard now >= dueAt, interval > 0, !core.membership.isAlone, core.recalling.isProven,
+        comparison.follow(voters: core.membership.stateVoters, among: core.membership.all)
+        guard now >= dueAt, interval > 0, !core.membership.isAlone, !settings.core.isWitness, core.recalling.isProven,
             core.versions.level >= Versions.digestLevel
         else { return }
         dueAt = now + interval

@@ -132,7 +132,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if isOwn, reads.isActive, !serveReads(before: execution.cursor.next) { return false }
         var commands = cell.pointee.batch.count
         let isDone: Bool
-        if cell.pointee.batch.isEmpty {
+        if cell.pointee.batch.isEmpty || settings.core.isWitness {
             isDone = application.executeEmpty(
                 cell.pointee.batch, slot: execution.cursor.slot, timestamp: execution.cursor.timestamp)
         } else if cell.pointee.batch.isCompressed {
@@ -187,9 +187,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func reviewTimers() {
         let timer = application.nextTimer
         guard timer < .max, !states.isRefusing, let time = core.clock.time else { return execution.timers.rest() }
+        // A witness knows no timers, so the next voter stands in for it.
+        let first = core.sequencer.flatMap {
+            core.membership.stateless.contains($0) ? core.membership.stateVoters.member(after: $0) : $0
+        }
         execution.timers.review(
             timer: timer, agreedTime: max(time, core.executor.cut.timestamp),
-            deputy: core.sequencer == settings.core.me ? nil : (turnState.executedAt, core.decisionRoundTrip), now: now)
+            deputy: first == settings.core.me ? nil : (turnState.executedAt, core.decisionRoundTrip), now: now)
     }
 
     /// Has the reads run whose time has come. Returns whether the own batch that execution has reached, if any, may follow them now.
@@ -197,10 +201,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func serveReads(before batch: UInt64? = nil) -> Bool {
         guard failure == nil else { return false }
         let refusal: CommandOutcome.Refusal? =
-            states.isRefusing
-            ? .unread(.diverged)
-            : loss.isStopped
-                ? .damaged : progress.diskIsFull ? .unread(.diskFull) : progress.standstill.map { .unread($0) }
+            settings.core.isWitness
+            ? .unread(.witness)
+            : states.isRefusing
+                ? .unread(.diverged)
+                : loss.isStopped
+                    ? .damaged : progress.diskIsFull ? .unread(.diskFull) : progress.standstill.map { .unread($0) }
         let surroundings = Reads.Surroundings(
             slot: max(core.executor.slot, execution.cursor.slot),
             timestamp: max(core.executor.cut.timestamp, execution.cursor.timestamp),

@@ -31,7 +31,7 @@ public struct RecoveredState: ~Copyable {
     public init(_ settings: EngineSettings) {
         restoreCheck = RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
         core = ReplicaCore(settings.core, isForgetful: settings.isForgetful, seed: settings.seed)
-        store = BatchStore(laneCapacity: settings.core.members, capacity: settings.batchIndexCapacity)
+        store = BatchStore(capacity: settings.batchIndexCapacity)
         retention = LogRetention(slots: settings.core.entryHistorySlots)
     }
 

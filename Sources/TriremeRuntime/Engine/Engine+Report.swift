@@ -41,7 +41,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.me = me
         report.commitIndex = core.learner.commitIndex
         report.executedSlot = executedSlot
-        report.role = core.isForgetful ? .observer : core.election.role == .sequencer ? .sequencer : .follower
+        report.role =
+            core.isForgetful || !core.membership.isAcceptor
+            ? .observer : core.election.role == .sequencer ? .sequencer : .follower
         report.way = ring.presentWay
         report.versions = core.versions
         report.epoch = core.epochs.current.epoch
@@ -59,6 +61,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         var decided = core.learner.commitIndex
         for member in core.membership.others where isHeard(member, within: hearingNanoseconds) {
             decided = max(decided, core.status(of: member).pointee.commitIndex)
+        }
+        let newest = core.epochs.newest
+        report.shape = newest.shape(founders: settings.core.members)
+        report.quorums = core.membership.quorums
+        while report.members.count < core.membership.width { report.members.append(ReplicaReport.Member()) }
+        for seat in MemberSet.first(core.membership.width).subtracting(core.membership.all) {
+            report.members[seat.index] = ReplicaReport.Member()
+            report.members[seat.index].seat = newest.seats[seat.index]
         }
         for member in core.membership.all {
             report.members[member.index] = self.member(member.index, decided: decided, unicastMembers)
@@ -100,7 +110,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             told.slotsBehind = decided - min(decided, executedSlot)
             told.diskNanoseconds = reporting.disks[member].nanoseconds(now: now)
             told.isVoting =
-                core.recalling.isProven && !core.isForgetful && !core.isStranded && !told.isDiskStill
+                core.membership.isAcceptor && core.recalling.isProven && !core.isForgetful && !core.isStranded
+                && !told.isDiskStill
                 && !progress.diskIsFull
             return told
         }
@@ -138,7 +149,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Whether this replica's votes will count again without an operator's word.
     private var expectsReadmission: Bool {
-        guard core.recalling.mayHaveLostVows, settings.readmits, !loss.readmission.isToldToWait, !core.bindsAlone else {
+        guard core.recalling.mayHaveLostVows, settings.readmits || !core.membership.isAcceptor,
+            !loss.readmission.isToldToWait, !core.bindsAlone
+        else {
             return false
         }
         return core.membership.all.allSatisfy {
@@ -149,13 +162,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private func readiness(knowsSequencer: Bool) -> Readiness {
         if loss.isStopped { return .damaged }
-        if !core.recalling.isProven { return .recalling }
+        if !core.recalling.isProven, core.membership.isLatest { return .recalling }
         if states.isRefusing { return states.resync.donors == nil ? .diverged : .needsSnapshot }
         if let standstill { return Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
         if progress.diskIsFull { return .diskFull }
         if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
-        if core.isStranded || transfer.fetcher.isActive { return .needsSnapshot }
+        if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
+        if !core.membership.isLatest { return .behind }
         if !knowsSequencer { return .noSequencer }
         if now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready

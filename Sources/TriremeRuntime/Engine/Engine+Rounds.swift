@@ -33,6 +33,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Before anything is sealed.
     mutating func beginRound() {
         if rounds.isByClock { noteDisks() }
+        if log.isAlone, !core.membership.isAlone || core.learner.committed.epoch > core.epochs.current.epoch {
+            log.noteOthers()
+        }
+        core.note(.logIsAlone(log.isAlone))
         considerLoss()
         considerStandstill()
         ring.review(isByClock: rounds.isByClock, now: now, counters: tally.counters, network: network, core: &core)

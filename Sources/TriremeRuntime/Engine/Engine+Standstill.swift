@@ -19,6 +19,8 @@ public enum Standstill: UInt64, Sendable, CaseIterable {
     case stuck = 14
     /// The state machine's snapshot throws, so logs fill up and ordering stops.
     case snapshotFails = 15
+    /// It has no state, so it never serves clients.
+    case witness = 16
 }
 
 /// Since when this replica's clients have waited in vain.
@@ -35,6 +37,7 @@ struct ClientProgress {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Before anything is sealed.
     mutating func considerStandstill() {
+        guard !settings.core.isWitness else { return gateway.tell(standstill: .witness) }
         guard !states.isRefusing else {
             progress.standstill = .diverged
             return gateway.tell(standstill: .diverged)
@@ -103,6 +106,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
     /// Whether members that may decide are heard.
     var hearsQuorum: Bool {
+        // The members of an epoch that is over may all be gone.
+        guard core.membership.isLatest else {
+            return core.membership.others.contains { isHeard($0, within: hearingNanoseconds) }
+        }
         var heard = MemberSet()
         heard.insert(settings.core.me)
         for member in core.membership.others {
@@ -125,6 +132,7 @@ extension Standstill {
         case .stuck: "this replica's state machine has not returned from a call; its log says which"
         case .snapshotFails:
             "this replica's log is full, since its state machine's snapshot throws: fix that, and restart it"
+        case .witness: "this replica is a witness, which has no state: send commands and reads to a voter or a learner"
         case .diverged: "this replica's state differs from the majority's: trireme member resync replaces it"
         }
     }

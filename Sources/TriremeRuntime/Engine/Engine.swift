@@ -55,6 +55,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         openLog: (inout RecoveredState) throws -> Log<Device>
     ) throws -> Engine {
         var settings = settings
+        let application = settings.core.isWitness ? NoState() : application
         var recovered = RecoveredState(settings)
         var log = try openLog(&recovered)
         settings.generation = log.generation
@@ -79,12 +80,16 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         recovered.finish()
         core = recovered.core
         // The log remembers it, whatever the caller says (PROTOCOL §9 ◆).
-        if log.isForgetful, !core.membership.isAlone { core.becomeForgetful() }
+        // Damage may hide that the cluster has grown again, so only one that never had others counts as alone.
+        if log.isForgetful, !core.membership.isAlone || log.hasHadOthers || settings.core.members > 1 {
+            core.becomeForgetful()
+        }
+        core.note(.logIsAlone(log.isAlone))
         transfer = SnapshotTransfer(settings: settings, blockBytes: log.snapshotBlockBytes)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
         states = StateWatch(
-            application, settings: settings, members: core.membership.all, divergedSlot: log.divergedSlot)
+            application, settings: settings, members: core.membership.stateVoters, divergedSlot: log.divergedSlot)
         tally.notices = recovered.notices
         self.log = log
         self.network = network
@@ -178,8 +183,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         switch arrival {
         case .control(let kind, let from, let body):
             switch kind {
+            case _ where !core.membership.others.contains(from): step(.message(kind, from: from, body: body))
             case .repair:
-                guard let request = BatchRequest.decode(body, members: core.membership.width) else { return }
+                guard let request = BatchRequest.decode(body) else { return }
                 repair.serve(
                     request, to: from, now: now, batches: &batches, log: &log, network: &network, tally: &tally)
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
@@ -187,13 +193,18 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 takeSnapshotMessage(kind, from: from, body)
             case .digests:
                 rounds.isWanted = true
-                states.receive(body, from: from, members: core.membership.all)
+                states.receive(body, from: from)
             default:
                 step(.message(kind, from: from, body: body))
-                if kind == .status, core.membership.others.contains(from) { timeDisk(of: from) }
+                if kind == .status { timeDisk(of: from) }
             }
-        case .batch(let batch, _, let buffer, let frame):
-            if batch.lane.index == Limits.snapshotLane {
+        case .batch(let batch, let from, let buffer, let frame):
+            if !core.membership.all.contains(from)
+                || (core.membership.width..<Limits.members).contains(batch.lane.index)
+            {
+                // Its sender has left, or this replica does not know of its lane yet.
+                giveBack(buffer)
+            } else if batch.lane.index == Limits.snapshotLane {
                 rounds.isWanted = true
                 receive(SnapshotPiece(batch), bytes: Int(batch.payloadBytes), frame: frame)
                 giveBack(buffer)

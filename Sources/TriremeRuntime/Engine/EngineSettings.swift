@@ -63,6 +63,9 @@ public struct EngineSettings: Sendable {
     public var executesApart = false
     private var handedBuffers: Int { executesApart ? Self.handedBatches : 0 }
 
+    /// Lanes for which there are buffers to receive into. Further lanes share them.
+    public var bufferedLanes: Int
+
     /// Windows that a receiver may lag before its sender waits for it.
     public static let stragglerFactor = 4
     /// Batches that came early and wait for those before them, per lane.
@@ -76,6 +79,7 @@ public struct EngineSettings: Sendable {
         precondition(batchBytes % Limits.pageBytes == 0)
         precondition(batchBytes >= Limits.batchBytesMinimum && batchBytes <= Limits.batchBytesMaximum)
         self.core = core
+        bufferedLanes = core.listed.epoch > 0 ? core.listed.members.count : core.members
         self.batchBytes = batchBytes
         self.windowBatches = windowBatches
         unacknowledgedBatches = windowBatches * Self.stragglerFactor
@@ -87,7 +91,7 @@ public struct EngineSettings: Sendable {
         self.seed = seed
     }
 
-    package var retainedOwn: Int { retainedBatches / core.members }
+    package var retainedOwn: Int { retainedBatches / bufferedLanes }
     var retainedReceived: Int { retainedBatches - retainedOwn }
     /// Own buffers: a window, what is being filled, what the log or the network still holds of the last window, those retained, one
     /// for each client.
@@ -97,7 +101,7 @@ public struct EngineSettings: Sendable {
     public var laneShare: Int { windowBatches * (Self.stragglerFactor + 1) }
     /// Buffers to receive into: every lane's share (its own too, for an earlier generation's), those retained, those for repair.
     public var receiveBuffers: Int {
-        core.members * laneShare + retainedReceived + Self.repairBuffers + handedBuffers
+        bufferedLanes * laneShare + retainedReceived + Self.repairBuffers + handedBuffers
     }
     public static let reserveBuffers = 32
     /// Receive buffers that repair by unicast may fill before any comes back: one request's batches.

@@ -9,6 +9,7 @@ struct Outbox: ~Copyable {
     private var gate = Gate()
     /// The members of this epoch are reached at their addresses.
     private var addressed = Membership(epoch: 0)
+    private var followed: (members: MemberSet, width: Int) = (MemberSet(), 0)
 
     init() {
         message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
@@ -17,10 +18,16 @@ struct Outbox: ~Copyable {
 
     /// Each turn. A member's address in the order counts more than the cluster file, which may be older (PROTOCOL §10, members).
     mutating func followMembers<Wire: Network & ~Copyable>(core: borrowing ReplicaCore, network: inout Wire) {
-        guard core.epochs.newestEpoch != addressed.epoch else { return }
+        if (core.membership.all, core.membership.width) != followed {
+            followed = (core.membership.all, core.membership.width)
+            network.follow(members: followed.members, seats: followed.width)
+        }
+        // A replica that catches up reads epochs that are older than its file.
+        guard core.epochs.newestEpoch != addressed.epoch, core.epochs.newestEpoch >= core.configuration.listed.epoch
+        else { return }
         let next = core.epochs.newest
         // A member may have been found elsewhere since the order gave it an address.
-        for member in core.membership.all
+        for member in MemberSet.first(core.membership.width)
         where next.seats[member.index].address != addressed.seats[member.index].address {
             network.move(member, to: next.seats[member.index].address)
         }

@@ -42,7 +42,7 @@ extension JoinEpoch {
     private static let repeatNanoseconds: UInt64 = 20_000_000
 
     /// Asks the other members what they remember of this one. The question names no incarnation, so it changes nothing there.
-    mutating func ask(_ inquiry: consuming Inquiry, _ core: CoreConfiguration) {
+    mutating func ask(_ inquiry: consuming Inquiry, of others: Int, _ core: CoreConfiguration) {
         var now = trm_monotonic_nanoseconds()
         var (askAt, endAt) = (now, now + inquiry.roundTrips * Self.timeoutNanoseconds)
         while now < endAt {
@@ -62,7 +62,7 @@ extension JoinEpoch {
             now = trm_monotonic_nanoseconds()
             // A member's clock follows its answer.
             let rest =
-                answered.count == core.members - 1
+                answered.count == others
                 ? Self.repeatNanoseconds / 2 : inquiry.roundTrips * Self.restNanoseconds
             if !answered.isEmpty { endAt = min(endAt, now + rest) }
         }

@@ -82,7 +82,8 @@ final class ShardOpener {
         var settings = options.engine
         // What all others together may have in flight must fit into this socket; members have equal ones (PROTOCOL §3.5).
         settings.unacknowledgedBatches = min(
-            settings.unacknowledgedBatches, max(1, network.windowBatches(otherLanes: settings.core.members - 1)))
+            settings.unacknowledgedBatches, max(1, network.windowBatches(otherLanes: options.network.members.count - 1))
+        )
         settings.windowBatches = min(settings.windowBatches, settings.unacknowledgedBatches)
         var restoredBytes: UInt64 = 0
         do {
@@ -144,8 +145,10 @@ final class ShardOpener {
     private func chooseJoiningEpoch() throws(RuntimeError) -> UInt32 {
         let core = options.engine.core
         var choice = JoinEpoch(founding: core.epoch)
-        if core.members > 1 {
-            choice.ask(try whenPortsAreFree { () throws(TransportError) in try Inquiry(options.network) }, core)
+        let others = options.network.members.count - 1
+        if others > 0 {
+            let inquiry = try whenPortsAreFree { () throws(TransportError) in try Inquiry(options.network) }
+            choice.ask(inquiry, of: others, core)
             if choice.answered.isEmpty {
                 options.tell(
                     .warning(

@@ -123,10 +123,17 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Whether it refuses clients and gives no snapshot for that, whatever else its readiness says.
     public var isRefusing = false
     public var resyncs = Resync.Counts()
-    /// All of them, in the order of their numbers; this replica, too.
+    /// The newest roles that this replica knows of.
+    public var shape: Shape
+    /// Those of ``epoch``; `nil` until the engine has reported.
+    public var quorums: Quorums?
+    /// One for each seat that was ever used, in the order of their numbers; this replica, too. ``shape`` tells which are vacant.
     public var members: [Member]
 
-    public init(members: Int) { self.members = Array(repeating: Member(), count: members) }
+    public init(members: Int) {
+        shape = Shape(founders: members)
+        self.members = Array(repeating: Member(), count: members)
+    }
 
     public var voters: MemberSet { MemberSet(members.indices.filter { members[$0].isVoting }) }
 
@@ -136,7 +143,7 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Whether whoever waits for changes hears of this report after `other`. Slots and times alone are no change.
     public func differs(from other: ReplicaReport) -> Bool {
         guard role == other.role, readiness == other.readiness, sequencer == other.sequencer,
-            versions == other.versions, epoch == other.epoch, way == other.way
+            versions == other.versions, epoch == other.epoch, shape == other.shape, way == other.way
         else { return true }
         return zip(members, other.members).contains {
             $0.isHeard != $1.isHeard || $0.isByUnicast != $1.isByUnicast || $0.isDiskStill != $1.isDiskStill
@@ -210,7 +217,9 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     /// After so long without a report a replica is ``hung``.
     public static let hungNanoseconds: UInt64 = 2_000_000_000
 
-    public init(_ standstill: Standstill) { self = Readiness(rawValue: standstill.rawValue)! }
+    public init(_ standstill: Standstill) {
+        self = standstill == .witness ? .ready : Readiness(rawValue: standstill.rawValue)!
+    }
 
     /// Why it is not ready, after "not ready: ".
     public var sentence: String {

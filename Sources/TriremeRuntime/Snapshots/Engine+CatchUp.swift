@@ -47,7 +47,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
     mutating func serveSnapshot() {
         transfer.server.turn(
-            now: now, members: core.membership.all, log: &log, network: &network, counters: &tally.counters)
+            now: now, members: .first(core.membership.width), log: &log, network: &network, counters: &tally.counters)
     }
 
     /// A replica without a disk keeps a snapshot only while another one may fetch it.
@@ -66,18 +66,19 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     // MARK: What arrives
 
     mutating func takeSnapshotMessage(_ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer) {
-        guard core.membership.all.contains(from) else { return }
+
         // A state that a majority has outvoted must not spread ◆.
         guard kind == .snapshotOffer || !states.isRefusing else { return }
         switch kind {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:
-            guard let pull = SnapshotPull.decode(body, members: core.membership.width) else { return }
+            guard let pull = SnapshotPull.decode(body) else { return }
             let mayOffer = !core.snapshot.isLost
             transfer.server.serve(
-                pull, to: from, now: now, mayOffer: mayOffer, width: core.membership.width, log: log, network: &network)
+                pull, to: from, now: now, mayOffer: mayOffer, founders: settings.core.members, log: log,
+                network: &network)
         default:
-            guard let offer = SnapshotOffer.decode(body, members: core.membership.width) else { return }
+            guard let offer = SnapshotOffer.decode(body, members: settings.core.members) else { return }
             core.note(.offeredSnapshot(offer.cut.versions))
             guard core.hasNoted(offer.cut.versions) else { return }
             let mayBegin = mayBeginSnapshot
@@ -90,11 +91,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // One that is nearly written lasts longer than one that the next will soon replace.
         guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log)),
             !transfer.server.offer(
-                above: request.above, to: member, width: core.membership.width, log: log, network: &network)
+                above: request.above, to: member, founders: settings.core.members, log: log, network: &network)
         else { return }
         // No log still has the batches that the member needs, so a new snapshot is taken.
         let isNewer = core.executor.slot > core.snapshot.slot || !log.device.isDurable
-        if core.executor.slot > request.above, isNewer, mayBeginSnapshot, !transfer.fetcher.isActive,
+        if !settings.core.isWitness, core.executor.slot > request.above, isNewer, mayBeginSnapshot,
+            !transfer.fetcher.isActive,
             transfer.server.mayTake(now: now)
         {
             snapshots.wantForOthers()
@@ -122,7 +124,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let free = log.freeBytes - min(log.freeBytes, snapshots.bytesDuringNext(log))
             let left = snapshots.pace.writes.nanosecondsUntilFull(free: free)
             let damaged = transfer.server.readEnded(
-                place: place, ok: ok, now: now, untilReplaced: left, members: core.membership.all, log: log)
+                place: place, ok: ok, now: now, untilReplaced: left, members: .first(core.membership.width), log: log)
             if let damaged { foundDamaged(damaged) }
         case .scrubber:
             found(scrubber.snapshotRead(ok: ok, now: now, log: log, counters: &tally.counters))

@@ -9,6 +9,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func install() {
         let slot = transfer.fetcher.file.name.slot
         let cut = transfer.fetcher.file.description.cut
+        transfer.fetcher.copyAbove = nil
+        if settings.core.isWitness, slot <= core.executor.slot, !core.snapshot.isLost, !core.snapshot.isRejected {
+            return keepCopy(slot: slot, cut: cut)
+        }
         // Its own batches would be executed a second time.
         guard cut.covers(core.executor.cut) else {
             failure = EngineFailure(
@@ -35,6 +39,21 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             failure = error
         }
         states.replaceState(at: cut.timestamp)
+    }
+
+    /// A witness treats another member's snapshot as its own, and does not jump back to it. The copy may be as old as a replica's snapshot
+    /// before the last, so the log keeps only what follows it.
+    private mutating func keepCopy(slot: UInt64, cut: Cut) {
+        transfer.fetcher.endRestore()
+        snapshots.forgetWishes()
+        tally.counters.snapshotsInstalled += 1
+        guard slot > core.snapshot.slot else { return }
+        // The promise, which is appended again, may join the last record that there is (◆).
+        let end = log.lastOffset
+        step(.snapshotDurable(slot: slot, cut: cut))
+        snapshots.adopt(at: log.endOffset)
+        retention.keep(after: slot, cut: cut, from: end, store: batches.store)
+        retention.releasePrevious(core: &core, log: &log)
     }
 
     /// What execution was about to do, and the buffers that it held, is void.

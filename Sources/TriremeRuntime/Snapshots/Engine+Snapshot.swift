@@ -37,7 +37,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             let demand = snapshotDemand
             let hasSomethingToTake = snapshots.review(demand, core: core, store: batches.store, log: log)
-            if !hasSomethingToTake, demand.logRunsShort { makeRoom() }
+            if !hasSomethingToTake || settings.core.isWitness, demand.logRunsShort { makeRoom() }
+        }
+        guard !settings.core.isWitness else {
+            if let above = snapshots.leaveToOthers(core: core) { transfer.fetcher.copyAbove = above }
+            return
         }
         guard snapshots.isWanted, snapshots.isPossible(now: now, log: log, tally: &tally) else { return }
         guard isBetweenSlots else {
@@ -63,7 +67,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         snapshots.keepPace(now: now, store: batches.store, log: log, core: &core, tally: &tally)
         guard snapshots.inFlight != nil, snapshots.pace.writes.isBinding(now: now) || logRunsShort else { return }
         // What is kept for those who were away may be needed by nobody.
-        for member in core.membership.others {
+        for member in core.membership.otherAcceptors {
             guard core.status(of: member).pointee.executedSlot >= core.snapshot.slot else { return }
         }
         retention.giveUpPrevious(core: &core, log: &log)

@@ -15,6 +15,8 @@ struct SnapshotFetcher: ~Copyable {
     let settings: EngineSettings
     /// The only members whose snapshots will do; `nil`: anybody's.
     var donors: MemberSet?
+    /// Set while a witness needs a snapshot above this slot to free its log.
+    var copyAbove: UInt64?
     /// Since when this replica cannot catch up from logs, or since when it can again.
     private var since: UInt64?
     private var donor = ReplicaID(0)
@@ -81,6 +83,7 @@ struct SnapshotFetcher: ~Copyable {
     /// The slot above which a snapshot is of use: the last one executed; where the own snapshot is lost, one as new as that (§9 ◆).
     private func wantedAbove(_ core: borrowing ReplicaCore) -> UInt64 {
         if core.snapshot.isLost { return core.snapshot.slot - 1 }
+        if let copyAbove, !core.isStranded { return copyAbove }
         // A rejected state is replaced by one of the same slot, too: an idle cluster has no later one.
         let isReplaced = core.snapshot.isRejected && core.executor.isBetweenSlots && core.executor.slot > 0
         return core.executor.slot - (isReplaced ? 1 : 0)
@@ -117,7 +120,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func considerFetching<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: borrowing Log<Device>
     ) {
-        guard core.isStranded, !core.membership.isAlone else {
+        guard core.isStranded || copyAbove != nil, !core.membership.isAlone else {
             since = nil
             replaced = 0
             pace = DonorPace()
@@ -141,7 +144,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func stillNeeds<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: borrowing ReplicaCore, _ log: inout Log<Device>
     ) -> Bool {
-        if core.isStranded { since = nil } else { since = since ?? now }
+        if core.isStranded || copyAbove != nil { since = nil } else { since = since ?? now }
         let isPassed = isActive && file.name.slot <= wantedAbove(core)
         guard isPassed || since.map({ now - $0 > 10 * Self.patienceNanoseconds }) ?? false else { return true }
         since = nil
@@ -177,15 +180,14 @@ struct SnapshotFetcher: ~Copyable {
             dueAt = now + Self.askNanoseconds / 20
             return
         }
-        var others = donors ?? core.membership.all
-        others.remove(settings.core.me)
+        let others = core.membership.others.intersection(donors ?? core.membership.all)
         guard !others.isEmpty else {
             dueAt = now + Self.askNanoseconds
             return
         }
         // All others were asked twice, and have none or are silent: a member that failed is better than nobody.
         if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) { shunned = MemberSet() }
-        let members = others.intersection(core.membership.all.subtracting(shunned)).members
+        let members = others.subtracting(shunned).members
         let member = ReplicaID(members[(firstAsked + Int(attempts)) % members.count])
         let request = SnapshotRequest(above: wantedAbove(core))
         network.send(.snapshotRequest, to: member) { request.encode(into: &$0) }

@@ -85,13 +85,13 @@ struct SnapshotServer: ~Copyable {
 
     /// Offers the present snapshot to a member, if it has one above that slot.
     func offer<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        above slot: UInt64, to member: ReplicaID, width: Int, log: borrowing Log<Device>, network: inout Wire
+        above slot: UInt64, to member: ReplicaID, founders: Int, log: borrowing Log<Device>, network: inout Wire
     ) -> Bool {
         guard let file = log.currentSnapshot, file.name.slot > slot else { return false }
         let offer = SnapshotOffer(
             name: file.name, lengthBytes: file.description.lengthBytes, blockBytes: UInt32(file.blockBytes),
             checksum: file.description.checksum, cut: file.description.cut, digest: file.digest)
-        network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: width) }
+        network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: founders) }
         return true
     }
     /// Whether a snapshot may be taken now because a member needs one.
@@ -105,14 +105,15 @@ struct SnapshotServer: ~Copyable {
     ///
     /// - Parameter mayOffer: whether the own snapshot is one that others can use.
     mutating func serve<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        _ pull: SnapshotPull, to member: ReplicaID, now: UInt64, mayOffer: Bool, width: Int, log: borrowing Log<Device>,
+        _ pull: SnapshotPull, to member: ReplicaID, now: UInt64, mayOffer: Bool, founders: Int,
+        log: borrowing Log<Device>,
         network: inout Wire
     ) {
         if now > servedAt + Self.restNanoseconds { outlived = 0 }
         guard let file = log.snapshot(named: pull.name) else {
             outlived += 1
             // A newer one has replaced it: the member goes over to that.
-            if mayOffer { _ = offer(above: 0, to: member, width: width, log: log, network: &network) }
+            if mayOffer { _ = offer(above: 0, to: member, founders: founders, log: log, network: &network) }
             return
         }
         guard pull.block < file.blocks, Int(pull.offset) + Int(pull.bytes) <= file.bytes(pull.block) else { return }

@@ -135,6 +135,12 @@ package struct SnapshotTaker {
         return true
     }
 
+    /// A witness takes no snapshot ◆. Returns the slot above which another member's would serve for the one that is wanted, if any is.
+    mutating func leaveToOthers(core: borrowing ReplicaCore) -> UInt64? {
+        guard exchange(&isWanted, with: false) else { return nil }
+        return core.snapshot.slot - min(core.snapshot.slot, isDamaged ? 1 : 0)
+    }
+
     /// Whether the one that is wanted can be written. If not, execution goes on, and the log keeps what it has.
     package mutating func isPossible<Device: StorageDevice & ~Copyable>(
         now: UInt64, log: borrowing Log<Device>, tally: inout Tally

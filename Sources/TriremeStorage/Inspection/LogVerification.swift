@@ -181,7 +181,7 @@ extension LogInspection where Device: ~Copyable {
                     try read(snapshot, file)
                 } catch {
                     // A replica that is alone has nobody to fetch one from.
-                    guard error.code == .damaged, newest.quorums?.members != 1 else { throw error }
+                    guard error.code == .damaged, !newest.isAlone else { throw error }
                     outcome.unreadableSnapshot = error.message
                 }
                 // What it covers is not needed.

@@ -104,6 +104,9 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 { superblock.current.readmittedAt }
     public var divergedSlot: UInt64 { superblock.current.divergedSlot }
+    /// See ``Superblock/isAlone``.
+    public var isAlone: Bool { superblock.current.isAlone }
+    public var hasHadOthers: Bool { superblock.current.hasHadOthers }
     public var snapshotBlockBytes: Int { stream.options.snapshotBlockBytes }
     public var failure: StorageError? { stream.failure }
     /// Bytes of records that may be appended before the log is full, the reserve not counted.
@@ -293,6 +296,13 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
         }
         beginSuperblock()
     }
+    /// Makes it durable that the cluster has other members. ``isAlone`` then becomes false.
+    public mutating func noteOthers() {
+        guard !superblock.isBusy else { return }
+        superblock.want { $0.hasHadOthers = true }
+        beginSuperblock()
+    }
+
     /// The next start shall know that this replica's state differed from a majority's after this slot; 0: it does no more.
     public mutating func note(divergedSlot slot: UInt64) {
         superblock.want { $0.divergedSlot = slot }

@@ -1,4 +1,4 @@
-// Items as they lie in an items record: type (u8), length of the rest (u16), fields. Cuts hold `members` lanes.
+// Items as they lie in an items record: type (u8), length of the rest (u16), fields. Cuts hold `members` lanes, unless they state more.
 import TriremeCore
 
 extension LogItem {
@@ -43,7 +43,7 @@ extension LogItem {
             case .closed(_, let ballot): 8 + ballot.byteCount
             case .versions: 3
             case .closedStarts: 9
-            case .members: 8 + WireWriter.membershipBytes(members: members)
+            case .members(let membership): 8 + WireWriter.bytes(of: membership, members: members)
             }
         return Self.prefixBytes + fields
     }
@@ -95,10 +95,10 @@ extension LogItem {
         let item: LogItem
         switch tag {
         case .promise:
-            item = .promise(reader.takeBallot(members: members))
+            item = .promise(reader.takeBallot())
         case .vote:
             let slot: UInt64 = reader.take()
-            let ballot = reader.takeBallot(members: members)
+            let ballot = reader.takeBallot()
             guard let half = Half(rawValue: reader.take()) else { return nil }
             item = .vote(slot: slot, ballot: ballot, half: half, entry: reader.takeEntry(members: members))
         case .decided:
@@ -106,13 +106,13 @@ extension LogItem {
         case .decidedEntry:
             item = .decidedEntry(slot: reader.take(), entry: reader.takeEntry(members: members))
         case .closed:
-            item = .closed(slot: reader.take(), ballot: reader.takeBallot(members: members))
+            item = .closed(slot: reader.take(), ballot: reader.takeBallot())
         case .outstanding:
-            item = .outstanding(reader.takeOutstanding(members: members))
+            item = .outstanding(reader.takeOutstanding())
         case .versions:
             item = .versions(reader.takeVersions())
         case .closedStarts:
-            item = .closedStarts(of: reader.takeReplica(members: members), before: Generation(rawValue: reader.take()))
+            item = .closedStarts(of: reader.takeReplica(), before: Generation(rawValue: reader.take()))
         case .members:
             let slot: UInt64 = reader.take()
             item = .members(reader.takeMembership(members: members, slot: slot))

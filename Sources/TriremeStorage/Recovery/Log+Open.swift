@@ -124,9 +124,9 @@ extension Superblock {
         }
         throw StorageError(
             .settings,
-            "log: its cluster was created with \(quorums), but the configuration says \(wanted). They cannot be changed, because the "
-                + "cluster could then reverse its decisions: set `members` and `quorums` back in the cluster file, or begin a "
-                + "new cluster in new directories")
+            "log: its cluster was created with \(quorums), but the configuration says \(wanted). They cannot be changed in the file, because "
+                + "the cluster could then reverse its decisions: set `members` and `quorums` back, or use the file that trireme member file "
+                + "prints; trireme member add, remove and quorums change a running cluster")
     }
 }
 

@@ -9,7 +9,7 @@ struct LogScan: ~Copyable {
 
     init(_ superblock: Superblock) { walk = RecordWalk(superblock) }
     /// Whether this is the log of a cluster of one: its promises and votes bind nobody else, and nobody else has its batches.
-    private var isAlone: Bool { walk.superblock.quorums?.members == 1 }
+    private var isAlone: Bool { walk.superblock.isAlone }
 
     mutating func run<Device: StorageDevice & ~Copyable>(
         _ device: inout Device, visit: (RecoveryEvent) throws(StorageError) -> Void

@@ -41,7 +41,9 @@ public struct Superblock: Equatable, Sendable {
     public var durableMark: UInt64 = 0
     /// A promise, a vote or a vow may be lost (PROTOCOL §9 ◆), until the others have readmitted this replica.
     public var isForgetful = false
-    /// When they last did, in seconds since 1970; 0: never.
+    /// The cluster was founded by one member, and has had others since.
+    public var hasHadOthers = false
+    /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 = 0
     /// The slot after which this replica's state was found to differ from a majority's; 0: it was not, or has been replaced since.
     public var divergedSlot: UInt64 = 0
@@ -65,6 +67,9 @@ public struct Superblock: Equatable, Sendable {
         self.generation = generation
     }
 
+    /// Whether no other member has ever depended on this log's promises and votes, or held its batches.
+    public var isAlone: Bool { quorums?.members == 1 && !hasHadOthers }
+
     /// Fills one page.
     public func encode(to page: UnsafeMutableRawPointer) {
         page.initializeMemory(as: UInt8.self, repeating: 0, count: Limits.pageBytes)
@@ -82,7 +87,7 @@ public struct Superblock: Equatable, Sendable {
         out.put(UInt64(geometry.segments))
         out.put(logStart)
         out.put(durableMark)
-        out.put(UInt8(isForgetful ? 1 : 0))
+        out.put(UInt8(isForgetful ? 1 : 0) | (hasHadOthers ? 2 : 0))
         out.put(UInt8(snapshot == nil ? 0 : 1))
         if let snapshot {
             out.put(UInt8(snapshot.file))
@@ -126,7 +131,8 @@ public struct Superblock: Equatable, Sendable {
             segments: Int(truncatingIfNeeded: reader.take(UInt64.self)))
         logStart = reader.take()
         durableMark = reader.take()
-        isForgetful = reader.take(UInt8.self) != 0
+        let flags: UInt8 = reader.take()
+        (isForgetful, hasHadOthers) = (flags & ~2 != 0, flags & 2 != 0)
         if reader.take(UInt8.self) != 0 {
             let file: UInt8 = reader.take()
             let slot: UInt64 = reader.take()

@@ -25,7 +25,7 @@ package final class DatagramEncryption {
     private let ring: KeyRing
     private let origin: DatagramOrigin
     private let address: UInt32
-    private let others: UInt16
+    @exclusivity(unchecked) private var others: UInt16
     private let firstCounter: UInt64
     private var version: Int = 0
     /// By rising number.
@@ -50,6 +50,13 @@ package final class DatagramEncryption {
         isRequired = ring.isRequired
         others = members & ~(1 << UInt16(origin.me.rawValue))
         review()
+    }
+
+    /// The other members have changed. One that has left confirms nothing.
+    package func follow(others: UInt16) {
+        self.others = others
+        for place in agreements.indices { agreements[place].confirming &= others }
+        reviewAt = 0
     }
 
     /// Call it before anything is received, and then until it returns nil. It costs one comparison while nothing is due.
@@ -95,7 +102,7 @@ package final class DatagramEncryption {
             return answer
         }
         // A copy of the member at another address has no say.
-        if isFromItsAddress {
+        if isFromItsAddress, others & Self.bit(member) != 0 {
             told[member.index] = greeting.keys
             for other in agreements.indices where !greeting.keys.contains(agreements[other].channel.number) {
                 agreements[other].confirming &= ~Self.bit(member)

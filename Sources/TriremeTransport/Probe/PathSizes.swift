@@ -88,6 +88,8 @@ public struct PathSizes: Sendable {
         reset(peer.index, boot: boot)
         hurry(now: now)
     }
+    /// The paths to all but these members count no more.
+    public mutating func keepOnly(_ members: UInt16) { able &= members }
     private mutating func reset(_ index: Int, boot: UInt64) {
         peers[index] = Peer(boot: boot, best: sizes.count - 1)
     }

@@ -104,7 +104,7 @@ public struct ProbeState: ~Copyable, Sendable {
         var replyAt = UInt64.max
     }
 
-    private let others: UInt16
+    private var others: UInt16
     private let me: UInt16
     public let boot: UInt64
     /// Members that say that they no longer hear this replica's multicast. Until it is known what reaches them, control messages go to them
@@ -134,6 +134,18 @@ public struct ProbeState: ~Copyable, Sendable {
         apart = others
         self.boot = boot
         probeAt = now
+    }
+
+    /// The other members have changed. Nothing is known of a new one.
+    public mutating func follow(others next: UInt16, now: UInt64) {
+        let (kept, added) = (others & next, next & ~others)
+        for member in MemberSet(bits: others ^ next) { peers[member.index] = Peer() }
+        (singly, apart) = (singly & kept | added, apart & kept | added)
+        (doubtful, unicastMembers, hearing, asking) = (
+            doubtful & kept, unicastMembers & kept, hearing & kept, asking & kept
+        )
+        others = next
+        hurry(now: now)
     }
 
     public func reach(of peer: ReplicaID) -> Reach {

@@ -30,17 +30,32 @@ struct PeerSockets: ~Copyable {
     ) throws(TransportError) {
         self.firstFile = firstFile
         for member in options.members where member.id != options.origin.me {
-            for use in Use.allCases {
-                var socket = Sockets.sendOptions(options, interface: interface)
-                if use == .batches {
-                    socket.segment_bytes = Sockets.segmentBytes(plan, offloads: options.segmentationOffload)
-                }
-                let place = Self.place(member.id.index, use)
-                descriptors[place] = try Sockets.open(socket, groups: [])
-                try Sockets.register(descriptors[place], at: firstFile + UInt32(place), with: ring)
-            }
+            try open(to: member.id, options, interface: interface, plan: plan, ring: ring)
         }
     }
+
+    /// Opens a member's sockets, unless it has them.
+    mutating func open(
+        to member: ReplicaID, _ options: UDPNetworkOptions, interface: trm_interface, plan: FragmentPlan,
+        ring: OpaquePointer
+    ) throws(TransportError) {
+        for use in Use.allCases where descriptors[Self.place(member.index, use)] < 0 {
+            var socket = Sockets.sendOptions(options, interface: interface)
+            if use == .batches {
+                socket.segment_bytes = Sockets.segmentBytes(plan, offloads: options.segmentationOffload)
+            }
+            let place = Self.place(member.index, use)
+            let descriptor = try Sockets.open(socket, groups: [])
+            do {
+                try Sockets.register(descriptor, at: firstFile + UInt32(place), with: ring)
+            } catch {
+                close(descriptor)
+                throw error
+            }
+            descriptors[place] = descriptor
+        }
+    }
+
     deinit {
         for place in descriptors.indices where descriptors[place] >= 0 { close(descriptors[place]) }
     }
@@ -48,7 +63,9 @@ struct PeerSockets: ~Copyable {
     private static func place(_ member: Int, _ use: Use) -> Int { 2 * member + use.rawValue }
 
     /// The registered file that sends to a member.
-    func file(to member: Int, _ use: Use) -> UInt32 { firstFile + UInt32(Self.place(member, use)) }
+    func file(to member: Int, _ use: Use) -> UInt32? {
+        descriptors[Self.place(member, use)] < 0 ? nil : firstFile + UInt32(Self.place(member, use))
+    }
     static let flags = UInt32(MSG_DONTWAIT)
 
     func isReached(_ member: Int, now: UInt64) -> Bool {

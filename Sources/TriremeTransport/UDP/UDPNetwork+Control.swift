@@ -138,8 +138,8 @@ extension UDPNetwork {
         controlSlots.append(slot, controlSlots.bytes(slot), count)
         if padding > 0 { controlSlots.append(slot, zeros, padding) }
         let (file, flags) =
-            if let peer = peer(at: port) {
-                (peerSockets.file(to: peer, .control), PeerSockets.flags)
+            if let peer = peer(at: port), let file = peerSockets.file(to: peer, .control) {
+                (file, PeerSockets.flags)
             } else {
                 (options.firstFile + UInt32(Sockets.Role.unicast.rawValue), UInt32(0))
             }

@@ -20,16 +20,38 @@ extension UDPNetwork {
 
     public mutating func move(_ member: ReplicaID, to address: UInt32) {
         // A replica that runs keeps the address that its sockets have.
-        guard member != options.origin.me, let place = options.members.firstIndex(where: { $0.id == member }) else {
-            return
+        guard member != options.origin.me else { return }
+        let moved = UDPNetworkOptions.Member(id: member, address: address)
+        if let place = options.members.firstIndex(where: { $0.id == member }) {
+            options.members[place] = moved
+        } else {
+            options.members.append(moved)
         }
-        options.members[place].address = address
-        options.members[place].formerAddress = nil
         framing.addresses.set(address, of: member)
         addresses.move(member, to: address)
         sought &= ~(1 << UInt16(member.rawValue))
         introductions[member.index].removeAll()
     }
+    public mutating func follow(members: MemberSet, seats: Int) {
+        framing.seats |= MemberSet.first(seats).bits
+        let next = members.bits & ~(1 << UInt16(options.origin.me.rawValue))
+        guard next != others else { return }
+        let added = next & ~others
+        others = next
+        probes.follow(others: next, now: now)
+        paths.keepOnly(next)
+        framing.encryption?.follow(others: next)
+        watchAt = now
+        guard added != 0 else { return }
+        // Without its own sockets a member is sent to through the shared ones. Without its groups it is heard by unicast, and they are joined again.
+        var current = options
+        current.segmentationOffload = offloads
+        for member in MemberSet(bits: added) {
+            try? peerSockets.open(to: member, current, interface: sockets.interface, plan: plan, ring: ring)
+        }
+        _ = sockets.rejoin(options, lanes: added & options.joinedLanes)
+    }
+
     /// Where a member is reached; 0: its name has no address.
     public func address(of member: ReplicaID) -> UInt32 { framing.addresses[member] }
 
@@ -48,9 +70,12 @@ extension UDPNetwork {
     func isOwnMembership(_ body: UnsafeRawBufferPointer, from member: ReplicaID, source: UInt32) -> Bool {
         var reader = WireReader(body)
         _ = reader.take(UInt64.self)
-        let seats = reader.takeMembership(members: options.members.count).seats
+        let membership = reader.takeMembershipAndFounders().membership
         let me = options.origin.me
-        return reader.isComplete && seats[member.index].address == source && seats[me.index].address == address(of: me)
+        let own = membership.seats[me.index].address
+        // The order has no address for a founder that has never moved.
+        let isHere = own == address(of: me) || (own == 0 && membership.shape != nil)
+        return reader.isComplete && membership.seats[member.index].address == source && isHere
     }
 
     /// When the paths, the probes or who is heard next need a look.

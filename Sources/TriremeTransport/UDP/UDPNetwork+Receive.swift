@@ -138,7 +138,7 @@ extension UDPNetwork {
             if isFirst { counters.controlDatagramsReceived &+= 1 }
             counters.controlBytesReceived &+= UInt64(count)
             guard kind.rawValue < DatagramKind.status.rawValue else { return .control(kind, from: from, body: body) }
-            answer(kind, body, from, messageBytes: count)
+            if others & 1 << UInt16(from.rawValue) != 0 { answer(kind, body, from, messageBytes: count) }
             watchAt = min(watchAt, pathDeadline)
             return nil
         case .batch(let batch):

@@ -15,7 +15,9 @@ extension UDPNetwork {
     }
 
     public mutating func send(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to peer: ReplicaID) {
-        sendControl(kind, body, to: others & 1 << UInt16(peer.rawValue))
+        // A machine that has left is still told who the members are.
+        let receivers = kind == .members && peer != options.origin.me && address(of: peer) != 0 ? framing.seats : others
+        sendControl(kind, body, to: receivers & 1 << UInt16(peer.rawValue))
     }
 
     public mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32) {
@@ -91,10 +93,9 @@ extension UDPNetwork {
                     offset: &transmission.offset, fragmentHeaders: batchSlots.bytes(slot)
                 ) { batchSlots.append(slot, $0, $1) }
             }
+        let own = byMulticast || peerSockets.isReached(bit, now: now) ? nil : peerSockets.file(to: bit, .batches)
         let (file, flags) =
-            byMulticast || peerSockets.isReached(bit, now: now)
-            ? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
-            : (peerSockets.file(to: bit, .batches), PeerSockets.flags)
+            own.map { ($0, PeerSockets.flags) } ?? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
         let token = TransportToken.make(.sendBatch, slot)
         guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, token) == 0 else {
             batchSlots.release(slot)

@@ -36,7 +36,7 @@ public struct UDPNetwork: Network, ~Copyable {
     var framing: Framing
     var addresses: UnicastAddresses
     public var strangers = Strangers()
-    let others: UInt16
+    var others: UInt16
     /// Members that are tried at a second address, one bit each.
     var sought: UInt16 = 0
     /// What each member has said of itself last; empty: nothing since it has its address.

@@ -91,7 +91,10 @@ public struct DatagramVerifier: Sendable {
     @inline(__always) func refusalOfOrigin(_ header: DatagramHeader) -> Refusal? {
         guard header.cluster == origin.cluster else { return .cluster }
         guard header.group == origin.group else { return .group }
-        return header.sender < Limits.members && members & (1 << UInt16(header.sender)) != 0 ? nil : .sender
+        guard header.sender < Limits.members else { return .sender }
+        // A member that came while this replica was away has to be able to say so.
+        let introduces = header.kind == DatagramKind.members.rawValue || header.kind == DatagramKind.greeting.rawValue
+        return members & (1 << UInt16(header.sender)) != 0 || introduces ? nil : .sender
     }
 
     /// A member's, or that of snapshots' pieces: whoever takes the frame has memory for these only.

@@ -41,7 +41,7 @@ extension Cluster {
     private func votes(_ body: [UInt8]) -> String {
         body.withUnsafeBytes { bytes in
             var r = WireReader(bytes)
-            guard let header = PromiseHeader.decode(&r, members: members), header.votes > 0 else { return "none" }
+            guard let header = PromiseHeader.decode(&r), header.votes > 0 else { return "none" }
             return (0..<header.votes).compactMap { _ in ReportedVote.decode(&r, members: members) }
                 .map { "\($0.slot)@\($0.ballot)" }.joined(separator: " ")
         }
@@ -117,7 +117,7 @@ extension Cluster {
         case .batch: if let batch = packet.batch { receive(batch, node) }
         case .repair:
             packet.body.withUnsafeBytes {
-                guard let request = BatchRequest.decode($0, members: members) else { return }
+                guard let request = BatchRequest.decode($0) else { return }
                 for sequence in request.first...min(request.last, request.first + 31) {
                     let name = BatchName(lane: request.lane, generation: request.generation, sequence: sequence)
                     guard let batch = node.batches[name] else { return }

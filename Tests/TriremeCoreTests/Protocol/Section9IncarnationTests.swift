@@ -140,7 +140,7 @@ extension Single {
         }
         let starts = body.withUnsafeBytes { bytes in
             var reader = WireReader(bytes)
-            _ = PromiseHeader.decode(&reader, members: 3)
+            _ = PromiseHeader.decode(&reader)
             return reader.hasMore ? PromiseStarts.decode(&reader) : nil
         }
         let named = PromiseStarts(acceptor: single.core.generation, candidate: joined)

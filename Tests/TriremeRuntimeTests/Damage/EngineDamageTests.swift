@@ -90,7 +90,7 @@ import TriremeTransport
             defer { script.sentControl.removeAll() }
             return script.sentControl.flatMap { sent -> [UInt64] in
                 guard sent.kind == .repair,
-                    let request = sent.body.withUnsafeBytes({ BatchRequest.decode($0, members: 3) })
+                    let request = sent.body.withUnsafeBytes({ BatchRequest.decode($0) })
                 else { return [] }
                 return Array(request.first...request.last)
             }

@@ -236,7 +236,7 @@ import TriremeTransport
             var writer = WireWriter(UnsafeMutableRawBufferPointer($0))
             core.encodePromise(ballot: core.acceptor.promise, from: 1, part: 0, parts: 1, into: &writer)
             var reader = WireReader(writer.bytes)
-            let votes = PromiseHeader.decode(&reader, members: 3)?.votes ?? 0
+            let votes = PromiseHeader.decode(&reader)?.votes ?? 0
             return (0..<votes).compactMap { _ in ReportedVote.decode(&reader, members: 3)?.slot }
         }
     }
@@ -246,7 +246,7 @@ import TriremeTransport
         let disk = try formatted()
         let script = Scripted()
         var engine = try start(disk, script, pool(try settings()))
-        let perMessage = EntriesHeader.perDatagram(members: 3)
+        let perMessage = EntriesHeader.room / WireWriter.entryBytes(members: 3)
         var slot: UInt64 = 1
         var now: UInt64 = 1_000_000
         // Three seconds at ten slots a millisecond; no write completes.

@@ -56,7 +56,7 @@ import TriremeTransport
             }
             return script.sentControl.compactMap { sent in
                 guard sent.kind == .repair,
-                    let request = sent.body.withUnsafeBytes({ BatchRequest.decode($0, members: 3) }),
+                    let request = sent.body.withUnsafeBytes({ BatchRequest.decode($0) }),
                     request.lane == owner, request.generation == Self.generation, request.first == 1
                 else { return nil }
                 return sent.to

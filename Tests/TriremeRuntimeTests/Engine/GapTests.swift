@@ -14,7 +14,7 @@ import TriremeCore
         bench.turns(100, milliseconds: 20)
         let asked = bench.script.sentControl.compactMap { sent -> Generation? in
             guard sent.kind == .repair else { return nil }
-            return sent.body.withUnsafeBytes({ BatchRequest.decode($0, members: 3) })?.generation
+            return sent.body.withUnsafeBytes({ BatchRequest.decode($0) })?.generation
         }
         #expect(Set(asked) == Set(generations))
     }

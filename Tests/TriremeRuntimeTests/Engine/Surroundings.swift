@@ -38,7 +38,7 @@ final class Surroundings {
         pool = base.pool(settings)
         ring = Ring(settings)
         network = ScriptedNetwork(script: script)
-        batches = BatchCache(settings, store: BatchStore(laneCapacity: 3, capacity: 256), pool: pool)
+        batches = BatchCache(settings, store: BatchStore(capacity: 256), pool: pool)
         core = ReplicaCore(settings.core, isForgetful: false, seed: 1)
         if covered > 0 {
             var cut = Cut(epoch: 1)
@@ -98,7 +98,7 @@ final class Surroundings {
     func takeRequests() -> [ClosedRange<UInt64>] {
         defer { script.sentControl.removeAll() }
         return script.sentControl.filter { $0.kind == .repair }
-            .compactMap { $0.body.withUnsafeBytes { BatchRequest.decode($0, members: 3) } }
+            .compactMap { $0.body.withUnsafeBytes { BatchRequest.decode($0) } }
             .map { $0.first...$0.last }
     }
     func takeNotices() -> [String] {

@@ -116,7 +116,7 @@ import TriremeTransport
                     offered.append(donor)
                     give(offer, from: donor)
                 case .snapshotPull:
-                    guard let pull = sent.body.withUnsafeBytes({ SnapshotPull.decode($0, members: 3) }),
+                    guard let pull = sent.body.withUnsafeBytes({ SnapshotPull.decode($0) }),
                         let donor = sent.to
                     else { break }
                     pulls.append(pull.block)
@@ -161,7 +161,7 @@ import TriremeTransport
         }
         /// Logs have brought it as far as the others are.
         func decideAll() {
-            let each = EntriesHeader.perDatagram(members: 3)
+            let each = EntriesHeader.room / WireWriter.entryBytes(members: 3)
             for first in stride(from: 1, through: Int(Self.slot), by: each) {
                 let count = min(each, Int(Self.slot) - first + 1)
                 let body = base.message {

@@ -93,15 +93,15 @@ extension Message {
                     "propose \($0.ballot)\($0.half.text) slot \($0.slot) \($0.entry.text(members))"
                 } ?? "a malformed proposal"
             case .prepare:
-                return Prepare.decode(bytes, members: members).map { "prepare \($0.ballot) from slot \($0.from)" }
+                return Prepare.decode(bytes).map { "prepare \($0.ballot) from slot \($0.from)" }
                     ?? "a malformed prepare"
             case .close:
-                return Close.decode(bytes, members: members).map { "close \($0.ballot) slots \($0.first)…\($0.last)" }
+                return Close.decode(bytes).map { "close \($0.ballot) slots \($0.first)…\($0.last)" }
                     ?? "a malformed close"
             case .promise: return promiseText(&reader, members)
             case .status: return StatusMessage.decode(bytes, members: members).map(statusText) ?? "a malformed status"
             case .reject:
-                return Reject.decode(bytes, members: members).map { "reject \($0.ballot), promised \($0.promise)" }
+                return Reject.decode(bytes).map { "reject \($0.ballot), promised \($0.promise)" }
                     ?? "a malformed reject"
             case .entries:
                 return EntriesHeader.decode(&reader).map { "entries of \($0.count) slots from \($0.first) on" }
@@ -120,7 +120,7 @@ extension Message {
     }
 
     private func promiseText(_ reader: inout WireReader, _ members: Int) -> String {
-        guard let header = PromiseHeader.decode(&reader, members: members) else { return "a malformed promise" }
+        guard let header = PromiseHeader.decode(&reader) else { return "a malformed promise" }
         var text = "promise \(header.ballot), decided to \(header.commitIndex)"
         for _ in 0..<header.votes {
             guard let vote = ReportedVote.decode(&reader, members: members) else { break }

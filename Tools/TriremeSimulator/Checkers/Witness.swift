@@ -49,13 +49,13 @@ package final class Witness {
         case .status: if let status = StatusMessage.decode(body, members: members) { heard(status, from: from) }
         case .propose: if let proposal = Propose.decode(body, members: members) { heard(proposal, from: from) }
         case .close:
-            if let close = Close.decode(body, members: members) {
+            if let close = Close.decode(body) {
                 referee.demand(
                     close.ballot.owner == from, "replica \(from) closes slots in \(close.ballot), which is not its own")
             }
         case .promise: heardPromise(body, from: from)
         case .prepare:
-            if let prepare = Prepare.decode(body, members: members) {
+            if let prepare = Prepare.decode(body) {
                 referee.demand(
                     prepare.ballot.owner == from,
                     "replica \(from) prepares ballot \(prepare.ballot), which is not its own")
@@ -85,7 +85,7 @@ package final class Witness {
             }
         }
         var reader = WireReader(body)
-        guard kind == .promise, let header = PromiseHeader.decode(&reader, members: members) else { return }
+        guard kind == .promise, let header = PromiseHeader.decode(&reader) else { return }
         for _ in 0..<header.votes {
             guard let vote = ReportedVote.decode(&reader, members: members) else { return }
             let mark = vote.half == .fast ? Mark.vote(.fast, for: vote.entry) : .none
@@ -151,7 +151,7 @@ package final class Witness {
         for part in answer {
             part.withUnsafeBytes { bytes in
                 var reader = WireReader(bytes)
-                guard let header = PromiseHeader.decode(&reader, members: members) else { return }
+                guard let header = PromiseHeader.decode(&reader) else { return }
                 known = header.commitIndex + 1
                 for _ in 0..<header.votes {
                     guard let vote = ReportedVote.decode(&reader, members: members) else { return }
@@ -170,7 +170,7 @@ package final class Witness {
     /// Takes one part of an answer to a prepare; all parts leave in one turn, in order.
     private func heardPromise(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         var reader = WireReader(body)
-        guard let header = PromiseHeader.decode(&reader, members: members) else { return }
+        guard let header = PromiseHeader.decode(&reader) else { return }
         promises(header.ballot, from)
         if header.part == 0 { told[from.index].answer.removeAll(keepingCapacity: true) }
         for _ in 0..<header.votes {

@@ -114,7 +114,7 @@ package final class Wire {
     private func name(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) -> String {
         switch kind {
         case .repair:
-            guard let r = BatchRequest.decode(body, members: members) else { return "" }
+            guard let r = BatchRequest.decode(body) else { return "" }
             return " \(r.lane)/\(r.generation):\(r.first)…\(r.last)"
         case .entryRequest: return EntryRequest.decode(body).map { " \($0.first)…\($0.last)" } ?? ""
         default: return ""

@@ -50,7 +50,9 @@ public struct Outstanding: Equatable, Sendable, CustomStringConvertible {
     /// Whether a majority has a member in every `Q2` that may have decided ◆. Where any quorum may, a `Q1` is needed. Cost: an evaluation.
     func areMet(by set: MemberSet, _ quorums: Quorums) -> Bool {
         if quorums.isPhase1(set) { return true }
-        guard set.count * 2 > quorums.members, !mayBeAnyone else { return false }
+        guard quorums.mayAnnounce, set.intersection(quorums.seats).count * 2 > quorums.members, !mayBeAnyone else {
+            return false
+        }
         return !quorums.isClassic(MemberSet(bits: named.bits & ~set.bits))
     }
 }
@@ -74,14 +76,12 @@ extension WireWriter {
     }
 }
 extension WireReader {
-    public mutating func takeOutstanding(members: Int) -> Outstanding {
+    public mutating func takeOutstanding() -> Outstanding {
         var outstanding = Outstanding()
         outstanding.named = MemberSet(bits: take())
-        if !outstanding.named.isSubset(of: MemberSet(bits: MemberSet.first(members).bits | Outstanding.everyone.bits)) {
-            fail()
-        }
-        outstanding.top = takeBallot(members: members)
-        outstanding.ended = takeBallot(members: members)
+
+        outstanding.top = takeBallot()
+        outstanding.ended = takeBallot()
         return outstanding
     }
 }

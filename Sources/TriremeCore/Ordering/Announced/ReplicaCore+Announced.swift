@@ -31,7 +31,7 @@ extension ReplicaCore {
     }
     var voters: MemberSet {
         var voters = MemberSet()
-        for member in membership.all where canVote(member) { voters.insert(member) }
+        for member in membership.acceptors where canVote(member) { voters.insert(member) }
         return voters
     }
     /// For choices that are made again at once if a late member speaks after all.
@@ -41,7 +41,9 @@ extension ReplicaCore {
     /// voting, as many as were asked for and at least a `Q2`. Nobody where there are not so many.
     func announcement(_ kind: Ballot.Kind) -> MemberSet {
         var named = MemberSet()
-        guard configuration.announced > 0, kind == .classic, !epochs.proposes, epochs.wish == nil else {
+        guard configuration.announced > 0, membership.quorums.mayAnnounce, kind == .classic, !epochs.proposes,
+            epochs.wish == nil
+        else {
             return named
         }
         var left = punctualVoters

@@ -13,20 +13,23 @@ struct FastProposals: ~Copyable {
     private let entries: UnsafeMutablePointer<Entry>
     /// What votes for each of them say: in every turn each vote under way is looked up.
     private let hashes: UnsafeMutablePointer<UInt64>
-    private let alternatives: Int
+    /// Most entries of a slot. There is room for as many as a cluster can have members.
+    private var alternatives: Int
 
     init(members: Int, windowSlots: Int) {
         cells = SlotRing(capacity: windowSlots, repeating: Cell())
         alternatives = members
-        entries = .allocate(capacity: windowSlots * members)
-        hashes = .allocate(capacity: windowSlots * members)
+        entries = .allocate(capacity: windowSlots * Limits.members)
+        hashes = .allocate(capacity: windowSlots * Limits.members)
     }
     deinit {
         entries.deallocate()
         hashes.deallocate()
     }
 
-    private func first(_ slot: UInt64) -> Int { Int(slot & cells.mask) * alternatives }
+    mutating func widen(to members: Int) { alternatives = members }
+
+    private func first(_ slot: UInt64) -> Int { Int(slot & cells.mask) * Limits.members }
     private func place(_ slot: UInt64) -> UnsafeMutablePointer<Entry> { entries + first(slot) }
     private func begin(_ place: Int, with entry: @_addressable Entry) {
         (entries + place).initialize(to: entry)

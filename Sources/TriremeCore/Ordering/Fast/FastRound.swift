@@ -41,7 +41,7 @@ public struct FastRound: ~Copyable {
     var decisionTime: UInt64 = 0
     let waitingSlots: SlotRing<WaitingSlot>
 
-    let proposals: FastProposals
+    var proposals: FastProposals
     public internal(set) var counts = FastCounts()
 
     /// The classic round that this sequencer has opened for a configuration, in the place of a fast one.

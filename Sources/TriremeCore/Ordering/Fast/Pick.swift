@@ -19,7 +19,7 @@ struct VoteCount: ~Copyable {
     /// The vote that may have been, or may still be, decided in a fast half, if one can: its voters in the promise set hold that set's part of some `QF`.
     /// By the rule of PROTOCOL §2 on two `QF` there is at most one ◆.
     func choosable(promised: MemberSet, _ quorums: Quorums) -> Int? {
-        let others = promised.complement(quorums.members)
+        let others = quorums.seats.subtracting(promised)
         for i in 0..<count where quorums.isFast(MemberSet(bits: voters[i].intersection(promised).bits | others.bits)) {
             return i
         }

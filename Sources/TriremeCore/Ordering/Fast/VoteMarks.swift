@@ -77,13 +77,13 @@ public struct VoteMarks: Equatable, Sendable {
         for i in 0..<count { w.put(values[i].rawValue) }
     }
     /// In place: most statuses tell of none, and whoever reads them asks for their number first.
-    static func decode(_ r: inout WireReader, members: Int, into marks: UnsafeMutablePointer<VoteMarks>) {
+    static func decode(_ r: inout WireReader, into marks: UnsafeMutablePointer<VoteMarks>) {
         marks.pointee.clear()
         let count: UInt8 = r.take()
         guard count > 0 else { return }
         guard count <= most else { return r.fail() }
         marks.pointee.count = Int(count)
-        marks.pointee.ballot = r.takeBallot(members: members)
+        marks.pointee.ballot = r.takeBallot()
         marks.pointee.first = r.take()
         for i in 0..<Int(count) { marks.pointee.values[i] = Mark(rawValue: r.take()) }
         if marks.pointee.ballot.kind != .fast || marks.pointee.first == 0 || marks.pointee.first > Limits.slotMaximum {

@@ -15,10 +15,24 @@ public struct MemberSet: Hashable, Sendable, CustomStringConvertible {
     @inlinable public mutating func insert(_ id: ReplicaID) { bits |= 1 << id.rawValue }
     @inlinable public mutating func remove(_ id: ReplicaID) { bits &= ~(1 << id.rawValue) }
     @inlinable public func intersection(_ other: Self) -> Self { Self(bits: bits & other.bits) }
+    @inlinable public func union(_ other: Self) -> Self { Self(bits: bits | other.bits) }
     @inlinable public func subtracting(_ other: Self) -> Self { Self(bits: bits & ~other.bits) }
     @inlinable public func isSubset(of other: Self) -> Bool { bits & ~other.bits == 0 }
     /// The other members of `n`.
     @inlinable public func complement(_ n: Int) -> Self { Self(bits: ~bits & Self.first(n).bits) }
+    /// The highest member, plus one; 0 for the empty set.
+    @inlinable public var width: Int { 16 - bits.leadingZeroBitCount }
+    /// The places that these members have among `seats`, counted from the lowest.
+    @inlinable public func ranks(among seats: Self) -> Self {
+        guard seats.width != seats.count else { return intersection(seats) }
+        var ranks = Self()
+        for (rank, seat) in seats.enumerated() where contains(seat) { ranks.insert(ReplicaID(rank)) }
+        return ranks
+    }
+    /// The reverse of ``ranks(among:)``.
+    public func seats(among seats: Self) -> Self {
+        Self(seats.enumerated().filter { contains(ReplicaID($0.offset)) }.map(\.element.index))
+    }
     /// Those in the set, in rising order.
     public var members: [Int] { (0..<16).filter { bits >> $0 & 1 != 0 } }
     public var description: String { "{" + members.map(String.init).joined(separator: ", ") + "}" }

@@ -1,21 +1,17 @@
 // The forms of quorums that have names.
 
-extension Quorums {
+extension QuorumPlan {
     /// Members in rows, filled one after the other: a row is a `Q1`, a column a `Q2`; every row meets every column.
-    public static func grid(rows: Int, columns: Int, allowSingleCopy: Bool = false) throws(QuorumError) -> Quorums {
-        try checkShape("a grid of \(rows) × \(columns)", rows, columns)
+    public static func grid(rows: Int, columns: Int) throws(QuorumError) -> QuorumPlan {
+        try Quorums.checkShape("a grid of \(rows) × \(columns)", rows, columns)
         let inRows = (0..<rows).map { row in MemberSet((0..<columns).map { row * columns + $0 }) }
         let inColumns = (0..<columns).map { column in MemberSet((0..<rows).map { $0 * columns + column }) }
-        return try Quorums(
-            members: rows * columns, phase1: .sets(inRows), classic: .sets(inColumns),
-            allowSingleCopy: allowSingleCopy)
+        return .rules(phase1: .sets(inRows), classic: .sets(inColumns), fast: nil)
     }
 
     /// `ofEach` members of every group are a `Q2`; of any one group, as many as leave fewer than that are a `Q1`: with
     /// `ofEach` = 1 a whole group.
-    public static func groups(_ groups: [MemberSet], ofEach: Int = 1, allowSingleCopy: Bool = false)
-        throws(QuorumError) -> Quorums
-    {
+    public static func groups(_ groups: [MemberSet], ofEach: Int = 1) throws(QuorumError) -> QuorumPlan {
         let n = groups.reduce(0) { $0 + $1.count }
         guard n <= Limits.members, MemberSet(groups.flatMap(\.members)) == .first(n) else {
             throw QuorumError(
@@ -28,9 +24,25 @@ extension Quorums {
                 "quorums: \(ofEach) of each group, of which the smallest has \(smallest); 1 to \(max(1, smallest)) are "
                     + "possible, and no group may be empty")
         }
-        return try Quorums(
-            members: n, phase1: .some(1, of: groups.map { .atLeast($0.count - ofEach + 1, of: $0) }),
-            classic: .some(groups.count, of: groups.map { .atLeast(ofEach, of: $0) }), allowSingleCopy: allowSingleCopy)
+        return .rules(
+            phase1: .some(1, of: groups.map { .atLeast($0.count - ofEach + 1, of: $0) }),
+            classic: .some(groups.count, of: groups.map { .atLeast(ofEach, of: $0) }), fast: nil)
+    }
+}
+
+extension Quorums {
+    /// See ``QuorumPlan/grid(rows:columns:)``.
+    public static func grid(rows: Int, columns: Int, allowSingleCopy: Bool = false) throws(QuorumError) -> Quorums {
+        try QuorumPlan.grid(rows: rows, columns: columns)
+            .quorums(members: rows * columns, allowSingleCopy: allowSingleCopy)
+    }
+
+    /// See ``QuorumPlan/groups(_:ofEach:)``.
+    public static func groups(_ groups: [MemberSet], ofEach: Int = 1, allowSingleCopy: Bool = false)
+        throws(QuorumError) -> Quorums
+    {
+        try QuorumPlan.groups(groups, ofEach: ofEach)
+            .quorums(members: groups.reduce(0) { $0 + $1.count }, allowSingleCopy: allowSingleCopy)
     }
 
     /// So many groups of one size, filled one after the other.
@@ -39,7 +51,7 @@ extension Quorums {
         return (0..<count).map { group in MemberSet(group * size..<(group + 1) * size) }
     }
 
-    private static func checkShape(_ what: String, _ a: Int, _ b: Int) throws(QuorumError) {
+    fileprivate static func checkShape(_ what: String, _ a: Int, _ b: Int) throws(QuorumError) {
         guard a > 0, b > 0, a <= Limits.members, b <= Limits.members, a * b <= Limits.members else {
             throw QuorumError(
                 "quorums: \(what); both are at least 1, and together there are at most \(Limits.members) members")

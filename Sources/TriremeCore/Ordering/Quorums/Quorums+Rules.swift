@@ -67,7 +67,11 @@ extension Quorums {
     }
 
     /// A table of each kind, for whoever reasons about them. Cost: 2ⁿ look-ups.
-    public var phase1Family: QuorumFamily { QuorumFamily(members: members, where: isPhase1) }
-    public var classicFamily: QuorumFamily { QuorumFamily(members: members, where: isClassic) }
-    public var fastFamily: QuorumFamily { QuorumFamily(members: members, where: isFast) }
+    public var phase1Family: QuorumFamily {
+        QuorumFamily(members: members, where: placed(on: .first(members)).isPhase1)
+    }
+    public var classicFamily: QuorumFamily {
+        QuorumFamily(members: members, where: placed(on: .first(members)).isClassic)
+    }
+    public var fastFamily: QuorumFamily { QuorumFamily(members: members, where: placed(on: .first(members)).isFast) }
 }

@@ -24,6 +24,8 @@ public struct Quorums: Hashable, Sendable {
     public let fast: Int
     /// None where any so many members will do, for all three.
     public let tables: QuorumTables?
+    /// The members that count. No other one is part of any quorum ◆. Tables and families number them from 0.
+    public private(set) var seats: MemberSet
 
     /// Counting quorums. Checks the two intersection rules of PROTOCOL §2 ◆ and that one copy is enough only where that was said.
     /// - Throws: a sentence with the sets that fail to meet.
@@ -63,6 +65,7 @@ public struct Quorums: Hashable, Sendable {
         self.classic = classic
         self.fast = fast
         tables = nil
+        seats = .first(n)
     }
 
     /// Takes families that are known to meet.
@@ -71,6 +74,7 @@ public struct Quorums: Hashable, Sendable {
         self.phase1 = phase1.leastSize
         self.classic = classic.leastSize
         self.fast = fast.leastSize
+        seats = .first(members)
         let families = [phase1, classic, fast]
         tables = families.allSatisfy(\.isCounting) ? nil : QuorumTables(families)
     }
@@ -99,18 +103,30 @@ public struct Quorums: Hashable, Sendable {
     /// Whether the sizes say all.
     @inlinable public var areCounting: Bool { tables == nil }
 
-    @inlinable public func isPhase1(_ set: MemberSet) -> Bool { set.count >= phase1 && isListed(set, table: 0) }
-    @inlinable public func isClassic(_ set: MemberSet) -> Bool { set.count >= classic && isListed(set, table: 1) }
-    @inlinable public func isFast(_ set: MemberSet) -> Bool { set.count >= fast && isListed(set, table: 2) }
+    /// Whether they are what a cluster has unless somebody chooses others: a majority elects, and half or a majority decides.
+    public var areMajorities: Bool { areCounting && phase1 == members / 2 + 1 && classic <= phase1 }
 
-    @inlinable public func isListed(_ set: MemberSet, table: Int) -> Bool {
+    /// The same quorums of other members, in the order of their numbers.
+    public func placed(on seats: MemberSet) -> Quorums {
+        precondition(seats.count <= members)
+        var placed = self
+        placed.seats = seats
+        return placed
+    }
+
+    @inlinable public func isPhase1(_ set: MemberSet) -> Bool { holds(set, least: phase1, table: 0) }
+    @inlinable public func isClassic(_ set: MemberSet) -> Bool { holds(set, least: classic, table: 1) }
+    @inlinable public func isFast(_ set: MemberSet) -> Bool { holds(set, least: fast, table: 2) }
+
+    @inlinable func holds(_ set: MemberSet, least: Int, table: Int) -> Bool {
+        guard set.intersection(seats).count >= least else { return false }
         guard let tables else { return true }
-        return tables.contains(set, table: table)
+        return tables.contains(set.ranks(among: seats), table: table)
     }
 
     public static func == (left: Quorums, right: Quorums) -> Bool {
         guard left.members == right.members, left.phase1 == right.phase1, left.classic == right.classic,
-            left.fast == right.fast
+            left.fast == right.fast, left.seats == right.seats
         else { return false }
         guard let a = left.tables, let b = right.tables else { return left.areCounting && right.areCounting }
         return a.equals(b)
@@ -126,7 +142,8 @@ extension Quorums: CustomStringConvertible {
         if areCounting { return "(\(phase1), \(classic), \(fast))" }
         func text(_ family: QuorumFamily) -> String {
             family.isCounting
-                ? "any \(family.leastSize)" : family.minimal.map(\.description).joined(separator: " ")
+                ? "any \(family.leastSize)"
+                : family.minimal.map { $0.seats(among: seats).description }.joined(separator: " ")
         }
         return "(Q1 \(text(phase1Family)); Q2 \(text(classicFamily)); QF \(text(fastFamily)))"
     }
