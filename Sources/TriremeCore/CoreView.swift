@@ -18,6 +18,7 @@ protocol CoreView: ~Copyable {
     // The members.
     var membership: ActiveMembership { get }
     var epochs: Epochs { get }
+    var awaitsMembersNote: Bool { get }
     var versions: Versions { get }
     func status(of member: ReplicaID) -> UnsafePointer<StatusMessage>
     func heardAt(_ member: ReplicaID) -> UInt64

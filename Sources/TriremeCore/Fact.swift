@@ -19,6 +19,8 @@ public enum Fact {
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.
     case rejectsState(Bool)
+    /// Whether the state machine is taking an installed snapshot. Nothing is executed meanwhile.
+    case restoresSnapshot(Bool)
     /// Whether a replica that may have forgotten a vote may ask to be readmitted.
     case mayAskForReadmission(Bool)
 

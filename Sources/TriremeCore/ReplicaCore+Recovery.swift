@@ -139,7 +139,7 @@ extension ReplicaCore {
         closeGaps()
         self.generation = generation
         let members = epochs.current
-        if members.shape != nil { keepsSeat(in: members) }
+        if members.shape != nil || configuration.isWitness { keepsSeat(in: members) }
         election.currentBallot = acceptor.promise.epoch < epoch ? .none : acceptor.promise
         _ = lanes.advanceDurable(0)
         beginRecall()

@@ -7,6 +7,7 @@ public struct StatusReports {
     public internal(set) var releaseLimit = Cut()
     var sentSequence: UInt64 = 0
     var usesRing = false
+    var isRestoring = false
     /// This replica ends.
     var isLast = false
     /// Reads wait for echoes of the next status.
@@ -142,7 +143,7 @@ extension ReplicaCore {
             var flags: StatusMessage.Flags = []
             if isForgetful || !isInEpoch || !membership.isAcceptor { flags.insert(.observes) }
             if recalling.mayHaveLostVows { flags.insert(.hasForgotten) }
-            if isStranded { flags.insert(.stranded) }
+            if isStranded || reports.isRestoring { flags.insert(.stranded) }
             guard election.suspectedAt != nil else { return flags }
             flags.insert(.suspects)
             // Not in every status: two that suspect would answer each other's questions with questions for ever.

@@ -141,6 +141,7 @@ public struct ReplicaCore: ~Copyable {
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
+        case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
         case .mayAskForReadmission(let isAllowed): readmission.isAllowed = isAllowed
         case .batchExists(let lane, let generation, let sequence): noteWanted(lane, generation, sequence)
         case .executionAwaits(let lane, let generation, let last): noteNeeded(lane, generation, through: last)
@@ -284,7 +285,8 @@ public struct ReplicaCore: ~Copyable {
     mutating func reviewClock(into effects: inout Effects) {
         let isInForce = versions.level >= Versions.clockLevel
         var (partners, hasOlder) = (MemberSet(), false)
-        for member in membership.others where peers[member.index].heardAt > 0 {
+        // A learner's clock has no say, or one that is behind could stop the time of a single voter.
+        for member in membership.otherAcceptors where peers[member.index].heardAt > 0 {
             if !isInForce, peers[member.index].status.knows.level < Versions.clockLevel {
                 hasOlder = true
             } else if isPresent(member) {
@@ -296,7 +298,8 @@ public struct ReplicaCore: ~Copyable {
         let own = MemberSet(bits: 1 << me.rawValue)
         let needsNobody = membership.quorums.isPhase1(own) && membership.quorums.isClassic(own)
         clock.review(
-            orderTime: executor.cut.timestamp, members: membership.all, partners: exchanges ? partners : nil,
+            orderTime: executor.cut.timestamp, members: membership.otherAcceptors.union(own),
+            partners: exchanges ? partners : nil,
             mayStampAlone: hasOlder || (needsNobody && partners.isEmpty))
         guard recalling.isProven, !membership.isAlone, clock.takeTurnToTell() else { return }
         guard !isInForce else { return tellClock(to: .all, into: &effects) }

@@ -6,7 +6,10 @@ public struct CopyReach: Sendable {
     /// The members' sequences, highest first.
     private var sequences = InlineArray<16, UInt64>(repeating: 0)
     public private(set) var members = 0
-    public init() {}
+    /// How many members there are. A client that was made before some were removed may want more.
+    private let most: Int
+
+    public init(most: Int = Limits.members) { self.most = most }
 
     /// One more member holds the lane up to `sequence`.
     public mutating func add(_ sequence: UInt64) {
@@ -19,14 +22,16 @@ public struct CopyReach: Sendable {
         members += 1
     }
     /// The highest sequence that at least `count` members hold, at least one of them; 0 where none is.
-    public func reached(by count: Int) -> UInt64 { count <= members ? sequences[max(count, 1) - 1] : 0 }
+    public func reached(by count: Int) -> UInt64 {
+        min(count, most) <= members ? sequences[max(min(count, most), 1) - 1] : 0
+    }
 }
 
 extension ReplicaCore {
     /// What the members report of this replica's own lane, this replica's own disk included. A position of another generation says
     /// nothing of this one's batches (PROTOCOL §4 ◆). Cost: an insertion sort of as many numbers as there are members.
     public func copyReach() -> CopyReach {
-        var reach = CopyReach()
+        var reach = CopyReach(most: membership.all.count)
         for member in membership.all {
             let durable = member == me ? lanes.durable(me) : status(of: member).durable(me.index)
             if durable.generation == generation { reach.add(durable.sequence) }

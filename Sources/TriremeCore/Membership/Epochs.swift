@@ -33,6 +33,8 @@ public struct Epochs {
     var decided: Membership
     var told: Membership
     var toldAt: UInt64 = 0
+    /// The record that notes ``current``.
+    var noteIndex: LogIndex = 0
     /// Whether this replica was the sequencer when the last epoch ended: it stands at once.
     var opens = false
 
@@ -68,6 +70,8 @@ extension Epochs {
         w.visit(&decided)
         w.visit(&told)
         w.leaveOut(time: &toldAt)
+        // Only the engine waits for it.
+        w.leaveOut(&noteIndex, as: 0)
         w.visit(&opens)
         w.visit(&isLogAlone)
         w.visit(&wish, or: .seat(SeatChange(ReplicaID(0)))) { $0.visit(&$1) }

@@ -8,6 +8,11 @@ extension ReplicaCore {
     /// Whether this replica may act as an acceptor in its epoch.
     var isInEpoch: Bool { epochs.isEntered && !isEpochOver && acceptor.promise.epoch <= epoch }
 
+    /// Whether the order has named members that the log does not note durably yet. A snapshot would hide their entry from a restart.
+    public var awaitsMembersNote: Bool {
+        (isEpochOver && epochs.decided.epoch == learner.committed.epoch) || epochs.noteIndex > durable
+    }
+
     /// What a decided slot adds to the order.
     mutating func joinDecided(_ entry: @_addressable Entry, at slot: UInt64) {
         let former = learner.committed.epoch
@@ -35,7 +40,7 @@ extension ReplicaCore {
 
     private mutating func begin(_ next: @_addressable Membership, into effects: inout Effects) {
         guard keepsSeat(in: next) else { return }
-        _ = append(.members(next), into: &effects)
+        epochs.noteIndex = append(.members(next), into: &effects)
         let (last, fit) = (election.currentBallot, heard.intersection(caughtUp))
         take(next)
         if !last.isNone, !membership.acceptors.contains(last.owner) {
@@ -165,6 +170,11 @@ extension ReplicaCore {
         else { return }
         epochs.toldAt = now
         effects.add(.immediate(.members, .all))
+        guard epochs.current.shape != nil else { return }
+        // A member that does not know this one has not joined its multicast group.
+        for member in membership.others where !isPresent(member) || status(of: member).pointee.epoch < epoch {
+            effects.add(.immediate(.members, .one(member)))
+        }
     }
     func encodeMembers(into w: inout WireWriter) {
         let newest = epochs.newest

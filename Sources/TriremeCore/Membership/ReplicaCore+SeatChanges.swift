@@ -88,12 +88,12 @@ extension ReplicaCore {
 
     /// Whether a member could vote in the next epoch at once. A learner echoes nothing, so its progress has to show that it hears.
     private func isFit(_ member: ReplicaID) -> Bool {
-        guard isNear(member) else { return false }
-        guard !membership.acceptors.contains(member) else { return voters.contains(member) }
         let status = status(of: member)
+        guard isNear(member), !status.pointee.flags.contains(.stranded) else { return false }
+        guard !membership.acceptors.contains(member) else { return voters.contains(member) }
         return isPresent(member) && peers[member.index].isStatusCurrent && recalling.answered.contains(member)
             && status.pointee.executedSlot >= epochs.current.slot && status.pointee.epoch == epoch
-            && status.pointee.flags.isDisjoint(with: [.hasForgotten, .stranded])
+            && !status.pointee.flags.contains(.hasForgotten)
     }
 
     private var hasForgetfulMember: Bool {

@@ -42,8 +42,9 @@ extension ReplicaCore {
         recalling.isProven && !isForgetful && readmission.step != .whole && isInEpoch && !hasToAdopt
             && membership.quorums.isClassic(recalling.answered)
     }
-    /// Whether it may answer a member that asks to be readmitted. A learner does too, since it counts votes ◆.
-    var mayAnswerForHeard: Bool { isSound && membership.quorums.isPhase1(recalling.answered) }
+    /// Whether it may answer a member that asks to be readmitted. A learner is asked too, since it counts votes ◆. It has no votes to
+    /// forget, and the epoch that would make it whole may need the asker.
+    var mayAnswerForHeard: Bool { membership.isAcceptor ? mayPromise : recalling.isProven && membership.isLatest }
     /// Promises of a later epoch are adopted with that.
     private var hasToAdopt: Bool {
         membership.isAcceptor && recalling.adopted > acceptor.promise && recalling.adopted.epoch <= epoch
@@ -69,7 +70,7 @@ extension ReplicaCore {
         if !recalling.isProven { askSuccessors() }
         let isComplete = recalling.answered == membership.all
         if !recalling.isProven, usedGeneration == nil, fatal == nil,
-            membership.quorums.isClassic(recalling.answered),
+            membership.quorums.isClassic(recalling.answered), membership.isLatest || recalling.answered.count > 1,
             isComplete || now - startedAt >= timing.recallNanoseconds, isForgetful || adoptPromise(into: &effects)
         {
             recalling.isProven = true

@@ -92,7 +92,7 @@ extension ReplicaCore {
         } else if epochs.proposes, !election.currentBallot.announced.isEmpty {
             if couldBeElected { takeBallot(.classic, into: &effects) }
         } else if fast.interruption == election.currentBallot, !hasConfiguration, !awaitsFirstVersions,
-            versions.covers(sequencing.versions), couldBeElected
+            versions.covers(sequencing.versions), couldBeElected, fastPipeline > 0
         {
             openRound(.fast, into: &effects)
         }

@@ -167,6 +167,7 @@ extension StatusReports {
         w.visit(&usesRing)
         w.leaveOut(&isLast, as: false)
         w.leaveOut(&wantsEchoes, as: false)
+        w.leaveOut(&isRestoring, as: false)
     }
 }
 

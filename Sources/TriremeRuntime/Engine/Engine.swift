@@ -81,7 +81,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         core = recovered.core
         // The log remembers it, whatever the caller says (PROTOCOL §9 ◆).
         // Damage may hide that the cluster has grown again, so only one that never had others counts as alone.
-        if log.isForgetful, !core.membership.isAlone || log.hasHadOthers || settings.core.members > 1 {
+        let hasHadOthers = log.hasHadOthers || settings.core.members > 1 || log.generation.epoch > settings.core.epoch
+        if log.isForgetful, !core.membership.isAlone || hasHadOthers {
             core.becomeForgetful()
         }
         core.note(.logIsAlone(log.isAlone))

@@ -34,6 +34,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     mutating func catchUp() {
+        defer { core.note(.restoresSnapshot(transfer.fetcher.phase == .restoring)) }
         let mayBegin = mayBeginSnapshot
         guard transfer.fetcher.phase == .restoring else {
             transfer.fetcher.donors = states.resync.donors

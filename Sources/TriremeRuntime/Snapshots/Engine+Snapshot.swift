@@ -44,6 +44,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return
         }
         guard snapshots.isWanted, snapshots.isPossible(now: now, log: log, tally: &tally) else { return }
+        // A full log has no room for the note until there is a snapshot.
+        guard !core.awaitsMembersNote || logRunsShort else { return }
         guard isBetweenSlots else {
             // The slot may lack batches for which there is no room.
             if !log.canAppend(batches.largestBatchBytes) { makeRoom() }

@@ -31,7 +31,8 @@ extension ReplicaCore {
         keepFast(slot, entry)
     }
 
-    /// Slots that may be undecided in half 0: three quarters of those that a status can tell of.
+    /// Slots that may be undecided in half 0: three quarters of those that a status can tell of. With fifteen lanes that is none,
+    /// so every round is classic.
     var fastPipeline: UInt64 {
         let capacity = UInt64(VoteMarks.capacity(members: width))
         return capacity - capacity / 4

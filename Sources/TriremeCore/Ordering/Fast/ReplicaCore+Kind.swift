@@ -4,7 +4,7 @@ extension ReplicaCore {
     /// The kind of the next ballot that this replica takes. A new cluster settles its versions first, which takes a classic round.
     var kindToOpen: Ballot.Kind {
         let raisesFirst = isFounding && !learner.committed.versions.covers(configuration.offers)
-        return configuration.ordering == .fast && !raisesFirst ? .fast : .classic
+        return configuration.ordering == .fast && !raisesFirst && fastPipeline > 0 ? .fast : .classic
     }
 
     /// Goes on sequencing in a new round of a kind: phase 1 again, which picks up what is under way. When to do so is no question of safety.
@@ -20,7 +20,7 @@ extension ReplicaCore {
 
     /// Whether a round of a kind can be opened and decide, as far as is heard.
     private func mayOpen(_ kind: Ballot.Kind) -> Bool {
-        couldBeElected && (kind == .classic || membership.quorums.isFast(voters) && !isFragile)
+        couldBeElected && (kind == .classic || membership.quorums.isFast(voters) && !isFragile && fastPipeline > 0)
     }
 
     /// From `any`'s `from` on a slot of a fast round needs a `QF` or a `Q1`, of a classic one a `Q2`, which may be fewer: whether one more
