@@ -76,7 +76,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     public var maySeal: Bool { maySealButForPace && snapshots.pace.writes.isOpen }
     private var maySealButForPace: Bool {
-        core.recalling.isProven && !network.isBackedUp
+        core.recalling.isProven && !settings.core.isWitness && !network.isBackedUp
             && own.isWindowOpen(recordsWaiting: log.recordsWaiting, core: core, store: batches.store, now: now)
             && log.canAppend(settings.batchBytes)
             && own.hasRoom(logBytes: log.device.isDurable ? log.usableBytes : nil, core: core, batches: batches)

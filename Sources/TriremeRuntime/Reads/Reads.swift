@@ -169,8 +169,12 @@ final class Reads: AnswerSink {
         _ queue: ReadQueue, _ surroundings: Surroundings, core: borrowing ReplicaCore, application: any Application,
         reason: () -> Standstill
     ) -> Bool {
-        // Such a state is wrong, or its threads will not answer.
-        let isUnusable = surroundings.refusal == .unread(.diverged) || surroundings.refusal == .unread(.stuck)
+        // Such a state is wrong or absent, or its threads will not answer.
+        let isUnusable =
+            switch surroundings.refusal {
+            case .unread(.diverged), .unread(.stuck), .unread(.witness): true
+            default: false
+            }
         if isUnusable, queue.isRunning { queue.rewind() }
         while queue.hasWaiting {
             let (arrival, mode) = queue.peek()
