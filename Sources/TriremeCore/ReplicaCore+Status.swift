@@ -134,7 +134,8 @@ extension ReplicaCore {
                 executed.generation == received.generation
                 ? min(executed.sequence, releaseLimit(lane, executed.generation)) : 0
             status.pointee.echoes[lane] =
-                echoes && membership.others.contains(ReplicaID(lane)) ? peers[lane].echo(isWhole: isWhole) : .none
+                echoes && lane != me.index && membership.named.contains(ReplicaID(lane))
+                ? peers[lane].echo(isWhole: isWhole) : .none
         }
     }
 

@@ -61,11 +61,13 @@ import TriremeCore
         Packet.bytes { prepare.encode(into: &$0) }.withUnsafeBytes {
             #expect(Prepare.decode($0) == prepare)
         }
-        // A ballot names members of its configuration, and some.
+        // A ballot names some members, and no number that cannot exist.
         let naming = Prepare(ballot: b(2, 1, of: 1, 4), from: 3)
-        Packet.bytes { naming.encode(into: &$0) }.withUnsafeBytes {
-            #expect(Prepare.decode($0) == naming)
-            #expect(Prepare.decode($0) == nil)
+        Packet.bytes { naming.encode(into: &$0) }.withUnsafeBytes { #expect(Prepare.decode($0) == naming) }
+        for ballot in [b(2, 1, of: 1, Limits.members), b(2, Limits.members)] {
+            Packet.bytes { Prepare(ballot: ballot, from: 3).encode(into: &$0) }.withUnsafeBytes {
+                #expect(Prepare.decode($0) == nil)
+            }
         }
         var nobody = Packet.bytes { naming.encode(into: &$0) }
         nobody[10] = 0
@@ -75,10 +77,10 @@ import TriremeCore
         let request = EntryRequest(first: 2, last: 8)
         Packet.bytes { request.encode(into: &$0) }.withUnsafeBytes { #expect(EntryRequest.decode($0) == request) }
         let batches = BatchRequest(lane: ReplicaID(3), generation: g2, first: 2, last: 8)
-        Packet.bytes { batches.encode(into: &$0) }.withUnsafeBytes {
-            #expect(BatchRequest.decode($0) == batches)
-            #expect(BatchRequest.decode($0) == nil)
-        }
+        var asked = Packet.bytes { batches.encode(into: &$0) }
+        asked.withUnsafeBytes { #expect(BatchRequest.decode($0) == batches) }
+        asked[0] = UInt8(Limits.members)
+        asked.withUnsafeBytes { #expect(BatchRequest.decode($0) == nil) }
         let handOver = HandOver(ballot: b(2, 1), successor: ReplicaID(4))
         Packet.bytes { handOver.encode(into: &$0) }.withUnsafeBytes {
             #expect(HandOver.decode($0) == handOver)
@@ -139,7 +141,7 @@ import TriremeCore
             }
         }
     }
-    /// Nothing of an answer counts that is malformed at its end, or that names members who are not there.
+    /// Nothing of an answer counts that is malformed at its end.
     @Test func aMalformedAnswerLeavesNothing() {
         let candidate = Single(members: 5, q1: 4, q2: 2, announced: 2)
         let ballot = candidate.stand()
@@ -147,9 +149,6 @@ import TriremeCore
         let vote = ReportedVote(slot: 9, ballot: b(1, 1), half: .classic, entry: .nothing)
         let far = ReportedVote(slot: 1 << 40, ballot: b(1, 1), half: .classic, entry: .nothing)
         candidate.sendPromise(ballot, from: 1, votes: [vote, far])
-        var unknown = Outstanding()
-        unknown.named = MemberSet(bits: 1 << 6)
-        candidate.sendPromise(ballot, from: 2, votes: [vote], outstanding: unknown)
         candidate.sendPromise(ballot, from: 2, commit: .max - 1)
         for member in [1, 2, 3] { candidate.sendPromise(ballot, from: member) }
         #expect(candidate.turn().proposals == [] && candidate.core.election.role == .sequencer)

@@ -35,15 +35,17 @@ import TriremeExplorer
         let excused: Set = [
             // Without state, or the same for as long as a core lives.
             "ReplicaCore.pinned", "ReplicaCore.leaving", "ReplicaCore.configuration", "ReplicaCore.arrived",
-            "Lanes.pinned", "Lanes.laneCapacity", "Epochs.active",
+            "Lanes.pinned", "Lanes.laneCapacity", "Epochs.active", "Executor.founders",
+            // Remembers what follows from the members.
+            "ReplicaCore.quorumCache",
             // Grows only while a log is read.
             "Lanes.tracksPerLane",
             "ReplicaCore.lastSlot", "FastProposals.alternatives", "Candidacy.window", "Candidacy.reported",
             "Candidacy.stamps",
-            "LaneTrack.isLive", "Candidacy.memberCapacity", "Executor.width", "Executor.step",
+            "LaneTrack.isLive", "Candidacy.memberCapacity", "Executor.step",
             "EntryHistory.laneCapacity",
             // Memory of rings: their cells are walked by who owns them.
-            "Lanes.rings", "EntryHistory.positions",
+            "Lanes.rings", "EntryHistory.positions", "EntryHistory.members",
             // Inside of what is left out as a whole.
             "Retry.dueAt", "Retry.attempts", "VainWait.slot", "VainWait.since", "CoreRandom.state",
         ]

@@ -45,6 +45,9 @@ public struct ActiveMembership: Sendable {
     @inlinable public var stateVoters: MemberSet { acceptors.subtracting(stateless) }
     /// Those of ``others`` that are no learners.
     @inlinable public var otherAcceptors: MemberSet { others.intersection(acceptors) }
+    /// Those whose latest incarnations this replica names in its messages. An acceptor that has left is one of them for as long as this
+    /// replica votes in that acceptor's epoch, so that nobody counts these votes together with those of a closed incarnation ◆.
+    var named: MemberSet { all.union(acceptors) }
     /// Whether this replica is the only member.
     @inlinable public var isAlone: Bool { others.isEmpty }
 }

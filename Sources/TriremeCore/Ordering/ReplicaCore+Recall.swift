@@ -194,7 +194,7 @@ extension ReplicaCore {
 
     var latestStarts: LatestStarts {
         var starts = LatestStarts()
-        for member in membership.all { starts[member.index] = latestStart(of: member) }
+        for member in membership.named { starts[member.index] = latestStart(of: member) }
         return starts
     }
     mutating func learn(_ starts: @_addressable LatestStarts) {

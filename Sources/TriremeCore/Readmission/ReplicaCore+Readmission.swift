@@ -9,6 +9,8 @@ extension ReplicaCore {
         guard isForgetful, readmission.isAllowed || readmission.isByEpoch, recalling.isProven, usedGeneration == nil,
             !bindsAlone, membership.isLatest
         else { return }
+        // A snapshot may end the epoch before the next members are known. The answers say nothing of what it has promised to those ◆.
+        guard !isEpochOver else { return }
         switch readmission.step {
         case .idle, .whole, .opening:
             (readmission.promise, readmission.slot) = (.none, 0)
@@ -227,7 +229,6 @@ extension ReplicaCore {
         }
     }
     mutating func recoverClosedStarts(of member: ReplicaID, before generation: Generation) {
-
         peers[member.index].closed.before = max(peers[member.index].closed.before, generation)
         peers[member.index].learn(start: generation, members: width)
     }

@@ -27,11 +27,14 @@ extension Cluster {
     /// Every batch under a decided cut is durable at some Q2.
     private func checkPossession(_ slot: UInt64, _ entry: Entry) {
         var before = Cut()
+        var shape = Shape(founders: quorums.members)
         for earlier in 1..<max(slot, 1) {
             guard let entry = decided[earlier] else { return }
             if entry.kind == .cut { before.join(entry.cut) }
+            if entry.kind == .members { shape = entry.membership(at: earlier).shape ?? shape }
         }
         guard entry.kind == .cut else { return }
+        guard let quorums = try? shape.checkedQuorums(founding: quorums) else { return fail("\(shape) is not safe") }
         var holders = MemberSet()
         for node in nodes {
             var holds = true

@@ -22,7 +22,7 @@ extension Cluster {
             node.gate.removeFirst()
             let parts = first.message.parts(from: node.core)
             for part in 0..<parts {
-                let body = Packet.bytes {
+                let body = Packet.bytes(level: node.level) {
                     first.message.encode(part: part, of: parts, from: node.core, to: first.destination, into: &$0)
                 }
                 let text =
@@ -42,13 +42,13 @@ extension Cluster {
         body.withUnsafeBytes { bytes in
             var r = WireReader(bytes)
             guard let header = PromiseHeader.decode(&r), header.votes > 0 else { return "none" }
-            return (0..<header.votes).compactMap { _ in ReportedVote.decode(&r, members: members) }
+            return (0..<header.votes).compactMap { _ in ReportedVote.decode(&r, members: quorums.members) }
                 .map { "\($0.slot)@\($0.ballot)" }.joined(separator: " ")
         }
     }
 
     private func send(_ message: FreeMessage, from node: Node, _ destination: Destination) {
-        let body = Packet.bytes { message.encode(from: node.core, to: destination, into: &$0) }
+        let body = Packet.bytes(level: node.level) { message.encode(from: node.core, to: destination, into: &$0) }
         let text =
             switch message {
             case .propose(let p):
@@ -131,6 +131,7 @@ extension Cluster {
 
     private func receive(_ batch: BatchDescriptor, _ node: Node) {
         if batch.lane == node.id, batch.generation == node.generation { return }
+        guard batch.lane.index < node.core.membership.width else { return }
         switch node.core.lanes.arriving(
             batch.lane, batch.generation, batch.sequence, committed: node.core.learner.committed[batch.lane.index])
         {
@@ -160,7 +161,7 @@ extension Cluster {
     /// Asks everybody for what the lanes lack, every four milliseconds.
     func ask(_ node: Node) {
         guard now >= node.askedAt + 4_000_000 else { return }
-        for lane in 0..<members {
+        for lane in 0..<node.core.membership.width {
             var requests: [BatchRequest] = []
             node.core.lanes.forEach(ReplicaID(lane)) { track in
                 guard track.isMissing, track.generation >= node.core.executor.cut[lane].generation,

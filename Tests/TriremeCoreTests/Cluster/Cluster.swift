@@ -2,7 +2,9 @@
 import TriremeCore
 
 final class Cluster {
+    /// Machines. Those that are no founders are down until they join.
     let members: Int
+    /// Of the founders.
     let quorums: Quorums
     var nodes: [Node] = []
     var network: [Packet] = []
@@ -14,6 +16,8 @@ final class Cluster {
     var violation: String?
     /// Those that have ended because another machine has their place.
     var replaced: Set<ReplicaID> = []
+    /// Those that have ended because they were removed.
+    var removed: Set<ReplicaID> = []
     var decided: [UInt64: Entry] = [:]
     var cuts: [UInt64: Cut] = [:]
     var highestDecided: UInt64 = 0
@@ -23,22 +27,24 @@ final class Cluster {
 
     init(
         _ n: Int, q1: Int? = nil, q2: Int? = nil, qf: Int? = nil, seed: UInt64 = 1, historySlots: Int = 1_024,
-        forgetful: Set<Int> = [], orderings: [Ordering] = [.classic], announced: Int = 0, offers: Versions = .first
+        forgetful: Set<Int> = [], orderings: [Ordering] = [.classic], announced: Int = 0, offers: Versions = .first,
+        spares: Int = 0
     ) {
-        members = n
+        members = n + spares
         let standard = try! Quorums.standard(members: n)
         let phase1 = q1 ?? standard.phase1
         quorums = try! Quorums(
             members: n, phase1: phase1, classic: q2 ?? standard.classic,
             fast: qf ?? Quorums.smallestFast(members: n, phase1: phase1), allowSingleCopy: true)
         timing = Timing()
-        counted = Array(repeating: 0, count: n)
-        for i in 0..<n {
+        counted = Array(repeating: 0, count: members)
+        for i in 0..<members {
             var configuration = CoreConfiguration(
                 quorums: quorums, me: ReplicaID(i), timing: timing, entryHistorySlots: historySlots,
                 ordering: orderings[i % orderings.count], announced: announced)
             configuration.offers = offers
             nodes.append(Node(configuration, seed: seed &* 31 &+ UInt64(i), isForgetful: forgetful.contains(i)))
+            if i >= n { nodes[i].crash() }
         }
     }
 
@@ -65,16 +71,19 @@ final class Cluster {
         if node.core.readmission.step == .recorded { step(node, .readmitted) }
         if node.core.isStatusDue {
             let status = node.core.takeStatus()
-            let body = Packet.bytes { status.encode(into: &$0, members: members) }
+            let body = Packet.bytes(level: node.level) { status.encode(into: &$0, members: quorums.members) }
             send(.status, from: node.id, .all, body, status.text(members))
         } else if let sequencer = node.core.waitsForStatus {
             let status = node.core.takeStatus(isForAll: false)
-            let body = Packet.bytes { status.encode(into: &$0, members: members) }
+            let body = Packet.bytes(level: node.level) { status.encode(into: &$0, members: quorums.members) }
             send(.status, from: node.id, .one(sequencer), body, status.text(members))
         }
         guard let fatal = node.core.fatal else { return }
-        guard fatal.hasPrefix("member \(node.id) was replaced") else { return fail("replica \(node.id): \(fatal)") }
-        replaced.insert(node.id)
+        switch fatal {
+        case Advice.replaced(node.id): replaced.insert(node.id)
+        case Advice.removed(node.id): removed.insert(node.id)
+        default: return fail("replica \(node.id): \(fatal)")
+        }
         crash(node.id.index)
     }
 

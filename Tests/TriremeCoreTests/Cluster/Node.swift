@@ -50,6 +50,8 @@ final class Node {
     }
 
     var generation: Generation { core.generation }
+    /// The cluster version in which it writes its messages.
+    var level: UInt8 { core.versions.level }
     var isDurable: Bool { durable == log.count }
 
     func crash() {

@@ -79,7 +79,6 @@ extension WireReader {
     public mutating func takeOutstanding() -> Outstanding {
         var outstanding = Outstanding()
         outstanding.named = MemberSet(bits: take())
-
         outstanding.top = takeBallot()
         outstanding.ended = takeBallot()
         return outstanding
