@@ -15,7 +15,7 @@ public enum Advice {
             + "and start it with --join and an empty directory"
     }
     /// Why a replica ends that was started as a witness and is none, or the reverse.
-    static func otherKind(_ member: ReplicaID, isWitness: Bool) -> String {
+    package static func otherKind(_ member: ReplicaID, isWitness: Bool) -> String {
         "member \(member) was started \(isWitness ? "as a witness" : "with a state machine"), and the cluster has it "
             + "\(isWitness ? "with a state machine" : "as a witness"): start it with the cluster file that trireme member file prints"
     }

@@ -51,7 +51,23 @@ import TriremeExplorer
         #expect(lines[1].hasSuffix("sends #0 to {1}: prepare 1.0 from slot 1"), "\(lines)")
     }
 
+    @Test func aMachineJoinsOnceItsMemberIsAdded() throws {
+        let replay = Replay(
+            try Bounds(quorums: .standard(members: 1), candidacies: 1, crashes: 1, batches: 1, hasChanges: true))
+        try replay.follow("candidacy@0 durable@0 addWitness2@0")
+        #expect(throws: ReplayError.self) { try replay.follow("join@2") }
+        try replay.follow("durable@0")
+        #expect(
+            replay.lines[3].contains("slot 1 is decided: members of epoch 2, voters {0}, learners {2}, joining {2}"))
+        try replay.follow("join@2")
+        #expect(replay.lines[4].hasPrefix("replica 2 joins with an empty disk") && replay.finding == nil)
+        for word in ["join@2", "join@1", "batch@2", "remove5@0"] {
+            #expect(throws: ReplayError.self) { try replay.follow(word) }
+        }
+    }
+
     @Test func whatCannotBeFollowedIsRefused() throws {
+        #expect(try refusal("remove1@0") == "replica 0 cannot do this now: remove1@0")
         #expect(try refusal("jump@0").hasPrefix("jump@0 is not a step; there are durable, crash, "))
         #expect(try refusal("durable") == "durable is not a step; steps look like durable@1, or 3>0 for a message")
         #expect(try refusal("durable@2") == "durable@2 names no replica; they are 0 to 1")

@@ -14,6 +14,8 @@ import TriremeExplorer
                 .allSatisfy {
                     $0 > 10
                 })
+        let changes = [met.added, met.promoted, met.promotedWitnesses, met.demoted, met.removed, met.otherQuorums]
+        #expect(changes.allSatisfy { $0 > 0 }, "\(search.lines.joined(separator: "\n"))")
     }
 
     /// A thawed candidate has taken its successor's ballot, and proposes in its half 0 as anybody may.

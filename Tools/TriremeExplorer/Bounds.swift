@@ -37,13 +37,15 @@ package struct Bounds: Sendable {
     package let isLate: Bool
     /// Whether reads may arrive in a walk or a replay (PROTOCOL §11). An exhaustive search has none.
     package let hasReads: Bool
+    /// Whether members, roles and quorums may change in a walk or a replay (PROTOCOL §10). An exhaustive search has no such choice.
+    package let hasChanges: Bool
 
     /// - Parameter options: as ``options``; needed where sizes do not say the quorums.
     package init(
         quorums: Quorums, candidacies: Int, crashes: Int, batches: Int, rounds: Rounds = .classic,
         announced: Int = 0, losses: Int = 0, replacements: Int = 0, snapshots: Int = 0, freezes: Int = 0,
         evictions: Int = 0, isGathered: Bool = false, isLate: Bool = false, hasReads: Bool = false,
-        options: String? = nil
+        hasChanges: Bool = false, options: String? = nil
     ) throws(BoundsError) {
         try Self.check("replicas", quorums.members, 1...Self.mostMembers)
         var budget = Budget()
@@ -54,12 +56,12 @@ package struct Bounds: Sendable {
         }
         try self.init(
             quorums: quorums, budget: budget, rounds: rounds, announced: announced, isGathered: isGathered,
-            isLate: isLate, hasReads: hasReads, options: options)
+            isLate: isLate || hasChanges, hasReads: hasReads, hasChanges: hasChanges, options: options)
     }
 
     init(
         quorums: Quorums, budget: Budget, rounds: Rounds, announced: Int, isGathered: Bool, isLate: Bool,
-        hasReads: Bool, options: String? = nil
+        hasReads: Bool, hasChanges: Bool, options: String? = nil
     ) throws(BoundsError) {
         // Long paths have more ballots and batches than that, and few slots all the same. A walk ends before it fills the window.
         let slots = isLate ? 0 : (budget[.candidacy] + budget[.loss]) * budget[.batch]
@@ -77,6 +79,7 @@ package struct Bounds: Sendable {
         self.budget = budget
         self.isLate = isLate
         self.hasReads = hasReads
+        self.hasChanges = hasChanges
         self.rounds = rounds
         self.announced = announced
         self.isGathered = isGathered
@@ -90,16 +93,20 @@ package struct Bounds: Sendable {
     }
 
     package static let mostMembers = 5
-    package var members: Int { quorums.members }
+    var founders: Int { quorums.members }
+    /// The numbers that members may have: those of the founders, and vacant ones where members change.
+    package var members: Int { hasChanges ? Self.mostNumbers(founders: founders) : founders }
+    static func mostNumbers(founders: Int) -> Int { max(founders + 1, mostMembers) }
     /// Each member's present process, and where processes freeze a place for its frozen one.
     var processes: Int { budget[.freeze] > 0 ? 2 * members : members }
     /// Disks that are lost, whether or not their processes end.
     var emptyDisks: Int { budget[.loss] + budget[.freeze] }
     var epochChanges: Int { budget[.replacement] + budget[.eviction] }
+    var hasEpochs: Bool { epochChanges > 0 || hasChanges }
     /// The level in force. The first one keeps the logs short where nothing needs another.
-    var level: UInt8 { emptyDisks + epochChanges > 0 ? Versions.newestLevel : 1 }
+    var level: UInt8 { emptyDisks > 0 || hasEpochs ? Versions.newestLevel : 1 }
     /// Whether a status also goes out for a new epoch or a new incarnation alone. Readmission by an epoch waits for such statuses.
-    var tellsStarts: Bool { epochChanges > 0 && (isLate || emptyDisks > 0) }
+    var tellsStarts: Bool { hasEpochs && (isLate || emptyDisks > 0) }
     /// The most slots that a window of the explorer holds.
     private static var mostSlots: Int { 32 }
     /// A classic ballot proposes at most one new slot for each batch, so that no more can be proposed. In a fast one what lost is
@@ -129,11 +136,14 @@ package struct Bounds: Sendable {
         timing.readingNanoseconds = 0
         return timing
     }
-    func configuration(_ id: ReplicaID) -> CoreConfiguration {
+    func configuration(_ id: ReplicaID, file: JoinFile?) -> CoreConfiguration {
         var configuration = CoreConfiguration(
             quorums: quorums, me: id, timing: Self.timing, entryHistorySlots: Limits.votingWindowSlots,
             ordering: rounds.ordering(id), announced: announced)
         configuration.gathersVotes = isGathered
+        configuration.reservedLanes = members
+        configuration.listed = file?.listed ?? ListedMembers()
+        if file?.isWitness == true { configuration.becomeWitness() }
         return configuration
     }
 }

@@ -17,6 +17,12 @@ enum Choice: Equatable {
     case replacement
     /// Its operator asks for a new epoch that refuses the next member's data directory.
     case eviction
+    /// Its operator asks for other members, roles or quorums. Only walks and replays have this choice and the next two.
+    case change(RoleChange)
+    /// A machine with an empty disk starts under a number that was added. A former process of that number goes on as a frozen one.
+    case join
+    /// It sends a status, although that has no news.
+    case heartbeat
     /// It takes a ballot.
     case candidacy
     /// It seals a batch.
@@ -33,9 +39,9 @@ enum Choice: Equatable {
     case forgetOrder
 
     /// Whether a new incarnation starts with it.
-    var restarts: Bool { self == .crash || self == .loss || self == .freeze }
+    var restarts: Bool { self == .crash || self == .loss || self == .freeze || self == .join }
 
-    /// One word for both, for tables.
+    /// One word for both, for the tables of an exhaustive search.
     func code(at process: Int) -> UInt32 { UInt32(process) << 28 | plainCode }
     var plainCode: UInt32 {
         if case .deliver(let message) = self { return message }
@@ -44,10 +50,10 @@ enum Choice: Equatable {
     init(plainCode code: UInt32) {
         self = code < Self.firstPlain ? .deliver(code) : Self.plain[Int(code - Self.firstPlain)]
     }
-    /// All but deliveries.
+    /// All but deliveries and changes.
     static let plain: [Choice] = [
         .durable, .crash, .loss, .replacement, .candidacy, .batch, .note, .patience, .snapshot, .freeze, .eviction,
-        .forgetOrder, .read,
+        .forgetOrder, .read, .join, .heartbeat,
     ]
     /// Above all messages.
     private static var firstPlain: UInt32 { 0x0FFF_FF00 }
@@ -66,7 +72,9 @@ struct Step: Equatable {
 
     /// Whether the processes that exist allow it. A member has one frozen process at most, and that one keeps its disk.
     func isPossible(members: Int, exists: (Int) -> Bool) -> Bool {
-        guard process < members else { return exists(process) && choice != .loss && choice != .freeze }
+        guard process < members else {
+            return exists(process) && choice != .loss && choice != .freeze && choice != .join
+        }
         return choice != .freeze || !exists(process + members)
     }
 }

@@ -26,7 +26,7 @@ package final class Explorer {
     package init(_ bounds: Bounds) {
         self.bounds = bounds
         turns = Turns(bounds)
-        judge = Judge(quorums: bounds.quorums, vocabulary: turns.vocabulary)
+        judge = Judge(bounds, vocabulary: turns.vocabulary)
         members = bounds.members
         processes = bounds.processes
         states = WordStore(width: processes + 3)

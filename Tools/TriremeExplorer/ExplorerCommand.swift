@@ -8,6 +8,7 @@ package enum ExplorerCommand {
         return "explore \(bounds.options)\(counts)" + (bounds.rounds == .classic ? "" : " --ordering \(bounds.rounds)")
             + (bounds.announced == 0 ? "" : " --announce \(bounds.announced)") + (bounds.isGathered ? " --gather" : "")
             + (bounds.isLate ? " --late" : "") + (bounds.hasReads ? " --reads" : "")
+            + (bounds.hasChanges ? " --changes" : "")
     }
     /// The three usual counts, and the others where they are not 0.
     private static func counts(_ bounds: Bounds) -> [(name: String, count: Int)] {
@@ -19,7 +20,7 @@ package enum ExplorerCommand {
     /// What was found, in lines; the last one says whether everything held.
     package static func lines(_ exploration: Exploration, _ bounds: Bounds) -> [String] {
         var lines = [
-            "\(bounds.members) replicas, quorums \(bounds.quorums), \(bounds.rounds) rounds\(bounds.announced == 0 ? "" : " that name \(bounds.announced)"), "
+            "\(bounds.founders) replicas, quorums \(bounds.quorums), \(bounds.rounds) rounds\(bounds.announced == 0 ? "" : " that name \(bounds.announced)"), "
                 + counts(bounds).map { "\($0.count) \($0.name)" }.joined(separator: ", "),
             "\(exploration.states) states, depth \(exploration.depth), \(exploration.steps) steps; "
                 + "\(exploration.replicaStates) states of one replica, \(exploration.turns) turns of the core",

@@ -4,7 +4,8 @@ import TriremeCore
 enum Founding {
     /// Nodes as they are then. What they told each other meanwhile is lost.
     static func nodes(_ bounds: Bounds, _ vocabulary: Vocabulary) -> [Node] {
-        let nodes = (0..<bounds.members).map { Node(ReplicaID($0), bounds, vocabulary) }
+        let all = (0..<bounds.members).map { Node(ReplicaID($0), bounds, vocabulary) }
+        let nodes = all.prefix(bounds.founders)
         var messages: [MessageID] = []
         for node in nodes {
             node.finishTurn(node.whatIsTold)
@@ -23,6 +24,6 @@ enum Founding {
             while node.durable < node.log.count { node.take(.durable) }
             precondition(node.core.recalling.isProven && node.finding == nil, "a founding that finds no end")
         }
-        return nodes
+        return all
     }
 }

@@ -67,6 +67,8 @@ struct Explore: ParsableCommand {
     var late = false
     @Flag(help: "With --replay: the path may have reads, as those of random walks do.")
     var reads = false
+    @Flag(help: "With --replay: the path may change members, roles and quorums, as those of random walks do.")
+    var changes = false
     @OptionGroup(title: "Random walks") var walks: WalkOptions
     @Option(help: ArgumentHelp("Begin where this path ends, in the words of a violation.", valueName: "path"))
     var after = ""
@@ -141,7 +143,7 @@ struct Explore: ParsableCommand {
             quorums: try system.quorums(members: members, allowSingleCopy: true), candidacies: candidacies,
             crashes: crashes, batches: batches, rounds: Bounds.Rounds(rawValue: ordering) ?? .classic,
             announced: announce, losses: losses, replacements: replacements, snapshots: snapshots, freezes: freezes,
-            evictions: evictions, isGathered: gather, isLate: late, hasReads: reads,
+            evictions: evictions, isGathered: gather, isLate: late, hasReads: reads, hasChanges: changes,
             options: quorums.form)
     }
 }

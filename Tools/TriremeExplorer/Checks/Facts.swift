@@ -26,8 +26,10 @@ struct Facts: Hashable {
     var decided: [UInt16]
     /// The highest slot for which the votes of this member's frozen process may count.
     var frozenCountsThrough: UInt64
-    /// Its generation, if it has ended because another machine has its place.
+    /// Its generation, if it has ended because its member was removed or another machine has its place.
     var replacedAs: Generation?
+    /// The epoch of its cluster file.
+    var joinedIn: UInt32
 }
 
 extension Node {
@@ -38,7 +40,7 @@ extension Node {
         let promise = isForgetful ? Ballot(epoch: .max, round: .max, owner: id) : max(durablePromise, durableEpoch)
         var facts = Facts(
             member: id, promise: promise, decided: decided, frozenCountsThrough: frozenCountsThrough,
-            replacedAs: isReplaced ? generation : nil)
+            replacedAs: isReplaced ? generation : nil, joinedIn: joinedIn)
         for record in log[..<durable] + lost {
             switch vocabulary.records[Int(record)] {
             case .item(.vote(let slot, let ballot, let half, let entry)):

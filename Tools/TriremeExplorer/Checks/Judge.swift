@@ -15,12 +15,15 @@ struct Ledgers {
 
 /// Holds the facts of all processes against each other: first the members' present ones, then those that froze.
 struct Judge {
-    let quorums: Quorums
+    /// How many of the facts are those of present processes.
+    private let present: Int
     let vocabulary: Vocabulary
+    let epochs: DecidedEpochs
     private(set) var ledgers = Ledgers()
 
-    init(quorums: Quorums, vocabulary: Vocabulary) {
-        self.quorums = quorums
+    init(_ bounds: Bounds, vocabulary: Vocabulary) {
+        present = bounds.members
+        epochs = DecidedEpochs(founding: bounds.quorums, vocabulary: vocabulary)
         self.vocabulary = vocabulary
     }
 
@@ -31,29 +34,21 @@ struct Judge {
     ///   - before: those that were judged already.
     mutating func judge(_ all: [Proposed], _ before: [Proposed], _ facts: [Facts], ledger: inout Int) -> String? {
         var decided = ledgers[ledger]
-        if let sentence = judgeDecided(facts, &decided) ?? judgeReplaced(facts, decided) { return sentence }
+        if let sentence = judgeDecided(facts, &decided) ?? judgeEpochs(facts, decided) { return sentence }
         ledger = ledgers.number(decided)
         var proposals = before
         for proposal in all where !proposals.contains(proposal) {
-            let epoch = epoch(of: proposal.slot, decided)
-            guard proposal.ballot.epoch <= epoch else {
+            let epoch = epochs.at(proposal.slot, in: decided)
+            guard proposal.ballot.epoch <= epoch.number else {
                 return "ballot \(proposal.ballot) proposes slot \(proposal.slot), which is before its epoch"
             }
             // §10: what a ballot proposes above the end of its epoch is void.
-            for other in proposals where other.ballot.epoch == epoch && proposal.ballot.epoch == epoch {
-                if let sentence = judge(proposal, beside: other, facts) { return sentence }
+            for other in proposals where other.ballot.epoch == epoch.number && proposal.ballot.epoch == epoch.number {
+                if let sentence = judge(proposal, beside: other, in: epoch, facts) { return sentence }
             }
             proposals.append(proposal)
         }
         return nil
-    }
-
-    /// §10: the epoch whose ballots may decide a slot, as far as the slots below it are decided.
-    func epoch(of slot: UInt64, _ ledger: [UInt16]) -> UInt32 {
-        ledger.prefix(Int(slot) - 1).reduce(1) { epoch, number in
-            let entry = vocabulary.entries[Int(number)]
-            return entry.kind == .members && entry.membersEpoch == epoch + 1 ? epoch + 1 : epoch
-        }
     }
 
     /// The members of which some process that counts for the slot meets the condition (§9: a frozen one counts only for the slots that
@@ -61,7 +56,7 @@ struct Judge {
     private func members(_ facts: [Facts], at slot: UInt64, where meets: (Facts) -> Bool) -> MemberSet {
         var found = MemberSet()
         for (place, own) in facts.enumerated()
-        where place < quorums.members || slot <= facts[own.member.index].frozenCountsThrough {
+        where place < present || slot <= facts[own.member.index].frozenCountsThrough {
             if meets(own) { found.insert(own.member) }
         }
         return found
@@ -70,7 +65,9 @@ struct Judge {
     /// §12: in every state, if an entry is proposed for a slot, no other can be decided, or have been decided, in a lower ballot:
     /// those who voted for the other one, and those who have not durably promised a higher ballot and may still vote, are together
     /// no `Q2`, in half 0 no `QF`. So a decided entry is the only one that higher ballots, and half 1 after half 0, propose.
-    private func judge(_ proposal: Proposed, beside other: Proposed, _ facts: [Facts]) -> String? {
+    private func judge(_ proposal: Proposed, beside other: Proposed, in epoch: DecidedEpoch, _ facts: [Facts])
+        -> String?
+    {
         guard proposal.slot == other.slot, proposal.entry != other.entry else { return nil }
         if proposal.ballot == other.ballot, proposal.half == other.half {
             // In half 0 everybody may propose; each acceptor votes for one at most.
@@ -80,7 +77,7 @@ struct Judge {
         let isFirst = (proposal.ballot, proposal.half) < (other.ballot, other.half)
         let (lower, higher) = isFirst ? (proposal, other) : (other, proposal)
         let may = members(facts, at: lower.slot) { mayVote($0, lower) }
-        guard lower.half == .fast ? quorums.isFast(may) : quorums.isClassic(may, in: lower.ballot) else { return nil }
+        guard epoch.decides(may, in: lower.ballot, lower.half) else { return nil }
         return
             "ballot \(higher.ballot) proposes an entry for slot \(lower.slot) in half \(higher.half.rawValue), and \(may) may decide another "
             + "one in half \(lower.half.rawValue) of ballot \(lower.ballot)"
@@ -107,8 +104,8 @@ struct Judge {
             }
         }
         // Of old decisions too: a readmission must not make a vote void that one of them has used.
-        for (slot, entry) in zip(UInt64(1)..., ledger) where !isDecided(slot, entry, in: epoch(of: slot, ledger), facts)
-        {
+        for (slot, entry) in zip(UInt64(1)..., ledger)
+        where !isDecided(slot, entry, in: epochs.at(slot, in: ledger), facts) {
             return
                 "slot \(slot) is taken for decided, and no Q2 has durable votes that count for that entry in one ballot"
         }
@@ -116,25 +113,30 @@ struct Judge {
     }
 
     /// §4, §7: what somebody takes for decided has a `Q2` of durable votes for it in one ballot of its epoch, or a `QF` in a half 0.
-    private func isDecided(_ slot: UInt64, _ entry: UInt16, in epoch: UInt32, _ facts: [Facts]) -> Bool {
+    private func isDecided(_ slot: UInt64, _ entry: UInt16, in epoch: DecidedEpoch, _ facts: [Facts]) -> Bool {
         facts.contains { own in
             own.votes.contains {
-                $0.slot == slot && $0.entry == entry && $0.ballot.epoch == epoch && hasQuorum($0, facts)
+                $0.slot == slot && $0.entry == entry && $0.ballot.epoch == epoch.number
+                    && hasQuorum($0, in: epoch, facts)
             }
         }
     }
     /// Whether enough members have cast this vote to decide.
-    func hasQuorum(_ vote: DurableVote, _ facts: [Facts]) -> Bool {
-        let voters = members(facts, at: vote.slot) { $0.votes.contains(vote) }
-        return vote.half == .fast ? quorums.isFast(voters) : quorums.isClassic(voters, in: vote.ballot)
+    func hasQuorum(_ vote: DurableVote, in epoch: DecidedEpoch, _ facts: [Facts]) -> Bool {
+        epoch.decides(members(facts, at: vote.slot) { $0.votes.contains(vote) }, in: vote.ballot, vote.half)
     }
 
-    /// §10: only a decided entry takes a member's place from its present process.
-    private func judgeReplaced(_ facts: [Facts], _ ledger: [UInt16]) -> String? {
-        for own in facts.prefix(quorums.members) {
+    /// §10: each epoch is one safe step from the last, and only a decided entry takes a member's place from its present process.
+    private func judgeEpochs(_ facts: [Facts], _ ledger: [UInt16]) -> String? {
+        let all = epochs.all(in: ledger)
+        for (former, next) in zip(all, all.dropFirst()) {
+            if let sentence = next.fault(after: former) { return sentence }
+        }
+        for own in facts.prefix(present) {
             guard let generation = own.replacedAs else { continue }
-            let isEvicted = ledger.lazy.map { vocabulary.entries[Int($0)] }.contains {
-                $0.kind == .members && $0.membership(at: 0).seats[own.member.index].since > generation
+            let isEvicted = all.contains {
+                $0.members.seats[own.member.index].since > generation
+                    || $0.number > own.joinedIn && !$0.shape.members.contains(own.member)
             }
             if !isEvicted { return "replica \(own.member) ends as if it was replaced, and no entry says so" }
         }

@@ -29,13 +29,28 @@ extension Node {
             if half == .fast, isClosed(slot, ballot) {
                 find("votes in half 0 of slot \(slot) in ballot \(ballot), which it has closed or voted in before")
             }
+            checkRole(slot, ballot)
             checkPossession(slot, entry)
         case .closed(let slot, let ballot):
+            checkRole(slot, ballot)
             if ballot < appendedPromise {
                 find("vows for slot \(slot) in ballot \(ballot) after it promised \(appendedPromise)")
             }
         case .decided, .decidedEntry, .outstanding, .versions, .closedStarts, .members: break
         }
+    }
+
+    /// §10: only an acceptor of a ballot's epoch votes or vows, and no machine that has joined after that epoch.
+    private func checkRole(_ slot: UInt64, _ ballot: Ballot) {
+        guard bounds.hasChanges else { return }
+        var shape = Shape(founders: bounds.founders)
+        for number in log {
+            guard case .item(.members(let members)) = vocabulary.records[Int(number)], members.epoch == ballot.epoch
+            else { continue }
+            shape = members.shape(founders: bounds.founders)
+        }
+        guard !shape.acceptors.contains(id) || ballot.epoch < joinedIn else { return }
+        find("votes or vows for slot \(slot) in ballot \(ballot), and is not an acceptor of that epoch")
     }
 
     /// §7: whether half 0 of a slot is over here, by a vow or by a vote in either half.

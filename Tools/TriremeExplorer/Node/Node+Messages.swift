@@ -8,6 +8,10 @@ extension Node {
         others.remove(member)
         return others
     }
+    /// It does not matter who passes a proposal or a decision on, unless some numbers may be vacant.
+    private func giver(to member: ReplicaID) -> ReplicaID {
+        bounds.hasChanges ? id : ReplicaID(others(than: member).members[0])
+    }
     private func targets(_ destination: Destination) -> MemberSet {
         if case .one(let member) = destination { return MemberSet([member.index]) }
         return others
@@ -22,8 +26,8 @@ extension Node {
 
     func send(_ batch: BatchDescriptor) {
         // A replica that has lost its own gets them from others.
-        var message = vocabulary.message(.batch, from: id, to: bounds.emptyDisks > 0 ? .first(bounds.members) : others)
-        {
+        let mayLose = bounds.emptyDisks > 0 || bounds.hasChanges
+        var message = vocabulary.message(.batch, from: id, to: mayLose ? .first(bounds.members) : others) {
             $0.put(batch.lane.rawValue)
             $0.put(batch.generation.rawValue)
             $0.put(batch.sequence)
@@ -35,7 +39,7 @@ extension Node {
 
     func send(_ offer: SnapshotOffer) {
         // A replica that has lost its own may get it back from one that installed it.
-        send(.snapshotOffer, to: .first(bounds.members)) { offer.encode(into: &$0, members: bounds.members) }
+        send(.snapshotOffer, to: .first(bounds.members)) { offer.encode(into: &$0, members: bounds.founders) }
     }
 
     func send(_ free: FreeMessage, to destination: Destination) {
@@ -47,7 +51,7 @@ extension Node {
             // Whoever passes one on sends the same bytes, and nobody minds whose they are: it is the owner's message still.
             let owner = proposal.half == .fast ? id : proposal.ballot.owner
             let isBack = to.contains(owner)
-            let from = isBack ? ReplicaID(others(than: owner).members[0]) : owner
+            let from = isBack ? giver(to: owner) : owner
             var message = vocabulary.message(.propose, from: from, to: isBack ? to : others(than: owner), fill)
             message.proposal = Proposed(
                 ballot: proposal.ballot, half: proposal.half, slot: proposal.slot,
@@ -56,9 +60,7 @@ extension Node {
         // It asks one after another, by chance: each may be the one.
         case .entryRequest: send(.entryRequest, to: others, fill)
         case .entries:
-            // Nor does it matter who gives what is decided.
-            let giver = others(than: ReplicaID(to.members[0])).members[0]
-            send(vocabulary.message(.entries, from: ReplicaID(giver), to: to, fill))
+            send(vocabulary.message(.entries, from: giver(to: ReplicaID(to.members[0])), to: to, fill))
         default: send(free.kind, to: to, fill)
         }
     }
@@ -100,15 +102,13 @@ extension Node {
             (said.sequencing, said.firstProposed) = (status.sequencing, status.firstProposed)
             said.passedVotes = status.passedVotes
         }
-        let members = bounds.members
-        for member in 0..<members { said.echoes[member].generation = status.echoes[member].generation }
-        if bounds.hasReads {
-            (said.echoes, said.highestVoted) = (status.echoes, status.highestVoted)
-            reader.statusCounter = status.number.counter
-        }
+        for member in 0..<bounds.members { said.echoes[member].generation = status.echoes[member].generation }
+        if bounds.hasReads { (said.echoes, said.highestVoted) = (status.echoes, status.highestVoted) }
+        if bounds.hasChanges { (said.width, said.executedSlot) = (status.width, status.executedSlot) }
+        if countsStatuses { reader.statusCounter = status.number.counter }
         let level = max(bounds.level, bounds.isGathered ? Versions.ringLevel : 1)
         var message = vocabulary.message(.status, from: id, to: others, level: level) {
-            said.encode(into: &$0, members: members)
+            said.encode(into: &$0, members: bounds.founders)
         }
         (message.status, message.asksForEchoes) = (said.number, reader.asks)
         send(message)

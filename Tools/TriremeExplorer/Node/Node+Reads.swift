@@ -49,9 +49,12 @@ extension Node {
         }
     }
 
-    /// The status of this moment. Where there are reads, each one that is sent has a higher counter than the last.
+    /// Whether each status that is sent has a higher counter than the last. Reads and heartbeats need that.
+    var countsStatuses: Bool { bounds.hasReads || bounds.hasChanges }
+
+    /// The status of this moment.
     func takeStatus() -> StatusMessage {
-        guard bounds.hasReads else { return core.takeStatusByProgress() }
+        guard countsStatuses else { return core.takeStatusByProgress() }
         // Counters that follow progress let a shortened path still send most of the same messages.
         core.resumeStatuses(after: max(reader.statusCounter, core.progress << 8))
         return core.takeStatus()

@@ -44,6 +44,8 @@ extension Node {
         /// Where ``Bounds/tellsStarts``.
         var epoch: UInt32
         var knownStarts: UInt64
+        /// Where members change: only a learner that has executed enough is promoted.
+        var executedSlot: UInt64
     }
     var whatIsTold: Told {
         Told(
@@ -51,7 +53,8 @@ extension Node {
             commitIndex: core.learner.commitIndex,
             isProven: core.recalling.isProven, isForgetful: core.isForgetful,
             epoch: bounds.tellsStarts ? core.epochs.current.epoch : 0,
-            knownStarts: bounds.tellsStarts ? core.knownStarts : 0)
+            knownStarts: bounds.tellsStarts ? core.knownStarts : 0,
+            executedSlot: bounds.hasChanges ? core.executor.slot : 0)
     }
 
     /// What shows that a round of a turn has done something.
@@ -179,7 +182,7 @@ extension Node {
     }
     /// The offer stands for the whole transfer, and may arrive whether or not this replica needs it.
     private func install(_ message: Message) {
-        guard let offer = message.body.withUnsafeBytes({ SnapshotOffer.decode($0, members: bounds.members) }),
+        guard let offer = message.body.withUnsafeBytes({ SnapshotOffer.decode($0, members: bounds.founders) }),
             offer.name.slot > core.executor.slot
         else { return }
         (snapshotSlot, snapshotEntry) = (offer.name.slot, vocabulary.number(Entry(offer.cut)))

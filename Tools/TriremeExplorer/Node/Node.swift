@@ -16,6 +16,8 @@ final class Node {
     let id: ReplicaID
     let bounds: Bounds
     let vocabulary: Vocabulary
+    /// `nil` for a founder's machine, and where no machine has joined yet.
+    let file: JoinFile?
     @exclusivity(unchecked) var core: ReplicaCore
     @exclusivity(unchecked) var effects = Effects()
 
@@ -53,12 +55,13 @@ final class Node {
     /// The core as it is before it has read anything.
     private var blank: [UInt8] = []
 
-    init(_ id: ReplicaID, _ bounds: Bounds, _ vocabulary: Vocabulary) {
+    init(_ id: ReplicaID, _ bounds: Bounds, _ vocabulary: Vocabulary, file: JoinFile? = nil) {
         self.id = id
+        self.file = file
         self.bounds = bounds
         self.vocabulary = vocabulary
         keepsOrder = bounds.budget.restarts > 0
-        core = ReplicaCore(bounds.configuration(id), seed: 0, windowSlots: bounds.windowSlots)
+        core = ReplicaCore(bounds.configuration(id, file: file), seed: 0, windowSlots: bounds.windowSlots)
         page = .allocate(capacity: 1 << 16)
         var walk = StateWalk(writingInto: page)
         core.walk(&walk)
@@ -73,8 +76,16 @@ final class Node {
         let entry = vocabulary.entries[Int(snapshotEntry)]
         return entry.kind == .cut ? entry.cut : Cut()
     }
-    /// It has ended, because another machine has its place.
-    var isReplaced: Bool { core.fatal.map { $0 == Advice.replaced(id) } ?? false }
+    /// It has ended, because its member was removed or another machine has its place.
+    var isReplaced: Bool {
+        guard let fatal = core.fatal else { return false }
+        return [Advice.replaced(id), Advice.removed(id), Advice.otherKind(id, isWitness: isWitness)].contains(fatal)
+    }
+    /// No machine has had this number yet.
+    var isAbsent: Bool { file == nil && id.index >= bounds.founders }
+    var isWitness: Bool { file?.isWitness ?? false }
+    /// The epoch of its cluster file.
+    var joinedIn: UInt32 { file?.listed.epoch ?? 1 }
     func record(_ place: Int) -> Record { vocabulary.records[Int(log[place])] }
     var durableRecords: some Sequence<Record> { log[..<durable].lazy.map { self.vocabulary.records[Int($0)] } }
 
@@ -103,9 +114,23 @@ final class Node {
         core.finishRecovery(generation: generation)
     }
 
+    /// What may still count once this disk is gone.
+    private var countingVotes: [UInt16] {
+        Set(lost + log[..<durable].filter { vocabulary.records[Int($0)].votedSlot != nil }).sorted()
+    }
     private func loseDisk() {
-        lost = Array(Set(lost + log[..<durable].filter { vocabulary.records[Int($0)].votedSlot != nil })).sorted()
+        lost = countingVotes
         startEmpty()
+    }
+    /// The machine that joins under this node's number, before its first start.
+    ///
+    /// - Parameter goesOn: whether this process stays as a frozen one. If not, the next machine answers for its votes.
+    func successor(file: JoinFile, since: Generation, goesOn: Bool) -> Node {
+        let next = Node(id, bounds, vocabulary, file: file)
+        next.joinedAs = max(joinedAs, since.epoch) + 1
+        next.frozenCountsThrough = goesOn ? .max : frozenCountsThrough
+        if !goesOn { (next.lost, next.void) = (countingVotes, void) }
+        return next
     }
     /// This node becomes the machine that joins. Whoever runs it has kept a copy of the process that froze.
     private func join() {
@@ -126,7 +151,7 @@ final class Node {
         sent.removeAll(keepingCapacity: true)
         appended.removeAll(keepingCapacity: true)
         finding = nil
-        let told = whatIsTold
+        let (told, members) = (whatIsTold, core.membership.all)
         switch choice {
         case .deliver(let message): receive(vocabulary.messages[Int(message)])
         case .durable: advance()
@@ -136,6 +161,13 @@ final class Node {
             checkRestart(promised)
         case .loss: loseDisk()
         case .freeze: join()
+        case .join: startEmpty()
+        case .heartbeat: reader.echoes = true
+        case .change(let change):
+            let shape = core.epochs.current.shape(founders: bounds.founders)
+            guard let request = change.request(in: shape, quorums: core.membership.quorums) else { break }
+            core.step(.reshape(request), into: &effects)
+            carryOut()
         case .snapshot: takeSnapshot()
         case .eviction:
             core.step(.change(SeatChange(next)), into: &effects)
@@ -159,16 +191,20 @@ final class Node {
             settle()
         }
         finishTurn(told)
+        // The core has cleared the times of members that have left. A saved state would bring other ones back.
+        if bounds.hasChanges, choice.restarts || core.membership.all != members { reload() }
     }
 
     /// Whether a choice is open to this replica, as far as its own state says; messages and bounds are the explorer's.
     func allows(_ choice: Choice) -> Bool {
+        guard !isAbsent else { return choice == .join }
         guard !isReplaced else { return choice.restarts || choice == .forgetOrder }
         return switch choice {
         case .durable: durable < log.count
-        case .batch: core.recalling.isProven
-        case .read: bounds.hasReads
-        case .snapshot: core.executor.slot > snapshotSlot
+        case .batch: core.recalling.isProven && !isWitness
+        case .read: bounds.hasReads && !isWitness
+        case .change, .join, .heartbeat: bounds.hasChanges
+        case .snapshot: !isWitness && core.executor.slot > snapshotSlot
         // Without a crash to come, only a readmission waits for notes.
         case .note: (keepsOrder || isForgetful) && core.learner.commitIndex > core.learner.noted
         case .patience: !core.recalling.isProven

@@ -35,6 +35,7 @@ extension Replay {
             let place = underWay.firstIndex(of: message).map { "\($0)" } ?? "?"
             return "\(place)>\(process)"
         }
+        if case .change(let change) = step.choice { return "\(change)@\(process)" }
         return "\(step.choice)@\(process)"
     }
 
@@ -50,10 +51,13 @@ extension Replay {
         }
         if let mark = word.firstIndex(of: "@") {
             let name = word[..<mark]
-            guard let choice = Choice.named.first(where: { $0.0 == name })?.1 else {
+            let change = RoleChange.all.first {
+                $0.description == name && ($0.kind == .quorums || $0.number < bounds.members)
+            }
+            guard let choice = change.map(Choice.change) ?? Choice.named.first(where: { $0.0 == name })?.1 else {
                 throw ReplayError(
                     description:
-                        "\(word) is not a step; there are \(Choice.named.map(\.0).joined(separator: ", ")), and N>R for a message"
+                        "\(word) is not a step; there are \(Choice.named.map(\.0).joined(separator: ", ")), changes such as remove1, and N>R for a message"
                 )
             }
             return Step(try replica(word[word.index(after: mark)...]), choice)

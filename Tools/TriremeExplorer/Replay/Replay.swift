@@ -39,12 +39,14 @@ package final class Replay {
         self.vocabulary = vocabulary
         self.narrates = narrates
         nodes = Founding.nodes(bounds, vocabulary) + Array(repeating: nil, count: bounds.members)
-        judge = Judge(quorums: bounds.quorums, vocabulary: vocabulary)
+        judge = Judge(bounds, vocabulary: vocabulary)
         left = bounds.budget
     }
 
     /// The numbers of the entries that were decided so far.
     var decided: [UInt16] { judge.ledgers[ledger] }
+    /// The epoch that the order has reached.
+    var epoch: DecidedEpoch { judge.epochs.at(UInt64(decided.count + 1), in: decided) }
 
     /// Whether the replicas' windows hold what the next steps may propose.
     var hasRoom: Bool { proposals.last?.slot ?? 0 < bounds.windowSlots / 2 }
@@ -53,6 +55,7 @@ package final class Replay {
     /// Whether the processes and the messages in flight allow a step, whatever it costs.
     func allows(_ step: Step) -> Bool {
         if case .deliver(let message) = step.choice, !isUnderWay.contains(message) { return false }
+        if step.choice == .join, !awaitsMachine(step.process) { return false }
         return step.isPossible(members: bounds.members) { nodes[$0] != nil }
             && nodes[step.process]?.allows(step.choice) == true
     }
@@ -62,7 +65,9 @@ package final class Replay {
         guard left.pay(step.choice) else {
             throw ReplayError(description: "the path has more \(Budget.name(of: step.choice)!) than its bounds allow")
         }
-        guard allows(step), let node = nodes[step.process] else {
+        let isAllowed = allows(step)
+        if isAllowed, step.choice == .join { seatMachine(step.process) }
+        guard isAllowed, let node = nodes[step.process] else {
             throw ReplayError(description: "\(name(step.process)) cannot do this now: \(word(step))")
         }
         self.left = left
@@ -83,11 +88,31 @@ package final class Replay {
         finding = judge.judge(proposals, Array(proposals[..<judged]), facts, ledger: &ledger)
     }
 
+    // MARK: Machines that join
+
+    /// Whether the order has added a member since its present machine joined.
+    private func awaitsMachine(_ process: Int) -> Bool {
+        guard bounds.hasChanges, process < bounds.members, let node = nodes[process] else { return false }
+        let epochs = judge.epochs.all(in: decided).drop { $0.number < node.joinedIn }
+        let isMember = epochs.map { $0.shape.members.contains(node.id) }
+        return isMember.last == true && isMember.contains(false)
+    }
+    private func seatMachine(_ member: Int) {
+        guard let former = nodes[member] else { return }
+        let epoch = epoch
+        let file = JoinFile(
+            listed: ListedMembers(epoch: epoch.number, members: epoch.shape.members),
+            isWitness: epoch.shape.stateless.contains(former.id))
+        let goesOn = !former.isAbsent && !former.isReplaced && nodes[bounds.members + member] == nil
+        if goesOn { nodes[bounds.members + member] = former }
+        nodes[member] = former.successor(file: file, since: epoch.members.seats[member].since, goesOn: goesOn)
+    }
+
     // MARK: Going back
 
     /// A point of the path, with the states that the processes had there. A state is saved before its first turn after that point.
     private struct Mark {
-        var states: [Int: (bytes: [UInt8], reader: Reader)] = [:]
+        var states: [ObjectIdentifier: (node: Node, bytes: [UInt8], reader: Reader)] = [:]
         let nodes: [Node?]
         let left: Budget
         let ledger: Int
@@ -102,9 +127,9 @@ package final class Replay {
     func rewind() {
         guard let mark else { return }
         (nodes, left, ledger) = (mark.nodes, mark.left, mark.ledger)
-        for (process, state) in mark.states {
-            state.bytes.withUnsafeBufferPointer { nodes[process]?.load($0) }
-            nodes[process]?.reader = state.reader
+        for state in mark.states.values {
+            state.bytes.withUnsafeBufferPointer { state.node.load($0) }
+            state.node.reader = state.reader
         }
         isUnderWay.subtract(underWay[mark.counts.messages...])
         underWay.removeSubrange(mark.counts.messages...)
@@ -115,7 +140,7 @@ package final class Replay {
     // MARK: Turns
 
     private func copy(_ node: Node) -> Node {
-        let copy = Node(node.id, bounds, vocabulary)
+        let copy = Node(node.id, bounds, vocabulary, file: node.file)
         copy.load(node.save())
         copy.reader = node.reader
         return copy
@@ -124,7 +149,9 @@ package final class Replay {
     private func turn(_ step: Step) {
         guard let node = nodes[step.process] else { return }
         let (commitIndex, wasForgetful) = (node.core.learner.commitIndex, node.isForgetful)
-        if mark?.states[step.process] == nil { mark?.states[step.process] = (Array(node.save()), node.reader) }
+        if mark?.states[ObjectIdentifier(node)] == nil {
+            mark?.states[ObjectIdentifier(node)] = (node, Array(node.save()), node.reader)
+        }
         if step.choice == .read { node.admitRead(decidedSlots: UInt64(decided.count)) }
         node.take(step.choice)
         taken.append(step)

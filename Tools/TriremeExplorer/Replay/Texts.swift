@@ -8,11 +8,11 @@ extension Replay {
 
     /// What a turn did at a node that had this role and this commit index before.
     func outcome(at node: Node, role: Role, commitIndex: UInt64) -> String {
-        var text = node.appended.map { "; logs \(vocabulary.records[Int($0)].text(bounds.members))" }.joined()
+        var text = node.appended.map { "; logs \(vocabulary.records[Int($0)].text(bounds.founders))" }.joined()
         if node.core.election.role != role { text += "; is \(node.core.election.role)" }
         for slot in stride(from: commitIndex + 1, through: node.core.learner.commitIndex, by: 1) {
             text +=
-                "; slot \(slot) is decided: \(node.core.decidedEntry(slot)?.text(bounds.members) ?? "in a snapshot")"
+                "; slot \(slot) is decided: \(node.core.decidedEntry(slot)?.text(bounds.founders) ?? "in a snapshot")"
         }
         return text + (node.isReplaced ? "; ends, since it was replaced" : "")
     }
@@ -20,7 +20,7 @@ extension Replay {
     func sentText(from first: Int) -> String {
         (first..<underWay.count).map { place in
             let message = vocabulary.messages[Int(underWay[place])]
-            return "; sends #\(place) to \(message.to): \(message.text(bounds.members))"
+            return "; sends #\(place) to \(message.to): \(message.text(bounds.founders))"
         }.joined()
     }
 
@@ -29,15 +29,18 @@ extension Replay {
         switch step.choice {
         case .deliver(let number):
             let message = vocabulary.messages[Int(number)]
-            return "\(replica) receives \(message.text(bounds.members)) from \(message.from)"
+            return "\(replica) receives \(message.text(bounds.founders)) from \(message.from)"
         case .durable:
-            let record = nodes[step.process].map { $0.record($0.durable).text(bounds.members) } ?? "nothing"
+            let record = nodes[step.process].map { $0.record($0.durable).text(bounds.founders) } ?? "nothing"
             return "\(replica) has on its disk: \(record)"
         case .crash: return "\(replica) crashes and starts again"
         case .loss: return "\(replica) crashes, loses its disk and starts again"
         case .replacement: return "\(replica) is asked for a new epoch"
         case .freeze: return "\(replica) freezes, and another machine joins in its place"
         case .eviction: return "\(replica) is asked to replace the next member"
+        case .change(let change): return "\(replica) is asked for the change \(change)"
+        case .join: return "\(replica) joins with an empty disk"
+        case .heartbeat: return "\(replica) sends a heartbeat"
         case .snapshot: return "\(replica) takes a snapshot"
         case .candidacy: return "\(replica) takes a ballot"
         case .batch: return "\(replica) seals a batch"
@@ -55,7 +58,8 @@ extension Entry {
         case .nothing: "nothing"
         case .configuration: versions.description
         case .members: membership(at: 0).description
-        case .cut: "cut [\((0..<members).map { "\(cut[$0])" }.joined(separator: " "))] at \(cut.timestamp)"
+        case .cut:
+            "cut [\((0..<cut.width(atLeast: members)).map { "\(cut[$0])" }.joined(separator: " "))] at \(cut.timestamp)"
         }
     }
 }

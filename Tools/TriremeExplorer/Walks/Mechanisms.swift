@@ -10,6 +10,7 @@ struct Plan {
     var announced = 0
     var isGathered = false
     var hasReads = false
+    var hasChanges: Bool = false
 
     /// Lets a choice happen a number of times that is drawn from `range`.
     mutating func allow(_ choice: Choice, _ range: ClosedRange<Int>) { budget[choice] = random.within(range) }
@@ -52,6 +53,7 @@ package struct Mechanism: Sendable {
         Mechanism("eviction") { $0.allow(.eviction, 1...1) },
         Mechanism("snapshots") { $0.allow(.snapshot, 3...3) },
         Mechanism("reads") { $0.hasReads = true },
+        Mechanism("changes of members, roles and quorums") { $0.hasChanges = true },
     ]
     /// So many consecutive seeds have each combination once.
     package static var combinations: Int { all.reduce(1) { $0 * $1.forms.count } }
@@ -71,7 +73,7 @@ package struct Mechanism: Sendable {
             }
             return try Bounds(
                 quorums: plan.quorums, budget: plan.budget, rounds: plan.rounds, announced: plan.announced,
-                isGathered: plan.isGathered, isLate: true, hasReads: plan.hasReads)
+                isGathered: plan.isGathered, isLate: true, hasReads: plan.hasReads, hasChanges: plan.hasChanges)
         } catch {
             preconditionFailure("the bounds of seed \(seed) cannot be explored: \(error)")
         }

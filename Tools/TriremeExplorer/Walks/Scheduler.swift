@@ -140,6 +140,25 @@ struct Scheduler {
         self.random = random
     }
 
+    /// No channel is held or loses messages any more. Open questions are asked again, and these processes get every batch again.
+    mutating func heal(running: [Bool], lagging: [Bool]) {
+        isHeld = isHeld.map { _ in false }
+        losesMessages = losesMessages.map { _ in false }
+        recent.removeAll()
+        retry(running: running)
+        let first = waiting.count
+        resend { delivery, _ in
+            lagging[delivery.process] && delivery.channel % Topic.allCases.count == Topic.batch.rawValue
+        }
+        // A batch that comes early is lost.
+        waiting[first...].sort { $0.message < $1.message }
+    }
+    /// What was sent to a process before it existed is lost, or arrives much later.
+    mutating func setAside(for process: Int) {
+        past += waiting.filter { $0.process == process }
+        waiting.removeAll { $0.process == process }
+    }
+
     /// Everything in flight is lost, or arrives much later.
     mutating func setAside() {
         past += waiting

@@ -6,19 +6,20 @@ import TriremeCore
 struct Tension {
     private enum Kind: CaseIterable {
         case rivalVotes, votesAtEpochEnd, forgottenVote, stalePromise, emptyDisks, laggard, snapshots, unawareQuorum
+        case formerQuorum
 
         /// Whether it has more than two conditions.
         var isDeep: Bool { [.votesAtEpochEnd, .forgottenVote, .stalePromise].contains(self) }
         /// How often it is drawn where it may occur. Few bounds allow the first two, and only the third is about reads.
-        var share: Int { [.votesAtEpochEnd: 48, .stalePromise: 24, .unawareQuorum: 4][self] ?? 1 }
+        var share: Int { [.votesAtEpochEnd: 48, .stalePromise: 24, .unawareQuorum: 4, .formerQuorum: 8][self] ?? 1 }
 
         func mayOccur(within bounds: Bounds) -> Bool {
             switch self {
             case .rivalVotes: true
             // A fast round votes above a slot that it has not filled, and a classic one leaves these votes as they are.
             case .votesAtEpochEnd:
-                bounds.epochChanges > 0 && bounds.rounds == .mixed && bounds.quorums.fast < bounds.members
-            case .laggard: bounds.epochChanges > 0
+                bounds.hasEpochs && bounds.rounds == .mixed && bounds.quorums.fast < bounds.founders
+            case .laggard: bounds.hasEpochs
             case .forgottenVote: bounds.budget[.loss] > 0
             // The candidate has to wait for more promises than it takes to show a decision.
             case .stalePromise:
@@ -26,6 +27,7 @@ struct Tension {
             case .emptyDisks: bounds.emptyDisks > 0
             case .snapshots: bounds.budget[.snapshot] > 0
             case .unawareQuorum: bounds.hasReads
+            case .formerQuorum: bounds.hasChanges
             }
         }
     }
@@ -53,17 +55,17 @@ struct Tension {
         let facts: [Facts]
         let decided: Int
         /// The epoch that the order has reached, and its votes for slots that nobody has decided.
-        let epoch: UInt32
+        let epoch: DecidedEpoch
         let open: Set<DurableVote>
 
         init(_ replay: Replay) {
             self.replay = replay
-            nodes = replay.nodes.compactMap { $0 }.filter { !$0.isReplaced }
+            nodes = replay.nodes.compactMap { $0 }.filter { !$0.isReplaced && !$0.isAbsent }
             facts = replay.facts
             decided = replay.decided.count
-            epoch = replay.judge.epoch(of: UInt64(decided + 1), replay.decided)
+            epoch = replay.epoch
             open = Set(facts.flatMap(\.votes)).filter { [decided, epoch] in
-                $0.slot > decided && $0.ballot.epoch == epoch
+                $0.slot > decided && $0.ballot.epoch == epoch.number
             }
         }
 
@@ -82,7 +84,7 @@ struct Tension {
                     nodes.contains { $0.core.anyFrom == end.slot && $0.core.acceptor.promise > end.ballot }
                 }
                 // Votes in half 0 outlive the end of their epoch, in statuses and among the proposals that a replica keeps.
-                let chosen = above.filter { $0.half == .fast && replay.judge.hasQuorum($0, facts) }
+                let chosen = above.filter { $0.half == .fast && replay.judge.hasQuorum($0, in: epoch, facts) }
                 return [
                     !ends.isEmpty, isPassedOver, above.contains { $0.half == .fast }, !chosen.isEmpty,
                     chosen.contains(where: isQuorumHeard),
@@ -112,7 +114,7 @@ struct Tension {
                 let isReadmitted = nodes.contains { $0.hasLostDisk && !$0.isForgetful }
                 return [isReadmitted, isReadmitted && nodes.count { $0.hasLostDisk } > 1]
             case .laggard:
-                let behind = nodes.filter { $0.core.epochs.current.epoch < epoch }
+                let behind = nodes.filter { $0.core.epochs.current.epoch < epoch.number }
                 return [!behind.isEmpty, behind.contains { $0.core.election.role != .follower }]
             case .snapshots:
                 let newest = nodes.map(\.snapshotSlot).max() ?? 0
@@ -123,7 +125,12 @@ struct Tension {
             case .unawareQuorum:
                 // Lost disks and frozen processes can make a `Q1` that knows nothing of the last decision. It must not serve a read.
                 let unaware = nodes.filter { max($0.core.acceptor.highestVoted, $0.core.learner.commitIndex) < decided }
-                return [!unaware.isEmpty, replay.bounds.quorums.isPhase1(MemberSet(unaware.map(\.id.index)))]
+                return [!unaware.isEmpty, epoch.elects(MemberSet(unaware.map(\.id.index)))]
+            case .formerQuorum:
+                // The quorums of two epochs need not meet. So those who lag may be a quorum of their own epoch, and must decide nothing.
+                let behind = nodes.filter { $0.core.membership.quorums != epoch.quorums }
+                let lagging = MemberSet(behind.map(\.id.index))
+                return [!behind.isEmpty, behind.contains { $0.core.membership.quorums.isPhase1(lagging) }]
             }
         }
 
@@ -133,7 +140,7 @@ struct Tension {
             guard case .item(.vote(let slot, let ballot, _, _)) = replay.vocabulary.records[Int(record)] else {
                 return false
             }
-            return slot > decided && ballot.epoch == epoch
+            return slot > decided && ballot.epoch == epoch.number
         }
         /// Undecided votes that a readmission has made void.
         private var void: Set<UInt16> { Set(nodes.flatMap(\.void).filter(isOpen)) }
@@ -144,8 +151,7 @@ struct Tension {
                     return false
                 }
                 let voters = MemberSet(nodes.filter { ($0.log + $0.void).contains(record) }.map(\.id.index))
-                return half == .fast
-                    ? replay.bounds.quorums.isFast(voters) : replay.bounds.quorums.isClassic(voters, in: ballot)
+                return epoch.decides(voters, in: ballot, half)
             }
         }
 
@@ -169,7 +175,7 @@ struct Tension {
                 let told = (0..<replay.bounds.members).filter {
                     node.core.status(of: ReplicaID($0)).mark(vote.slot, in: vote.ballot) == mark
                 }
-                return replay.bounds.quorums.isFast(MemberSet(told))
+                return epoch.decides(MemberSet(told), in: vote.ballot, .fast)
             }
         }
 
@@ -178,7 +184,7 @@ struct Tension {
             let voters = facts.prefix(replay.bounds.members).filter { !present($0.member.index).isForgetful }
             let unaware = voters.filter { !$0.votes.contains { $0.slot == vote.slot && $0.ballot > vote.ballot } }
             return unaware.contains { $0.votes.contains(vote) }
-                && replay.bounds.quorums.isPhase1(MemberSet(unaware.map(\.member.index)))
+                && epoch.elects(MemberSet(unaware.map(\.member.index)))
         }
     }
 }

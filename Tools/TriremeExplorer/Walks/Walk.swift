@@ -35,9 +35,10 @@ struct Walk {
         attempt(.candidacy)
         deliver(steps: Self.longestStretch, milestones: .max)
         for _ in 0..<random.pick([0, 0, 1, 4]) { stretch() }
+        if replay.bounds.hasChanges { changeMembers() }
         climb(tension)
         for _ in 0..<12 { stretch() }
-        counts.end()
+        counts.end(replay)
     }
 
     /// Keeps what raises the tension, until many tries in a row have failed.
@@ -68,6 +69,7 @@ struct Walk {
     }
 
     private mutating func stretch() {
+        if replay.bounds.hasChanges, random.oneIn(12) { return calm(without: random.within(0...members)) }
         chooseProcesses()
         scheduler.change(near: last % members, seed: random.next())
         if !random.oneIn(3) { scheduler.setAside() }
@@ -82,6 +84,7 @@ struct Walk {
             guard !left.isEmpty else { break }
             attempt(random.pick(left + left.filter { $0 == .candidacy || $0 == .batch }))
         }
+        if replay.bounds.hasChanges { perhapsChange() }
         perhapsRead()
         switch random.below(7) {
         case 6: while let step = first(.durable), take(step) != nil {}
@@ -92,13 +95,72 @@ struct Walk {
         counts.reach(replay)
     }
 
+    // MARK: Changes of members
+
+    /// A few changes in a row, mostly without faults: an addition takes three epochs, which stretches alone would seldom finish.
+    private mutating func changeMembers() {
+        // This member, if there is one of that number, misses them all.
+        let away = random.within(0...members)
+        for _ in 0..<random.pick([0, 1, 1, 2, 2, 3, 4]) {
+            calm(without: away)
+            askForChange()
+            for _ in 0..<random.within(1...3) {
+                if random.oneIn(6) { stretch() } else { calm(without: away) }
+            }
+        }
+    }
+
+    /// A stretch in which everything arrives, but for one member. Machines join, and all send heartbeats.
+    private mutating func calm(without away: Int) {
+        chooseProcesses()
+        joinMachines()
+        for process in running.indices where process == away || replay.nodes[process]?.isReplaced == true {
+            running[process] = false
+        }
+        let (decided, epoch) = (replay.decided.count, replay.epoch.number)
+        scheduler.heal(running: running, lagging: replay.nodes.map { $0?.core.executor.slot ?? .max < decided })
+        let live = running.indices.filter { running[$0] }
+        for process in live { _ = take(Step(process, .heartbeat)) }
+        deliver(steps: 3 * Self.longestStretch, milestones: .max)
+        let hasSequencer = live.contains { replay.nodes[$0]?.core.election.role == .sequencer }
+        if !hasSequencer, epoch == replay.epoch.number {
+            attempt(.candidacy)
+            deliver(steps: Self.longestStretch, milestones: .max)
+        }
+        counts.reach(replay)
+    }
+
+    private mutating func perhapsChange() {
+        if random.oneIn(2) { joinMachines() }
+        if random.oneIn(4) { askForChange() }
+        if random.oneIn(4) { attempt(.heartbeat) }
+    }
+    private mutating func joinMachines() {
+        for member in 0..<members where replay.allows(Step(member, .join)) {
+            if random.oneIn(2) { scheduler.setAside(for: member) }
+            running[member] = take(Step(member, .join)) != nil
+        }
+    }
+    /// Mostly for a change that fits the members that the order has reached.
+    private mutating func askForChange() {
+        let (shape, isAny) = (replay.epoch.shape, random.oneIn(8))
+        let kind = random.pick(RoleChange.Kind.allCases + [.addVoter, .remove, .remove, .quorums])
+        let changes = RoleChange.all.filter {
+            $0.kind == kind && (kind == .quorums || $0.number < members) && (isAny || $0.fits(shape))
+        }
+        if !changes.isEmpty { attempt(.change(random.pick(changes))) }
+    }
+
+    // MARK: Single steps
+
     /// A frozen process thaws for every other stretch, and now and then a disk stalls.
     private mutating func chooseProcesses() {
-        running = replay.nodes.indices.map { $0 < members || (replay.nodes[$0] != nil && random.oneIn(2)) }
+        running = replay.nodes.enumerated().map { $1?.isAbsent == false && ($0 < members || random.oneIn(2)) }
         isDiskStalled = running.map { _ in random.oneIn(32) }
     }
 
     private mutating func attempt(_ choice: Choice) {
+        guard running.contains(true) else { return }
         let process = anyProcess()
         if take(Step(process, choice)) != nil, choice.restarts, random.oneIn(2) { scheduler.replayOld(to: process) }
     }
@@ -141,11 +203,11 @@ struct Walk {
 
     /// Returns whether the step brought its process to a milestone, or `nil` where it is not possible.
     private mutating func take(_ step: Step) -> Bool? {
-        guard replay.finding == nil, replay.hasRoom, replay.allows(step), let node = replay.nodes[step.process] else {
-            return nil
-        }
-        let before = Milestone(node)
+        guard replay.finding == nil, replay.hasRoom, replay.allows(step),
+            let before = replay.nodes[step.process].map(Milestone.init)
+        else { return nil }
         do { try replay.take(step) } catch { return nil }
+        guard let node = replay.nodes[step.process] else { return nil }
         scheduler.sent(by: step.process, node)
         let after = Milestone(node)
         counts.add(step, isFrozen: step.process >= members, from: before, to: after)

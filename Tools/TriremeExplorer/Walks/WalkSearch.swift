@@ -69,6 +69,9 @@ package struct WalkSearch: Sendable {
             "met: slots \(counts.slots), new epochs \(counts.epochs), readmissions \(counts.readmissions), snapshots installed "
                 + "\(counts.installs), turns after a thaw \(counts.thawedTurns), ended as replaced \(counts.replaced), "
                 + "reads \(counts.reads), of them behind at first \(counts.readsBehind)",
+            "changed: members added \(counts.added), of them under a used number \(counts.reusedNumbers), promoted "
+                + "\(counts.promoted), of them witnesses \(counts.promotedWitnesses), demoted \(counts.demoted), removed "
+                + "\(counts.removed), other quorums \(counts.otherQuorums)",
         ]
         guard let finding else { return head + ["no violation"] }
         return head + ["seed \(finding.seed), without the steps that do not matter:"]
