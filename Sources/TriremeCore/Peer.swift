@@ -15,6 +15,8 @@ struct Peer {
     private(set) var startedAs = Generation.zero
     /// The incarnation that has answered this replica's start, where its answer names one.
     var answeredAs = Generation.zero
+    /// The incarnation that the epoch names for it. What that one had lost belongs to former epochs, so it exposes no later one.
+    var namedAs = Generation.zero
     /// What the log notes of its earlier starts, and the highest slot for which it was heard to vote or vow, for its readmission.
     var closed = ClosedStarts()
     var heardVoting: UInt64 = 0
@@ -46,6 +48,7 @@ struct Peer {
     @inline(never)
     private mutating func supersede(by start: Generation, members: Int) {
         if isStatusCurrent { memory.join(status, members: members) }
+        if isStatusCurrent, startedAs == namedAs { memory.hasForgotten = false }
         memory.votes.join(votes)
         votes = .none
         status.votes = .none
@@ -64,6 +67,7 @@ extension Peer {
         memory.walk(&w)
         w.visit(&startedAs)
         w.visit(&answeredAs)
+        w.visit(&namedAs)
         closed.walk(&w)
         w.visit(&heardVoting)
         w.leaveOut(time: &waitsSince)

@@ -44,7 +44,7 @@ extension ReplicaCore {
     public var nextDue: UInt64 {
         var due =
             recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + timing.heartbeatNanoseconds) : .max
-        if recalling.answered != membership.all { due = min(due, recalling.dueAt) }
+        if recalling.answered != membership.all || isUnheard { due = min(due, recalling.dueAt) }
         // The 100 µs keep a request that has nobody to ask from spinning.
         if let at = learner.fetch.dueAt { due = min(due, max(at, now + 100_000)) }
         if sequencing.nextCutAt > now { due = min(due, sequencing.nextCutAt) }

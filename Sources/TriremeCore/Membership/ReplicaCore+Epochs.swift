@@ -92,6 +92,7 @@ extension ReplicaCore {
         for member in MemberSet.first(width) {
             let peer = peers + member.index
             peer.pointee.heardVoting = min(peer.pointee.heardVoting, slot)
+            peer.pointee.namedAs = next.seats[member.index].since
             guard next.seats[member.index].since != epochs.current.seats[member.index].since else { continue }
             // What its earlier starts have said binds it no more, and none of it is taken any more ◆.
             peer.pointee.learn(start: next.seats[member.index].since, members: width)

@@ -63,6 +63,9 @@ extension ReplicaCore {
     /// How far the log reached in a lane when it was opened.
     public func reached(_ lane: Int) -> Position { recalling.durable[lane] }
 
+    /// Whether it catches up, and may not send a status yet. It goes on asking then, or nobody would tell it that it was removed meanwhile.
+    var isUnheard: Bool { !recalling.isProven && !membership.isLatest }
+
     /// Asks those that have not answered, and acts once enough have: all, or after a while a `Q2`.
     mutating func recall(into effects: inout Effects) {
         let startedAt = recalling.startedAt ?? now
@@ -77,15 +80,16 @@ extension ReplicaCore {
             statusDue(in: 0)
         }
         if recalling.isProven, !isForgetful, hasToAdopt { _ = adoptPromise(into: &effects) }
-        guard !isComplete, now >= recalling.dueAt else { return }
-        for member in membership.all where !recalling.answered.contains(member) {
+        guard !isComplete || isUnheard, now >= recalling.dueAt else { return }
+        for member in membership.others where isComplete || !recalling.answered.contains(member) {
             effects.add(
                 .immediate(
                     .recall(Recall(generation: generation, epoch: epoch)), .one(member)))
         }
         // Nothing is measured before the first status. A question that is repeated too early costs one small datagram.
         recalling.dueAt =
-            now + (recalling.isProven ? random.about(64 * timing.retryNanoseconds) : timing.retryNanoseconds)
+            now
+            + (recalling.isProven || isComplete ? random.about(64 * timing.retryNanoseconds) : timing.retryNanoseconds)
     }
 
     /// A process that thaws beside its successor remembers nothing of what this replica told that one. So its answer does not count ◆.
@@ -117,6 +121,7 @@ extension ReplicaCore {
         var memory = peer.pointee.memory
         if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
             memory.join(peer.pointee.status, members: width)
+            if peer.pointee.startedAs == peer.pointee.namedAs { memory.hasForgotten = false }
         }
         memory.asker = member
         memory.asked = asked
