@@ -33,6 +33,20 @@ struct QuorumFingerprintTests {
         }
     }
 
+    @Test("a log of one member stops being alone once the superblock says durably that it has had others")
+    func others() throws {
+        let disk = try formatted()
+        let one = try Quorums.standard(members: 1)
+        var log = try open(disk, quorums: one)
+        log.noteOthers()
+        let before = log.isAlone
+        log.settle()
+        let after = log.isAlone
+        let again = try open(ScriptedDisk(copyOf: disk), quorums: one)
+        let found = (hasHadOthers: again.hasHadOthers, isForgetful: again.isForgetful)
+        #expect(before && !after && found.hasHadOthers && !found.isForgetful)
+    }
+
     @Test("a log of two partitions refuses one and three, and one that says nothing has one")
     func otherPartitions() throws {
         let disk = try formatted()

@@ -59,14 +59,19 @@ import TriremeStorage
         private var engine: Engine<ScriptedDevice, ScriptedNetwork>
         private var now: UInt64 = 1_000_000
         private(set) var notices: [String] = []
+        /// Writes of the superblock do not end.
+        var holdsSuperblock: Bool = false
 
-        init(_ disk: ScriptedDisk, _ service: Service = Service(), skipsLost: Bool = false) throws {
+        init(_ disk: ScriptedDisk, _ service: Service = Service(), skipsLost: Bool = false, mayGrow: Bool = false)
+            throws
+        {
             let base = EngineAloneTests()
             self.disk = disk
             self.service = service
             var settings = try base.settings()
             settings.core = CoreConfiguration(quorums: try .standard(members: 1), me: ReplicaID(0))
             settings.core.skipsLost = skipsLost
+            if mayGrow { settings.core.offers = settings.core.knows }
             settings.snapshotBytes = 1 << 20
             engine = try Engine.open(
                 settings, network: ScriptedNetwork(script: Scripted()), pool: base.pool(settings), application: service,
@@ -83,7 +88,9 @@ import TriremeStorage
             for _ in 0..<count {
                 now += 10_000_000
                 _ = engine.turn(now: now, wallClock: 1_000_000 + now / 1_000)
-                disk.completeAll()
+                while let i = disk.pending.firstIndex(where: { !holdsSuperblock || $0.file != .superblock }) {
+                    disk.complete(i)
+                }
                 while let notice = engine.takeNotice() { notices.append(notice) }
             }
         }
@@ -94,6 +101,15 @@ import TriremeStorage
                 turns()
             }
         }
+        func addLearner() {
+            engine.step(.reshape(.add(ReplicaID(1), as: .learner, at: 7, to: Shape(founders: 1))))
+            turns()
+        }
+        var epochs: (decided: UInt32, begun: UInt32) {
+            (engine.core.learner.committed.epoch, engine.core.epochs.current.epoch)
+        }
+        var hasHadOthers: Bool { engine.log.hasHadOthers }
+        var isNonVoting: Bool { engine.core.isForgetful }
         var failure: String? { engine.failure?.description }
         var skipped: (batches: UInt64, commands: UInt64) { (engine.loss.skippedBatches, engine.loss.skippedCommands) }
     }
@@ -144,6 +160,42 @@ import TriremeStorage
         }
         #expect(harmless > 8 && lost == Set(1...8), "\(harmless) harmless, \(lost) lost")
     }
+
+    // MARK: A cluster of one that grows
+
+    @Test func noEpochWithOthersBeginsBeforeTheSuperblockSaysSo() throws {
+        let life = try Life(try EngineAloneTests().formatted(), mayGrow: true)
+        life.submit(2)
+        life.holdsSuperblock = true
+        life.addLearner()
+        #expect(life.epochs == (decided: 2, begun: 1))
+        #expect(try !Life(life.disk.afterCrash(), mayGrow: true).hasHadOthers)
+        life.holdsSuperblock = false
+        life.turns()
+        #expect(life.epochs == (decided: 2, begun: 2))
+        #expect(try Life(life.disk.afterCrash(), mayGrow: true).hasHadOthers)
+    }
+
+    /// The damage hides the members entry, so the log alone would pass for that of a cluster of one.
+    @Test(arguments: [false, true]) func damageMakesItNonVotingOnceItHasHadOthers(hasGrown: Bool) throws {
+        let life = try Life(try EngineAloneTests().formatted(), mayGrow: true)
+        life.submit(2)
+        if hasGrown { life.addLearner() }
+        life.submit(2)
+        let damaged = life.disk.afterCrash()
+        let firstItems = try #require(
+            damaged.files[.segment(0)]?.withUnsafeBytes { bytes in
+                stride(from: 0, to: bytes.count, by: Limits.pageBytes).first {
+                    RecordHeader(bytes.baseAddress! + $0)?.kind == .items
+                }
+            })
+        damaged.flip(.segment(0), at: firstItems + 40)
+        let next = try Life(damaged, Service(after: 4), mayGrow: true)
+        next.turns(60)
+        next.submit(1)
+        #expect(next.isNonVoting == hasGrown && next.service.answered == (hasGrown ? 0 : 1), "\(next.notices)")
+    }
+
     private func goOn(_ damaged: ScriptedDisk, without number: UInt8) throws {
         let life = try Life(ScriptedDisk(copyOf: damaged), Service(after: 8), skipsLost: true)
         life.turns(60)

@@ -38,6 +38,15 @@ private struct Members {
         #expect(members.outvoted == [2] && members.all[2].majority == MemberSet([0, 1]))
     }
 
+    @Test func learnersOutvoteNobodyAndAreOutvoted() {
+        var members = Members(5)
+        for member in 0..<5 { members.all[member].follow(voters: .first(2), among: .first(5)) }
+        members.checkpoint(10, [1, 9, 9, 9, 9])
+        #expect(members.outvoted.isEmpty)
+        members.checkpoint(20, [2, 2, 8, 8, 8])
+        #expect(members.outvoted == [2, 3, 4] && members.all[2].majority == .first(2))
+    }
+
     @Test func onlyDigestsOfOneSlotAreCompared() {
         var members = Members(3)
         members.checkpoint(10, [1, nil, nil])

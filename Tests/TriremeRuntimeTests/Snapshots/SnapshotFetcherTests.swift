@@ -48,13 +48,20 @@ import TriremeTransport
         /// - Parameters:
         ///   - blocks: of the snapshot that is offered; the last one is short.
         ///   - snapshotBytes: how far the log grows before an own one; without it the log always runs short.
+        ///   - witnessSince: it is a witness, and has executed so many slots.
         init(
             _ base: EngineAloneTests, service: any Application & Gateway = Nothing(), blocks count: Int = 2,
-            snapshotBytes: UInt64? = nil
+            snapshotBytes: UInt64? = nil, witnessSince: UInt64? = nil
         ) throws {
             self.base = base
-            disk = try base.formatted()
             var settings = try base.settings()
+            if let witnessSince {
+                let without = try Shape(founders: 3).assigning(.vacant, to: 0).assigning(.vacant, to: 0)
+                disk = try base.disk(with: try without.adding(0, as: .witness), since: witnessSince)
+                settings.core.becomeWitness()
+            } else {
+                disk = try base.formatted()
+            }
             if let snapshotBytes { settings.snapshotBytes = snapshotBytes }
             engine = try base.start(disk, script, base.pool(settings), settings, service: service)
             let blockBytes = LogOptions().snapshotBlockBytes
@@ -176,6 +183,8 @@ import TriremeTransport
             let body = base.message { SnapshotRequest(above: 0).encode(into: &$0) }
             script.arrivals.append { _ in .control(.snapshotRequest, from: ReplicaID(2), body: body) }
         }
+        var slots: (snapshot: UInt64, executed: UInt64) { (engine.core.snapshot.slot, engine.core.executor.slot) }
+        var ownSnapshots: UInt64 { engine.counters.snapshots }
         var endOffset: UInt64 { engine.log.endOffset }
         /// What a start after a loss of power has promised.
         func promisedAfterCrash() throws -> UInt32 {
@@ -344,5 +353,12 @@ import TriremeTransport
         bench.turns(1_000)
         let told = bench.notices.filter { $0.contains("raise catchUpPercent (now 10)") }
         #expect(told.count == 1 && bench.requests > 3, "\(bench.notices)")
+    }
+
+    @Test func aWitnessCopiesAnOlderSnapshotAndDoesNotJumpBack() throws {
+        let bench = try Bench(EngineAloneTests(), witnessSince: Bench.slot + 20)
+        bench.turns(200)
+        #expect(bench.slots == (snapshot: Bench.slot, executed: Bench.slot + 20), "\(bench.notices)")
+        #expect(bench.ownSnapshots == 0 && bench.pulls.contains(1))
     }
 }
