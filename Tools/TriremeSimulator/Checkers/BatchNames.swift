@@ -17,6 +17,8 @@ package final class BatchNames {
     /// Per lane, the generations that have ever run, and the highest sequence sent in the last of them.
     private var generations: [Generation]
     private var sequences: [UInt64]
+    /// Incarnations that have been a cluster's only member. They have sealed batches without sending them.
+    private var wereAlone: MemberSet = MemberSet()
     /// Batches without commands, which only have a slot decided for reads (PROTOCOL §11).
     package private(set) var emptyBatches = 0
     private(set) var compressedBatches: Int = 0
@@ -39,7 +41,9 @@ package final class BatchNames {
         )
         generations[replica.index] = generation
         sequences[replica.index] = 0
+        wereAlone.remove(replica)
     }
+    func isAlone(_ replica: ReplicaID) { wereAlone.insert(replica) }
 
     /// A batch is sent; `again` to one member only, as a repair.
     package func sent(_ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, from: ReplicaID, again: Bool) {
@@ -56,7 +60,7 @@ package final class BatchNames {
         let current = generations[from.index]
         referee.demand(
             batch.generation <= current, "replica \(from) sends batch \(batch.name) in a generation that it has not")
-        if batch.generation == current, batch.lane == from {
+        if batch.generation == current, batch.lane == from, !wereAlone.contains(from) {
             referee.demand(
                 batch.sequence == sequences[from.index] + 1,
                 "replica \(from) sends batch \(batch.name) after sequence \(sequences[from.index]): a gap in its lane")

@@ -28,7 +28,7 @@ package final class DurableImages {
         var pages: Int
     }
     private struct Disk {
-        let image: DiskImage
+        var image: DiskImage
         /// Per segment and page, 1 + the index of the record that lies there.
         var places: [[Int32]]
         var records: [Record] = []
@@ -37,7 +37,10 @@ package final class DurableImages {
         var snapshotSlot: UInt64?
     }
     private let referee: Referee
-    private let quorums: Quorums
+    private let epochs: EpochBook
+    private let entries: DecidedEntries
+    /// Numbers without a member. The disk of a removed machine counts for nothing.
+    private var vacant: MemberSet
     /// Their disks lose what they hold, or hold something else: they are not looked at, and pass for holding what they reported.
     private let frail: MemberSet
     @exclusivity(unchecked) private var disks: [Disk]
@@ -46,9 +49,11 @@ package final class DurableImages {
     private var orphans: [Name] = []
     package private(set) var acknowledged = 0
 
-    init(referee: Referee, quorums: Quorums, frail: MemberSet = MemberSet(), images: [DiskImage]) {
+    init(referee: Referee, epochs: EpochBook, entries: DecidedEntries, frail: MemberSet, images: [DiskImage]) {
         self.referee = referee
-        self.quorums = quorums
+        self.epochs = epochs
+        self.entries = entries
+        vacant = MemberSet.first(images.count).subtracting(epochs.newest.shape.members)
         self.frail = frail
         disks = images.map { image in
             Disk(
@@ -57,8 +62,39 @@ package final class DurableImages {
         }
     }
 
+    /// Follows the disk of a member from now on. It holds no batch yet.
+    func watch(_ image: DiskImage, of replica: ReplicaID) {
+        vacant.remove(replica)
+        (disks[replica.index].image, disks[replica.index].snapshotSlot) = (image, nil)
+        image.changed = { [self] in changed(replica, $0, $1) }
+    }
+
+    /// A member is removed. The others must hold everything without it.
+    func drop(_ replica: ReplicaID) {
+        let i = replica.index
+        vacant.insert(replica)
+        disks[i].image.changed = nil
+        for segment in disks[i].places.indices {
+            for page in disks[i].places[segment].indices where disks[i].places[segment][page] != 0 {
+                remove(i, segment, page)
+            }
+        }
+        for name in exchange(&orphans, with: []) { checkOrphan(name, i) }
+    }
+
+    /// An epoch has decided its first slot. So a quorum of its own holds every command that was acknowledged before (PROTOCOL §10 ◆).
+    func checkTakenOver(by epoch: EpochBook.Epoch) {
+        let missed = holdings.values.compactMap { holding -> UInt64? in
+            guard let slot = holding.slot, slot < epoch.membership.slot else { return nil }
+            let set = holding.set.union(covering(slot))
+            return epoch.quorums.isClassic(set) || epoch.quorums.isFast(set) ? nil : slot
+        }
+        guard let slot = missed.min() else { return }
+        referee.report("epoch \(epoch.number) decides a slot, and no quorum of it holds the batches of slot \(slot)")
+    }
+
     /// Bytes of a replica's file may have changed.
-    func changed(_ replica: ReplicaID, _ file: Int, _ range: Range<Int>) {
+    private func changed(_ replica: ReplicaID, _ file: Int, _ range: Range<Int>) {
         guard !frail.contains(replica) else { return }
         let i = replica.index
         guard file > 2 else {
@@ -78,7 +114,7 @@ package final class DurableImages {
     private func checkOrphan(_ name: Name, _ i: Int) {
         guard let holding = holdings[name], let slot = holding.slot, holding.set.bits == 0 else { return }
         referee.demand(
-            disks.indices.contains { !frail.contains(ReplicaID($0)) && snapshotSlot($0) >= slot },
+            !covering(slot).subtracting(frail).isEmpty,
             "the last log that held batch \(name.lane)/\(name.generation):\(name.sequence) of slot \(slot), whose clients were "
                 + "answered, loses it at replica \(i), and no snapshot covers it")
     }
@@ -144,18 +180,21 @@ package final class DurableImages {
 
     /// Who has a batch of a slot on its disk, in its log or under its snapshot.
     package func holders(_ batch: BatchDescriptor, slot: UInt64) -> MemberSet {
-        var set =
+        let set =
             holdings[Name(lane: batch.lane, generation: batch.generation, sequence: batch.sequence)]?.set ?? MemberSet()
-        for i in disks.indices where snapshotSlot(i) >= slot || frail.contains(ReplicaID(i)) {
-            set.insert(ReplicaID(i))
-        }
-        return set
+        return set.union(covering(slot))
+    }
+    /// Members whose snapshot covers a slot, or whose disk is bad.
+    private func covering(_ slot: UInt64) -> MemberSet {
+        var set = frail
+        for i in disks.indices where snapshotSlot(i) >= slot { set.insert(ReplicaID(i)) }
+        return set.subtracting(vacant)
     }
 
     /// Whether a replica's log has the batch at a position. Bad disks pass for having it.
     func holds(_ lane: Int, _ position: Position, at replica: ReplicaID) -> Bool {
         let name = Name(lane: ReplicaID(lane), generation: position.generation, sequence: position.sequence)
-        return frail.contains(replica) || holdings[name]?.set.contains(replica) == true
+        return frail.union(vacant).contains(replica) || holdings[name]?.set.contains(replica) == true
     }
 
     /// The clients of a batch are answered, who wanted so many copies of it; 0: a quorum's.
@@ -163,8 +202,10 @@ package final class DurableImages {
         acknowledged += 1
         let name = Name(lane: batch.lane, generation: batch.generation, sequence: batch.sequence)
         var set = holdings[name]?.set ?? MemberSet()
+        // The members of the slot's epoch may have left since.
+        let systems = epochs.quorums(from: entries.cut(slot - 1).epoch)
         func isQuorum(_ set: MemberSet) -> Bool {
-            (quorums.isClassic(set) || quorums.isFast(set)) && set.count >= copies
+            systems.contains { $0.isClassic(set) || $0.isFast(set) } && set.count >= copies
         }
         if !isQuorum(set) { set = holders(batch, slot: slot) }
         referee.demand(

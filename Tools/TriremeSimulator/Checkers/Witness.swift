@@ -16,6 +16,9 @@ package final class Witness {
     private var frozenCountsThrough = [UInt64](repeating: 0, count: Limits.members)
     private let referee: Referee
     private let members: Int
+    private let founders: Int
+    /// Says who may promise, vote and echo.
+    package var epochs: EpochBook?
     @exclusivity(unchecked) private var told: [Told]
     /// Their disks may lose batches that they reported.
     package var frail = MemberSet()
@@ -31,35 +34,39 @@ package final class Witness {
     /// Slots with votes for two entries in half 0, and the last fast ballot in which there were.
     @exclusivity(unchecked) private var collisions: [UInt64: Ballot] = [:]
 
-    package init(referee: Referee, members: Int) {
+    package init(referee: Referee, members: Int, founders: Int? = nil) {
         self.referee = referee
+        self.founders = founders ?? members
         self.members = members
         told = [Told](repeating: Told(), count: members)
     }
 
     package func sent(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, from: ReplicaID) {
         if told[from.index].observes {
-            if kind == .status, let status = StatusMessage.decode(body, members: members), isWhole(status, from) {
+            if kind == .status, let status = StatusMessage.decode(body, members: founders), isWhole(status, from) {
                 takesPartAgain(from, decided: status.commitIndex)
             } else {
                 checkObserver(kind, body, from)
             }
         }
         switch kind {
-        case .status: if let status = StatusMessage.decode(body, members: members) { heard(status, from: from) }
-        case .propose: if let proposal = Propose.decode(body, members: members) { heard(proposal, from: from) }
+        case .status: if let status = StatusMessage.decode(body, members: founders) { heard(status, from: from) }
+        case .propose: if let proposal = Propose.decode(body, members: founders) { heard(proposal, from: from) }
         case .close:
             if let close = Close.decode(body) {
                 referee.demand(
                     close.ballot.owner == from, "replica \(from) closes slots in \(close.ballot), which is not its own")
             }
-        case .promise: heardPromise(body, from: from)
+        case .promise:
+            heardPromise(body, from: from)
+            epochs?.noteAcceptor(from, in: told[from.index].promise.epoch, "promises")
         case .prepare:
             if let prepare = Prepare.decode(body) {
                 referee.demand(
                     prepare.ballot.owner == from,
                     "replica \(from) prepares ballot \(prepare.ballot), which is not its own")
                 promises(prepare.ballot, from)
+                epochs?.noteAcceptor(from, in: prepare.ballot.epoch, "stands")
             }
         default: break
         }
@@ -72,8 +79,8 @@ package final class Witness {
     /// What a thawed process says does not bind its successor. Its proposals are proposals all the same, and some of its votes count.
     func sentAfterThaw(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, from: ReplicaID) {
         func count(_ name: Proposal) { if frozenCounts(from, for: name.slot) { proposals[name]?.voters.insert(from) } }
-        if kind == .propose, let proposal = Propose.decode(body, members: members) { heard(proposal, from: from) }
-        if kind == .status, let status = StatusMessage.decode(body, members: members) {
+        if kind == .propose, let proposal = Propose.decode(body, members: founders) { heard(proposal, from: from) }
+        if kind == .status, let status = StatusMessage.decode(body, members: founders) {
             for slot in stride(from: status.votes.first, through: status.votes.last, by: 1) {
                 count(Proposal(slot: slot, ballot: status.votes.ballot, half: .classic))
             }
@@ -87,7 +94,7 @@ package final class Witness {
         var reader = WireReader(body)
         guard kind == .promise, let header = PromiseHeader.decode(&reader) else { return }
         for _ in 0..<header.votes {
-            guard let vote = ReportedVote.decode(&reader, members: members) else { return }
+            guard let vote = ReportedVote.decode(&reader, members: founders) else { return }
             let mark = vote.half == .fast ? Mark.vote(.fast, for: vote.entry) : .none
             count(Proposal(slot: vote.slot, ballot: vote.ballot, half: vote.half, mark: mark))
         }
@@ -107,6 +114,11 @@ package final class Witness {
         told[replica.index] = Told()
         (told[replica.index].number, told[replica.index].epoch) = (number, epoch)
         told[replica.index].observes = true
+    }
+    /// Another machine gets a vacant number. Nothing binds it.
+    func forget(_ replica: ReplicaID) {
+        observes(replica)
+        forgotten[replica.index] = nil
     }
     /// Whether a status says of a start that it had forgotten something, and has not any more.
     private func isWhole(_ status: StatusMessage, _ from: ReplicaID) -> Bool {
@@ -129,7 +141,7 @@ package final class Witness {
     }
     package func mustObserve(_ replica: ReplicaID) -> Bool { told[replica.index].observes }
     private func checkObserver(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID) {
-        let status = kind == .status ? StatusMessage.decode(body, members: members) : nil
+        let status = kind == .status ? StatusMessage.decode(body, members: founders) : nil
         let echoes = status.map { status in (0..<members).contains { status.echoes[$0] != .none } } ?? false
         referee.demand(
             kind != .promise && kind != .prepare && status?.votes.isEmpty != false && !echoes
@@ -154,7 +166,7 @@ package final class Witness {
                 guard let header = PromiseHeader.decode(&reader) else { return }
                 known = header.commitIndex + 1
                 for _ in 0..<header.votes {
-                    guard let vote = ReportedVote.decode(&reader, members: members) else { return }
+                    guard let vote = ReportedVote.decode(&reader, members: founders) else { return }
                     votes[vote.slot] = Place(ballot: vote.ballot, half: vote.half)
                 }
             }
@@ -174,7 +186,7 @@ package final class Witness {
         promises(header.ballot, from)
         if header.part == 0 { told[from.index].answer.removeAll(keepingCapacity: true) }
         for _ in 0..<header.votes {
-            guard let vote = ReportedVote.decode(&reader, members: members) else { break }
+            guard let vote = ReportedVote.decode(&reader, members: founders) else { break }
             told[from.index].answer[vote.slot] = Place(ballot: vote.ballot, half: vote.half)
             // What an answer reports is durable, and may decide (PROTOCOL §6).
             var name = Proposal(slot: vote.slot, ballot: vote.ballot, half: vote.half)
@@ -230,6 +242,7 @@ package final class Witness {
                 "replica \(from) reports lane \(lane) durable to \(status.durable[lane]) after \(before.durable[lane])")
         }
         told[from.index].durable = status.durable
+        epochs?.check(status, from: from)
         noteMarks(status.marks, from: from)
         guard !status.votes.isEmpty else { return }
         referee.demand(

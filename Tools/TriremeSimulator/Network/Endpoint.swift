@@ -24,6 +24,8 @@ package final class Endpoint {
     var newestLevel = Versions.newestLevel
     /// Its process froze, and another machine speaks for its member.
     var isSuperseded = false
+    /// Whom its engine takes for the other members.
+    var others: MemberSet
     /// Datagrams that fit; what comes beyond is lost, as in a socket's buffer.
     static let capacity = 512
     @exclusivity(unchecked) private var items: UnsafeMutablePointer<Item>
@@ -38,6 +40,7 @@ package final class Endpoint {
         self.wire = wire
         self.replica = replica
         self.incarnation = incarnation
+        others = MemberSet.first(wire.members).subtracting(MemberSet([replica.index]))
         process = wire.encryption?.start(replica)
         // Notes about what has left are never lost, so there is room for many beyond the datagrams.
         items = .allocate(capacity: Self.capacity * 4)
@@ -161,6 +164,10 @@ package struct SimulatedNetwork: Network, ~Copyable {
     }
     package mutating func send(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32) {
         endpoint.wire.send(batch, payload, from: endpoint, to: to, token: token)
+    }
+    package mutating func follow(members: MemberSet, seats: Int) {
+        endpoint.others = members.subtracting(MemberSet([endpoint.replica.index]))
+        if endpoint.others.isEmpty { endpoint.wire.names.isAlone(endpoint.replica) }
     }
     package mutating func next() -> Arrival? { endpoint.next() }
 }

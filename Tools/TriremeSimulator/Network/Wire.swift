@@ -50,7 +50,12 @@ package final class Wire {
     }
     let queue: EventQueue
     package let pool: DatagramPool
+    /// How many numbers members may have.
     let members: Int
+    /// If not, a datagram for all goes to each member that its sender knows.
+    var isMulticast: Bool = true
+    /// Numbers under which no machine listens.
+    var absent: MemberSet = MemberSet()
     package var random: CoreRandom
     package var conditions = LinkConditions()
     package var counts = Counts()
@@ -87,13 +92,15 @@ package final class Wire {
     @exclusivity(unchecked) private var departures: [Departure] = []
     @exclusivity(unchecked) private var freeDepartures: [UInt32] = []
 
-    package init(queue: EventQueue, members: Int, batchBytes: Int, random: CoreRandom, referee: Referee) {
+    package init(
+        queue: EventQueue, members: Int, founders: Int? = nil, batchBytes: Int, random: CoreRandom, referee: Referee
+    ) {
         self.queue = queue
         self.members = members
         self.random = random
         self.referee = referee
         names = BatchNames(referee: referee)
-        witness = Witness(referee: referee, members: members)
+        witness = Witness(referee: referee, members: members, founders: founders)
         pool = DatagramPool(batchBytes: batchBytes)
         addresses = Self.addresses(members: members, network: 1)
         framings = Framings(members: members, addresses: addresses)
@@ -138,7 +145,7 @@ package final class Wire {
         trace?.note(
             queue.now, from.replica.index,
             "send \(kind)\(name(kind, body)) \(body.count) bytes to \(to.map(\.description) ?? "all")")
-        dispatch(index, from: from.replica.index, to: to)
+        dispatch(index, from: from, to: to)
         if archive != nil { keep(index, incarnation: from.incarnation) }
         pool.release(index)
     }
@@ -148,7 +155,7 @@ package final class Wire {
             .greeting, from: from.replica, batch: .none, copying: UnsafeRawBufferPointer(start: nil, count: 0))
         framings.writeHeader(of: pool[index])
         encrypt(index)
-        dispatch(index, from: from.replica.index, to: to)
+        dispatch(index, from: from, to: to)
         if archive != nil { keep(index, incarnation: from.incarnation) }
         pool.release(index)
     }
@@ -167,7 +174,7 @@ package final class Wire {
         trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
         if isWhole {
             encryption?.note(index, from: from.process!, to: to)
-            dispatch(index, from: from.replica.index, to: to)
+            dispatch(index, from: from, to: to)
             if archive != nil { keep(index, incarnation: from.incarnation) }
         } else {
             counts.refused[Refusal.payloadChecksum.rawValue] += 1
@@ -187,7 +194,8 @@ package final class Wire {
             WorldEvent(.sent, at: time, replica: from.replica.index, incarnation: from.incarnation, index: place))
     }
 
-    private func dispatch(_ index: UInt32, from: Int, to: ReplicaID?) {
+    private func dispatch(_ index: UInt32, from sender: Endpoint, to: ReplicaID?) {
+        let from = sender.replica.index
         counts.sent += 1
         if let pathTrouble, pathTrouble.swallows(pool[index], toAll: to == nil, now: queue.now) {
             counts.swallowed += 1
@@ -199,9 +207,13 @@ package final class Wire {
                 neighbour?.overhear(pool[index], from: addresses[ReplicaID(from)], to: to, at: queue.now)
                 return
             }
-            deliver(index, from: from, to: to.index)
+            // As the transport does: a machine that has left is only told who the members are.
+            if sender.others.contains(to) || pool[index].kind == .members { deliver(index, from: from, to: to.index) }
         } else {
-            for member in 0..<members where member != from { deliver(index, from: from, to: member) }
+            for member in (isMulticast ? .first(members) : sender.others).subtracting(absent) where member.index != from
+            {
+                deliver(index, from: from, to: member.index)
+            }
             neighbour?.overhear(pool[index], from: addresses[ReplicaID(from)], at: queue.now)
         }
     }

@@ -128,7 +128,7 @@ final class Callers {
     }
     private func send(_ tag: Int, after delay: UInt64) {
         // Requests of one moment go to the same replica.
-        requests[tag].target = Int(mixed(scenario.seed, clock.now) >> 32) % scenario.members
+        requests[tag].target = Int(mixed(scenario.seed, clock.now) >> 32) % scenario.numbers
         requests[tag].sendsAt = clock.now + delay
         if !waiting.contains(tag) { waiting.append(tag) }
     }

@@ -54,21 +54,26 @@ extension Scenario {
             (s.settleNanoseconds, s.finalCommands) = (60_000_000, 6)
         }
         s.replay = "--mix retrying"
+        s.drawSessions(&random)
+        return s
+    }
+
+    /// Adds callers.
+    mutating func drawSessions(_ random: inout CoreRandom) {
         // After a clock that was years ahead, a timer would wait for years.
-        s.wallClockOffsets = s.wallClockOffsets.map { $0 % 20_000 }
-        s.workload.intervalNanoseconds = max(s.workload.intervalNanoseconds, 3_000_000)
+        wallClockOffsets = wallClockOffsets.map { $0 % 20_000 }
+        workload.intervalNanoseconds = max(workload.intervalNanoseconds, 3_000_000)
         // Where faults never pause, few commands are executed.
-        s.faultIntervalNanoseconds *= random.pick([1, 3])
+        faultIntervalNanoseconds *= random.pick([1, 3])
         var load = SessionLoad()
         load.callers = random.between(2, 4)
-        load.intervalNanoseconds = s.healAtNanoseconds / random.pick([80, 250])
+        load.intervalNanoseconds = healAtNanoseconds / random.pick([80, 250])
         load.limits.sessions = random.pick([3, 64, 64])
         load.limits.replyBytes = random.pick([40, 1_024])
         load.limits.keptBytes = random.pick([800, 1 << 20])
         load.largeEvery = random.pick([4, 10, 40])
         load.partitions = random.pick([1, 1, 2, 5])
-        load.startsNewest = s.isVolatile || random.below(4) > 0
-        s.workload.sessions = load
-        return s
+        load.startsNewest = isVolatile || random.below(4) > 0
+        workload.sessions = load
     }
 }

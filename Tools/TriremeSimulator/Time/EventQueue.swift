@@ -23,6 +23,8 @@ package struct WorldEvent {
         case restart
         /// Others who are no members begin to send.
         case stranger
+        /// The operator who changes the members acts.
+        case change
     }
     package var time: UInt64
     package var order: UInt64 = 0

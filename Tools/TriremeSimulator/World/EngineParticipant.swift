@@ -15,9 +15,11 @@ package final class EngineParticipant: Participant {
     package init(_ birth: Birth) throws {
         var settings = birth.scenario.engineSettings(
             birth.replica, seed: birth.seed, incarnation: birth.incarnation,
-            isForgetful: birth.scenario.isVolatile && (!birth.isFounding || birth.isJoining))
+            isForgetful: birth.scenario.isVolatile && (!birth.isFounding || birth.isJoining),
+            listed: birth.listed)
         settings.core.knows = birth.program.knows
         settings.core.offers = birth.program.offers
+        if birth.isWitness { settings.core.becomeWitness() }
         if birth.program.offers.compresses { settings.compression = birth.seed % 4 == 0 ? .automatic : .on }
         settings.executesApart = birth.execution != nil
         settings.clients = birth.clients.count
@@ -145,6 +147,9 @@ package final class EngineParticipant: Participant {
     package var passedOn: Int { Int(engine.counters.batchesPassedOn) }
     package var epoch: UInt32 { engine.core.epochs.current.epoch }
     package func change(_ change: SeatChange) { engine.step(.change(change)) }
+    package func reshape(_ change: ShapeChange) { engine.step(.reshape(change)) }
+    package func withdrawChange() { engine.step(.withdrawChange) }
+    package var ownSnapshots: Int { Int(engine.counters.snapshots) }
     package func handOver(to successor: ReplicaID) { engine.step(.handOver(to: successor)) }
     package func retire() { engine.step(.retire) }
     package func sayLastStatus() { engine.sayLastStatus() }
@@ -160,7 +165,7 @@ package final class EngineParticipant: Participant {
         let log =
             "log \(engine.log.oldestNeeded)…\(engine.log.durableOffset)…\(engine.log.endOffset), free \(engine.log.freeBytes)"
         var lanes = ""
-        for lane in 0..<engine.settings.core.members {
+        for lane in 0..<engine.core.membership.width {
             engine.core.lanes.forEach(ReplicaID(lane)) {
                 lanes += " \(lane)/\($0.generation):\($0.appended)(of \($0.wanted))"
             }
@@ -168,7 +173,8 @@ package final class EngineParticipant: Participant {
         let counters = engine.counters
         lanes +=
             "; \(engine.waitingForExecution), refused \(counters.refusedBatches), wrong digests \(counters.wrongDigests)"
-        return "\(log), promise \(engine.core.acceptor.promise), snapshot \(engine.core.snapshot.slot), executed slot "
+        return
+            "epoch \(epoch), \(log), promise \(engine.core.acceptor.promise), snapshot \(engine.core.snapshot.slot), executed slot "
             + "\(executedSlot), entries from \(oldestEntry), \(engine.maySeal ? "may" : "may not") seal, in flight "
             + "\(engine.ownInFlight), lanes\(lanes); \(engine.core.account)"
     }
@@ -177,13 +183,15 @@ package final class EngineParticipant: Participant {
 extension Scenario {
     /// Small everything, so that what is rare at full size happens in every run.
     package func engineSettings(
-        _ replica: ReplicaID, seed: UInt64, incarnation: Int, isForgetful: Bool = false
+        _ replica: ReplicaID, seed: UInt64, incarnation: Int, isForgetful: Bool = false,
+        listed: ListedMembers = ListedMembers()
     ) -> EngineSettings {
         let file = fileSettings(replica, incarnation: incarnation)
         var core = CoreConfiguration(quorums: quorums, me: replica, entryHistorySlots: entryHistorySlots)
         core.ordering = file.ordering
         core.announced = file.announced
         core.timing = timing
+        core.listed = listed
         core.sequencerPolicy = sequencerPolicy
         core.gathersVotes = gathersVotes
         var settings = EngineSettings(
@@ -205,12 +213,12 @@ extension Scenario {
     private var gathersVotes: Bool {
         if let gathering { return gathering }
         var random = CoreRandom(seed: seed &* 0x2545_F491 &+ 0x6A7E)
-        return mix != .standard && members > 1 && random.below(4) == 0
+        return mix != .standard && numbers > 1 && random.below(4) == 0
     }
     /// Batches go along a ring in one run of four. Drawn apart, so that all else stays as it was.
     private var usesRing: Bool {
         var random = CoreRandom(seed: seed &* 0x2545_F491 &+ 0x41B6)
-        return mix != .standard && members > 2 && random.below(4) == 0
+        return mix != .standard && numbers > 2 && random.below(4) == 0
     }
     package func identity(_ replica: ReplicaID) -> LogIdentity {
         LogIdentity(clusterLow: 0x5349_4D55, clusterHigh: seed, replica: replica, salt: seed | 1)

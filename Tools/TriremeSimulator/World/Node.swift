@@ -2,7 +2,23 @@
 import TriremeCore
 
 final class Node {
+    /// What the order says of the machine that is here.
+    enum Place {
+        /// There is none.
+        case none
+        case member
+        /// It was removed, and has not found out yet.
+        case removed
+        /// It was removed, has exited, and keeps its directory.
+        case exited
+    }
     let replica: ReplicaID
+    var place: Place = .member
+    var isWitness: Bool = false
+    /// It has joined under a vacant number, and has been non-voting ever since.
+    var isNewcomer: Bool = false
+    /// Once it is removed: the epochs whose cluster files list it.
+    var files: [UInt32] = []
     var image: DiskImage
     var participant: (any Participant)?
     var endpoint: Endpoint?
@@ -32,6 +48,8 @@ final class Node {
     var isRetired = false
     /// It may have lost what it promised or voted for, and the others have not readmitted it yet.
     var hasForgotten = false
+    /// It became non-voting while it ran. A member that has missed its readmission does that to it, although it has lost nothing again.
+    var wasExposed: Bool = false
     /// An operator has asked the others to refuse its data directory.
     var isEvicted = false
     /// Set for a process that froze while another machine took its place: the members whose datagrams reach it once it thaws.
@@ -68,12 +86,19 @@ final class Node {
         incarnation = original.incarnation
     }
 
+    /// Another machine stands here, with an empty disk and the newest release.
+    func becomeNewcomer(isWitness: Bool) {
+        (place, self.isWitness, isNewcomer, needsNewest) = (.member, isWitness, true, true)
+        (isFormatted, hasForgotten, isEvicted, isHeldDown) = (false, true, false, false)
+    }
+
     /// Moves the running process and its disk to a node of their own. This one is left down, with `image` for its disk.
     func splitOff(leaving image: DiskImage) -> Node {
         let other = Node(
             replica, image: self.image, clockRate: clockRate, clockStart: clockStart, wallOffset: wallOffset)
         (other.clockSince, other.incarnation) = (clockSince, incarnation)
         (other.commitIndex, other.executedSlot) = (commitIndex, executedSlot)
+        other.isWitness = isWitness
         swap(&other.participant, &participant)
         swap(&other.endpoint, &endpoint)
         swap(&other.application, &application)

@@ -66,6 +66,10 @@ package protocol Participant: AnyObject {
     var epoch: UInt32 { get }
     /// An operator asks it for other members.
     func change(_ change: SeatChange)
+    func reshape(_ change: ShapeChange)
+    func withdrawChange()
+    /// Snapshots of its own state that it has written in this life.
+    var ownSnapshots: Int { get }
     /// An operator asks it to let `successor` reign.
     func handOver(to successor: ReplicaID)
     /// It will end soon; it ends now.
@@ -99,6 +103,9 @@ extension Participant {
     package var carriedSegments: Int { 0 }
     package var epoch: UInt32 { 1 }
     package func change(_ change: SeatChange) {}
+    package func reshape(_ change: ShapeChange) {}
+    package func withdrawChange() {}
+    package var ownSnapshots: Int { 0 }
     package func handOver(to successor: ReplicaID) {}
     package func retire() {}
     package func sayLastStatus() {}
@@ -126,6 +133,9 @@ package struct Birth {
     /// Whether its identity has lived before, on a disk that is gone.
     package let isJoining: Bool
     package let program: Program
+    /// What its cluster file says.
+    package let listed: ListedMembers
+    package let isWitness: Bool
 }
 
 /// Makes the lives of one world's replicas; one for each world.

@@ -52,7 +52,7 @@ extension Scenario {
         guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix == .returning ? .newest : .older }
-        guard seed % 4 > 0 || incarnation > 1, mix != .combined && mix != .distant || seed % 4 == 1 else {
+        guard seed % 4 > 0 || incarnation > 1, ![.combined, .distant, .changing].contains(mix) || seed % 4 == 1 else {
             return .newest
         }
         var random = CoreRandom(seed: seed &* 0x5851_F42D &+ UInt64(replica.index) << 40 &+ UInt64(incarnation))

@@ -27,13 +27,16 @@ package enum Mix: String, CaseIterable, Sendable {
     case encrypted
     /// Batches are compressed, once no member lacks LZ4 or has compression off.
     case compressed
+    /// Voters, learners and witnesses come and go, and quorums change.
+    case changing
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
-    var changesMembers: Bool { self == .returning || self == .combined }
+    var changesMembers: Bool { self == .returning || self == .combined || self == .changing }
 
     package func scenario(seed: UInt64) -> Scenario {
         var scenario =
             Circumstance.drawn(seed: seed, in: self).map { self.scenario(seed: seed, under: $0) } ?? story(seed: seed)
+        if self == .combined, seed % 3 == 2 { scenario.drawChanges() }
         // Whoever hears too few of the others cannot come back from a restart.
         scenario.isUpgraded = self != .standard && scenario.circumstance != .bridgedMember
         // Half of the runs get down to the shortest suspicion timeouts, and measure and place their sequencers meanwhile.
@@ -59,6 +62,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .retrying: .retrying(seed: seed)
         case .encrypted: .encrypted(seed: seed)
         case .compressed: .compressed(seed: seed)
+        case .changing: .changing(seed: seed)
         }
     }
 }
@@ -172,7 +176,7 @@ extension Scenario {
     }
 
     /// Makes a short story of it, with faults and suspicions in quick succession.
-    private mutating func shorten(_ random: inout CoreRandom) {
+    mutating func shorten(_ random: inout CoreRandom) {
         healAtNanoseconds = random.pick([25_000_000, 50_000_000, 80_000_000])
         faultIntervalNanoseconds = random.pick([3_000_000, 6_000_000, 12_000_000])
         timing.suspicionNanoseconds = random.pick([3_000_000, 5_000_000, 10_000_000])

@@ -66,7 +66,12 @@ package struct Scenario: Sendable {
     /// What its seed is drawn from, and how the run is asked for again.
     package var mix = Mix.standard
     package var replay: String?
+    /// The founders.
     package var members: Int { quorums.members }
+    /// Where an operator adds and removes members.
+    package internal(set) var changes: ChangeLoad?
+    /// How many numbers members may have.
+    var numbers: Int { changes?.numbers ?? members }
     /// Whether votes go to the sequencer first; `nil`: drawn from the seed.
     package var gathering: Bool?
     /// Which kinds of round each replica opens; none: all classic.
@@ -185,6 +190,7 @@ package struct Scenario: Sendable {
             + "faults [\(faults.map { "\($0)" }.joined(separator: " "))]"
             + (frail.bits == 0 ? "" : ", frail \(frail) [\(damage.map { "\($0)" }.joined(separator: " "))]")
             + (workload.reads == nil ? "" : ", with reads") + (isVolatile ? ", in memory" : "")
+            + (changes.map { ", changes towards \($0.goal) among \($0.numbers) numbers" } ?? "")
             + (circumstance.map { ", \($0)" } ?? "")
             + (geography.map { ", \($0), sequencer \(sequencerPolicy)" } ?? "")
     }

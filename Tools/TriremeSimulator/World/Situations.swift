@@ -62,6 +62,7 @@ package struct Situations: Sendable {
     package var replayed = 0
     package var replayedFormer = 0
     package var encryption: EncryptionCounts = EncryptionCounts()
+    package var changes: ChangeCounts = ChangeCounts()
     package var lost = 0
     // Of what lasts for a whole run: runs by circumstance; starts with other settings than before, and batches larger than a receiver's
     // buffers; replicas that went through more lives without a snapshot than generations are kept.
@@ -177,6 +178,20 @@ package struct Situations: Sendable {
     package nonisolated(unsafe) static let ofCompression: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("compressed batches", \.compressedBatches), ("builds without LZ4 refused", \.refusedBuilds),
     ]
+    /// Of the changing mix.
+    package nonisolated(unsafe) static let ofChanges: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
+        ("voters added", \.changes.addedVoters), ("learners added", \.changes.addedLearners),
+        ("witnesses added", \.changes.addedWitnesses), ("numbers used again", \.changes.reusedNumbers),
+        ("promotions", \.changes.promotions), ("demotions", \.changes.demotions), ("removals", \.changes.removals),
+        ("sequencers removed", \.changes.removedSequencers), ("removed while down", \.changes.removedWhileDown),
+        ("new quorum sizes", \.changes.newSizes), ("new quorum rules", \.changes.newRules),
+        ("grown from one", \.changes.grownFromOne), ("runs with no founder left", \.changes.runsWithoutFounders),
+        ("exits after removal", \.changes.removedExits), ("starts after removal", \.changes.removedStarts),
+        ("removed beside a successor", \.changes.removedBesideSuccessor),
+        ("starts with a later file", \.changes.startsWithLaterFile),
+        ("witnesses elected", \.changes.witnessElections),
+        ("snapshots copied by witnesses", \.changes.witnessSnapshots),
+    ]
     package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("given up", \.retired),
         ("runs with no quorum left", \.hopeless),
@@ -184,7 +199,7 @@ package struct Situations: Sendable {
     ]
 
     package mutating func add(_ other: Situations) {
-        let ofMixes = Self.ofSessions + Self.ofEncryption + Self.ofCompression
+        let ofMixes = Self.ofSessions + Self.ofEncryption + Self.ofCompression + Self.ofChanges
         for (_, count) in Self.wanted + Self.ofCircumstances + ofMixes + Self.excuses {
             self[keyPath: count] += other[keyPath: count]
         }
@@ -210,6 +225,7 @@ package struct Situations: Sendable {
         if mixes.contains(.compressed) {
             none += Self.ofCompression.filter { self[keyPath: $0.count] == 0 }.map(\.name)
         }
+        if mixes.contains(.changing) { none += Self.ofChanges.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.mixed) {
             none += (fastRounds + systems).filter { $0.count == 0 }.map(\.name)
         }
@@ -230,10 +246,11 @@ package struct Situations: Sendable {
         let ofSessions = Self.ofSessions.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofEncryption = Self.ofEncryption.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofCompression = Self.ofCompression.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let ofChanges = Self.ofChanges.map { "\($0.name) \(self[keyPath: $0.count])" }
         let last =
             Self.wrapped("sessions:", ofSessions) + Self.wrapped("encryption:", ofEncryption)
-            + Self.wrapped("compression:", ofCompression) + Self.wrapped("faults:", faults)
-            + Self.wrapped("excused:", excuses)
+            + Self.wrapped("compression:", ofCompression) + Self.wrapped("members:", ofChanges)
+            + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
         return Self.wrapped("situations:", counts)
             + Self.wrapped("fast rounds:", fastRounds.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs with:", systems.map { "\($0.name) \($0.count)" })

@@ -16,7 +16,7 @@ extension World {
             let heard = nodes.indices.filter {
                 $0 == i || wire.isOpen(from: i, to: $0) && wire.isOpen(from: $0, to: i)
             }
-            if !scenario.quorums.isClassic(MemberSet(heard)) { noteLost(node) }
+            if !epochs.newest.quorums.isClassic(MemberSet(heard)) { noteLost(node) }
         }
     }
 }

@@ -8,7 +8,7 @@ extension World {
     /// One fault of storage, now and then.
     func damageSomething() {
         guard !scenario.damage.isEmpty, random.below(2) == 0 else { return }
-        let frail = nodes.filter { isFrail($0) && !$0.isRetired }
+        let frail = members.filter { isFrail($0) && !$0.isRetired }
         guard !frail.isEmpty else { return }
         let node = random.pick(frail)
         switch random.pick(scenario.damage) {
@@ -34,6 +34,7 @@ extension World {
     }
     /// Whether every command stays on some disk without this one. The combined mix goes as far as the quorums allow.
     func mayLoseData(of node: Node) -> Bool {
+        if let memberOperator { return mayLoseDataAmongChanges(node, memberOperator) }
         let lost = nodes.filter { !$0.isFormatted || $0.hasForgotten || $0.isEvicted }
         guard scenario.mix == .combined, !lost.isEmpty else { return lost.isEmpty }
         return !lost.contains { $0 === node || $0.incarnation == 0 }
@@ -115,6 +116,14 @@ extension World {
     }
 }
 
+extension Quorums {
+    /// Whether the others can elect and decide without these, and these alone decide nothing.
+    func mayLose(_ lost: MemberSet) -> Bool {
+        let kept = seats.subtracting(lost)
+        return isPhase1(kept) && isClassic(kept) && !isClassic(lost)
+    }
+}
+
 extension Scenario {
     /// An empty disk.
     func disk(of replica: ReplicaID, queue: EventQueue, random: CoreRandom, referee: Referee) -> DiskImage {
@@ -127,12 +136,7 @@ extension Scenario {
         return image
     }
 
-    /// Whether the others can elect and decide without these, and these alone decide nothing.
-    func mayLose(_ lost: MemberSet) -> Bool {
-        var kept = MemberSet()
-        for member in 0..<members where !lost.contains(ReplicaID(member)) { kept.insert(ReplicaID(member)) }
-        return quorums.isPhase1(kept) && quorums.isClassic(kept) && !quorums.isClassic(lost)
-    }
+    func mayLose(_ lost: MemberSet) -> Bool { quorums.mayLose(lost) }
     var mayLoseAnyOne: Bool {
         (0..<members).allSatisfy {
             var one = MemberSet()

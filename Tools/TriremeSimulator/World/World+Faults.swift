@@ -27,7 +27,7 @@ extension World {
             return
         }
         let fault = random.pick(scenario.faults)
-        let node = nodes[Int(random.below(UInt64(nodes.count)))]
+        let node = random.pick(machines)
         trace.note(queue.now, nil, "fault: \(fault) (\(node.replica))")
         carryOut(fault, node)
     }
@@ -99,9 +99,11 @@ extension World {
     }
     /// An operator tells some replica of another one's new address: a new epoch begins in the middle of everything.
     private func changeMembers() {
+        let nodes = members
         guard scenario.mix.changesMembers, nodes.count > 1, random.below(4) == 0 else { return }
         let asked = random.pick(nodes)
-        let moved = ReplicaID((asked.replica.index + 1 + Int(random.below(UInt64(nodes.count - 1)))) % nodes.count)
+        let place = nodes.count { $0.replica.index <= asked.replica.index }
+        let moved = nodes[(place + Int(random.below(UInt64(nodes.count - 1)))) % nodes.count].replica
         asked.participant?.change(SeatChange(moved, address: UInt32(random.between(1, 1_000)), keepsData: true))
         wake(asked, after: 0)
     }

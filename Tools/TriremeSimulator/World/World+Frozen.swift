@@ -5,9 +5,10 @@ import TriremeCore
 extension World {
     /// Now and then a machine freezes or is evicted, and another one joins.
     func replaceMachine() {
+        let nodes = members
         let sequencer = nodes.first { $0.role == .sequencer && $0.isUp }
         let node = random.pick([sequencer ?? random.pick(nodes), random.pick(nodes)])
-        guard node.isUp, mayLoseData(of: node) else { return }
+        guard node.isUp, nodes.count > 1, mayLoseData(of: node) else { return }
         switch random.below(8) {
         case 0...3: freeze(node)
         case 4:
@@ -32,9 +33,17 @@ extension World {
 
     private func freeze(_ node: Node) {
         // Below this level a thawed process is not shut out.
-        let isShutOut = nodes.allSatisfy { entries.cut($0.commitIndex).versions.level >= Versions.incarnationLevel }
+        let isShutOut = members.allSatisfy { entries.cut($0.commitIndex).versions.level >= Versions.incarnationLevel }
         guard isShutOut, frozen[node.replica.index] == nil else { return }
         trace.note(queue.now, node.replica.index, "freezes, and another machine joins in its place")
+        setAside(node)
+        wire.witness.freezes(node.replica)
+        replaceDisk(of: node)
+        scheduleStart(node, after: random.below(5_000_000))
+    }
+
+    /// The running process goes on later, beside whatever starts in its place on another disk.
+    func setAside(_ node: Node) {
         retire(node)
         let process = node.splitOff(
             leaving: scenario.disk(of: node.replica, queue: queue, random: random.fork(), referee: referee))
@@ -43,11 +52,8 @@ extension World {
         process.frozenHears = MemberSet(bits: UInt16(random.below(1 << UInt64(nodes.count))))
         process.pausedUntil = queue.now + random.below(40 * scenario.timing.suspicionNanoseconds)
         frozen[node.replica.index] = process
-        wire.witness.freezes(node.replica)
         wake(process, after: 0)
         clear(node)
-        replaceDisk(of: node)
-        scheduleStart(node, after: random.below(5_000_000))
     }
 
     /// The frozen process whose turn, disk or send an event belongs to.

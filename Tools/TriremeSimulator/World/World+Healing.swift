@@ -20,8 +20,9 @@ extension World {
             for node in nodes { trace.note(queue.now, node.replica.index, node.participant?.account ?? "is down") }
             referee.report(
                 "no progress: \(scenario.progressBoundNanoseconds / 1_000_000) ms after \(asked == .all ? "healing" : "quorum \(healed) healed") "
-                    + nodes.map { "replica \($0.replica) \(standing($0))" }.joined(separator: ", ")
-                    + (callers.map { "; \($0.waitingCount) requests and \($0.book.pendingTimers) timers wait" } ?? ""))
+                    + machines.map { "replica \($0.replica) \(standing($0))" }.joined(separator: ", ")
+                    + (callers.map { "; \($0.waitingCount) requests and \($0.book.pendingTimers) timers wait" } ?? "")
+                    + (areChangesFinished ? "" : "; a change is not finished in the \(epochs.newest.membership)"))
             return
         }
         if asked == .quorum {
@@ -160,23 +161,29 @@ extension World {
     /// What is asked of a replica in the end; of one that is down, when it has started. What an earlier life was offered may have
     /// gone with it (a flip of memory is found only when the batch is executed): it is offered anew.
     func offerLast(_ node: Node) {
-        guard phase == .progress, healed.contains(node.replica), let clients = node.clients else { return }
+        guard phase == .progress, healed.contains(node.replica), serves(node), let clients = node.clients else {
+            return
+        }
         finalCommands.removeAll { $0.by === node }
         let range = clients.offer(scenario.finalCommands)
         trace.note(queue.now, node.replica.index, "is offered the last commands \(range)")
         finalCommands.append((node, range))
         wake(node, after: 0)
     }
-    /// A replica that was given up owes nothing.
-    private func isExcused(_ node: Node) -> Bool { node.isRetired }
+    /// A replica that was given up or removed owes nothing.
+    private func isExcused(_ node: Node) -> Bool { node.isRetired || node.place != .member }
+    /// Whether it has to execute commands and to serve clients.
+    private func serves(_ node: Node) -> Bool { !isExcused(node) && !node.isWitness }
     /// Whether those that are healed and have kept everything can elect and decide: nothing else is asked of them.
     private var isHopeful: Bool {
+        // The operator asks for nothing that leaves no quorum.
+        guard memberOperator == nil || members.contains(where: \.wasExposed) else { return true }
         var able = MemberSet()
         for node in nodes
         where healed.contains(node.replica) && !isExcused(node) && node.participant?.isForgetful != true {
             able.insert(node.replica)
         }
-        return scenario.quorums.isPhase1(able) && scenario.quorums.isClassic(able)
+        return epochs.newest.quorums.isPhase1(able) && epochs.newest.quorums.isClassic(able)
     }
     /// Goes on when everything that was asked for is executed by all that were asked.
     func checkProgress() {
@@ -191,15 +198,16 @@ extension World {
             }
             finalCommands.removeLast()
         }
-        for node in nodes where healed.contains(node.replica) && !isExcused(node) {
+        for node in nodes where healed.contains(node.replica) && serves(node) {
             guard let application = node.application, application.count == ledger.items.count else { return }
         }
+        guard areChangesFinished else { return }
         if scenario.diverging != nil, !areStatesAlike { return settleDispute() }
         // Everybody is up and has kept everything since: nobody stays outside.
         if scenario.mix.changesMembers, nodes.contains(where: { $0.hasForgotten && !isExcused($0) }) { return }
         // Nobody lacks a disk, and all hear one another: every client gets its outcomes, also one that waits for more copies.
         if asked == .all, scenario.frail.bits == 0, scenario.circumstance != .bridgedMember,
-            nodes.contains(where: { $0.clients?.unfinished != 0 })
+            nodes.contains(where: { serves($0) && $0.clients?.unfinished != 0 })
         {
             return
         }
@@ -216,18 +224,18 @@ extension World {
     private var areCallersServed: Bool {
         guard let callers else { return true }
         // A member that was given up holds the cluster version back.
-        if nodes.contains(where: isExcused), entries.cut(entries.highest).versions.level < Versions.envelopeLevel {
+        if nodes.contains(where: \.isRetired), entries.cut(entries.highest).versions.level < Versions.envelopeLevel {
             return true
         }
         return callers.waitingCount == 0 && callers.book.pendingTimers == 0
-            && nodes.allSatisfy { isExcused($0) || ($0.execution as? SessionExecution)?.isAtRest == true }
+            && nodes.allSatisfy { !serves($0) || ($0.execution as? SessionExecution)?.isAtRest == true }
     }
 
     /// Asks each healed replica for a linearizable read. The last commands are executed by now, so no batch of theirs serves it.
     private func areReadsServed() -> Bool {
         // Such a member hears no Q1, and its cluster has no empty batches.
         guard scenario.workload.reads != nil, scenario.circumstance != .bridgedMember else { return true }
-        let asked = nodes.filter { healed.contains($0.replica) && !isExcused($0) }
+        let asked = nodes.filter { healed.contains($0.replica) && serves($0) }
         for node in asked where node.clients?.beginLastRead() == true { wake(node, after: 0) }
         return asked.allSatisfy { $0.clients?.hasReadLast == true }
     }

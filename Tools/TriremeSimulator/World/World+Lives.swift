@@ -4,7 +4,9 @@ import TriremeStorage
 
 extension World {
     func scheduleStart(_ node: Node, after: UInt64) {
-        guard !node.isUp, node.startsAt == nil, !node.isRetired else { return }
+        guard !node.isUp, node.startsAt == nil, !node.isRetired, node.place == .member || node.place == .removed else {
+            return
+        }
         node.startsAt = queue.now + after
         queue.schedule(WorldEvent(.start, at: queue.now + after, replica: node.replica.index))
     }
@@ -38,14 +40,14 @@ extension World {
         endpoint.newestLevel = node.program.knows.level
         node.endpoint = endpoint
         node.application = application
-        node.execution = execution(beside: application)
+        node.execution = node.isWitness ? nil : execution(beside: application)
         node.clients = clients
         let birth = Birth(
             replica: node.replica, incarnation: node.incarnation, seed: random.next(), scenario: scenario,
             endpoint: endpoint,
             image: node.image, application: application, execution: node.execution, clients: clients,
             isFounding: !node.isFormatted, isJoining: !node.isFormatted && node.hasForgotten,
-            program: node.program)
+            program: node.program, listed: drawFile(for: node), isWitness: node.isWitness)
         do {
             let participant = try factory(birth)
             node.isFormatted = true
@@ -54,7 +56,7 @@ extension World {
             trace.note(queue.now, node.replica.index, "starts as generation \(participant.generation)")
             if participant.keepsLog { watch(node, endpoint) }
             wire.witness.begins(participant.epoch, node.replica)
-            if isFrail(node) {
+            if isFrail(node) || node.isNewcomer {
                 guard judgeStart(node, participant) else { return }
             } else {
                 wire.names.started(node.replica, generation: participant.generation)
@@ -85,7 +87,7 @@ extension World {
                 node.isFormatted = true
                 return scheduleStart(node, after: 1_000_000)
             }
-            if !stopped, isFrail(node) { return retire(node, because: "\(error)") }
+            if !stopped, isFrail(node), memberOperator == nil { return retire(node, because: "\(error)") }
             guard stopped else {
                 referee.report("replica \(node.replica) refuses to start: \(error)")
                 return
@@ -110,9 +112,7 @@ extension World {
     private func watch(_ node: Node, _ endpoint: Endpoint) {
         if ledger.images == nil {
             ledger.images = images
-            for node in nodes {
-                node.image.changed = { [images, replica = node.replica] in images.changed(replica, $0, $1) }
-            }
+            for node in members { images.watch(node.image, of: node.replica) }
         }
         if scenario.faults.contains(.memoryFlip) {
             wire.checksPayloads = true
@@ -132,9 +132,10 @@ extension World {
             refusesVersions(node, failure)
             return crash(node, .process, restartAfter: 1_000_000)
         }
+        if endsAsRemoved(node, failure) { return }
         if scenario.mix == .combined, failure == Advice.replaced(node.replica) { return rejoin(node) }
         let isExplained = node.image.hasFailed || node.image.flips > 0
-        guard isExplained || isFrail(node) else {
+        guard isExplained || isFrail(node) && memberOperator == nil else {
             referee.report("replica \(node.replica) ends itself: \(failure)")
             return
         }

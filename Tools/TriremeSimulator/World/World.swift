@@ -25,6 +25,8 @@ package final class World {
     package let book = CommandBook()
     let ledger: Ledger
     let entries: DecidedEntries
+    let epochs: EpochBook
+    let memberOperator: MemberOperator?
     package let reads: ReadBook
     let callers: Callers?
     let time: TimeCheck
@@ -57,6 +59,8 @@ package final class World {
         time = TimeCheck(
             referee: referee, step: scenario.timing.timestampStepMicroseconds, knowsTruth: scenario.wrongClock != nil)
         entries = DecidedEntries(referee: referee)
+        epochs = EpochBook(founding: scenario.quorums, referee: referee)
+        memberOperator = scenario.changes.map { MemberOperator($0, scenario: scenario) }
         reads = ReadBook(ledger: ledger, entries: entries, referee: referee)
         callers = scenario.workload.sessions.map { [queue, referee] in
             Callers($0, scenario: scenario, clock: queue, referee: referee)
@@ -65,15 +69,18 @@ package final class World {
         book.clock = queue
         book.repeats = scenario.compresses
         wire = Wire(
-            queue: queue, members: scenario.members, batchBytes: scenario.largestBatchBytes, random: random.fork(),
-            referee: referee)
+            queue: queue, members: scenario.numbers, founders: scenario.members, batchBytes: scenario.largestBatchBytes,
+            random: random.fork(), referee: referee)
+        wire.isMulticast = scenario.changes?.isMulticast ?? true
+        wire.absent = MemberSet(scenario.members..<scenario.numbers)
+        wire.witness.epochs = epochs
         wire.conditions = scenario.links
         wire.believesStrangers = scenario.believesStrangers
         wire.witness.frail = scenario.frail
         let printed = trace.isPrinting ? trace : nil
         wire.trace = printed
         var nodes: [Node] = []
-        for i in 0..<scenario.members {
+        for i in 0..<scenario.numbers {
             let image = scenario.disk(of: ReplicaID(i), queue: queue, random: random.fork(), referee: referee)
             image.trace = printed
             nodes.append(
@@ -81,9 +88,10 @@ package final class World {
                     ReplicaID(i), image: image, clockRate: scenario.clockRates[i],
                     clockStart: 1_000_000_000 + random.below(1_000_000_000), wallOffset: scenario.wallClockOffsets[i]))
         }
+        for node in nodes[scenario.members...] { node.place = .none }
         self.nodes = nodes
         images = DurableImages(
-            referee: referee, quorums: scenario.quorums, frail: scenario.frail, images: nodes.map(\.image))
+            referee: referee, epochs: epochs, entries: entries, frail: scenario.frail, images: nodes.map(\.image))
         if let geography = scenario.geography { lay(geography) }
         if let wrong = scenario.wrongClock { setClocks(wrong: wrong) }
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
@@ -111,7 +119,7 @@ package final class World {
     /// Schedules what starts the run. Then ``step()``, then ``result()``.
     package func begin() {
         trace.note(0, nil, scenario.summary)
-        for node in nodes { scheduleStart(node, after: random.below(5_000_000)) }
+        for node in members { scheduleStart(node, after: random.below(5_000_000)) }
         if !scenario.faults.isEmpty {
             queue.schedule(
                 WorldEvent(
@@ -119,6 +127,7 @@ package final class World {
         }
         schedulePhase(after: scenario.healAtNanoseconds)
         beginCircumstance()
+        if let memberOperator { queue.schedule(WorldEvent(.change, at: queue.now + memberOperator.nextPause())) }
     }
     /// What ends the present phase, unless something else does before.
     func schedulePhase(after: UInt64) {
@@ -169,6 +178,7 @@ package final class World {
         case .phase: if event.index == phaseTicket { nextPhase() }
         case .restart: nextLife()
         case .stranger: letStrangersIn()
+        case .change: operate()
         }
     }
     /// A reactor takes what has arrived a little later, so that a turn may find several things.
@@ -229,6 +239,7 @@ package final class World {
             node.role = participant.role
             if node.role == .sequencer {
                 situations.elections += 1
+                if node.isWitness { situations.changes.witnessElections += 1 }
                 if ledger.items.isEmpty { situations.earlyElections += 1 }
             }
             trace.note(queue.now, node.replica.index, "is \(node.role) (promise \(participant.promise))")
@@ -240,10 +251,13 @@ package final class World {
             node.promise = participant.promise
             trace.note(queue.now, node.replica.index, "promises \(node.promise)")
         }
-        if participant.isForgetful, !isFrail(node) {
+        if participant.isForgetful, !isFrail(node), !node.isNewcomer {
             referee.report("replica \(node.replica) considers itself non-voting, and its disk has kept everything")
         }
+        node.wasExposed = participant.isForgetful && (node.wasExposed || !node.hasForgotten)
         node.hasForgotten = participant.isForgetful
+        if !node.hasForgotten { node.isNewcomer = false }
+        if node.isWitness { checkWitness(node, participant) }
         if participant.isStranded != node.wasStranded {
             node.wasStranded = participant.isStranded
             if node.wasStranded { situations.stranded += 1 }
@@ -259,14 +273,18 @@ package final class World {
         if commit > node.commitIndex {
             for slot in node.commitIndex + 1...commit {
                 guard let entry = participant.decidedEntry(slot) else { continue }
-                if entries.decided(entry, slot: slot, by: node.replica), participant.keepsLog, scenario.members > 1 {
-                    let epoch = max(1, entries.cut(slot - 1).epoch)
-                    wire.witness.checkDecided(slot, entry, by: node.replica, quorums: scenario.quorums, epoch: epoch) {
+                guard entries.decided(entry, slot: slot, by: node.replica) else { continue }
+                let epoch = epochs.newest
+                if participant.keepsLog, epoch.shape.acceptors != MemberSet([node.replica.index]) {
+                    wire.witness.checkDecided(
+                        slot, entry, by: node.replica, quorums: epoch.quorums, epoch: epoch.number
+                    ) {
                         guard node.frozenHears == nil else { return wire.witness.frozenCounts(node.replica, for: slot) }
                         // A bad disk may have lost it since.
                         return isFrail(node) || node.image.holdsVote(slot, $0, $1)
                     }
                 }
+                noteDecided(entry, slot: slot)
             }
             trace.note(queue.now, node.replica.index, "decided through slot \(commit)")
             node.commitIndex = commit
@@ -286,6 +304,7 @@ package final class World {
                 executed <= commit, "replica \(node.replica) executes slot \(executed) above its commit index \(commit)"
             )
             node.executedSlot = executed
+            guard !node.isWitness else { return }
             ledger.observe(slot: executed, count: application.count, digest: application.chain, by: node.replica)
         }
     }
@@ -332,6 +351,7 @@ package final class World {
         situations.readmissions += node.participant?.readmissions ?? 0
         situations.passedOn += node.participant?.passedOn ?? 0
         situations.installs += node.participant?.installs ?? 0
+        if node.isWitness { situations.changes.witnessSnapshots += node.participant?.installs ?? 0 }
         situations.damagedSegments += node.participant?.damagedSegments ?? 0
         if let counts = node.participant?.fastCounts { situations.fast.add(counts) }
         guard let damage = node.participant?.damage else { return }
