@@ -130,7 +130,7 @@ let package = Package(
                 program("NIOTLS", "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
-        .target(name: "TriremeTerminal", dependencies: ["CTrireme"], swiftSettings: settings),
+        .target(name: "TriremeTerminal", dependencies: ["CTrireme", "TriremeConfiguration"], swiftSettings: settings),
         .target(
             name: "TriremeCLISupport",
             dependencies: [

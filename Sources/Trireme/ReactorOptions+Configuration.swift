@@ -13,18 +13,22 @@ extension ReactorOptions {
         newestVersion: Int = 1, replicasHere: Int? = nil, logger: Logger
     ) throws(TriremeError) {
         let quorums = try configuration.validatedQuorums()
-        let written = configuration.members
+        if format { try configuration.checkFounds() }
+        let written = configuration.member(replica)
         let configuration = try configuration.resolved(for: replica)
         let members = configuration.members.count
-        guard configuration.members.indices.contains(replica) else {
+        guard let own = written else {
             throw TriremeError(
                 .invalidConfiguration,
-                "id is \(replica); the members of the configuration are 0 to \(members - 1)")
+                "id is \(replica); the members of the configuration are \(configuration.memberIDs)")
         }
         let isDurable = configuration.durability == .disk
         let geometry = LogGeometry(
             segmentBytes: configuration.segmentMebibytes << 20, segments: configuration.segments)
         var core = CoreConfiguration(quorums: quorums, me: ReplicaID(replica))
+        if configuration.founded != nil {
+            core.listed = ListedMembers(epoch: UInt32(configuration.epoch), members: MemberSet(configuration.members.map(\.id)))
+        }
         core.ordering =
             switch configuration.ordering {
             case .classic: .classic
@@ -35,13 +39,14 @@ extension ReactorOptions {
             switch configuration.sequencer {
             case .anywhere: .anywhere
             case .follow: .follow
+            case .site(let site) where !configuration.members.contains(where: { $0.site == site }): .anywhere
             case .site(let site): .among(MemberSet(configuration.members.filter { $0.site == site }.map(\.id)))
             }
         let suspicion = configuration.timeouts.suspicionMilliseconds
         core.timing.suspicionBounds = UInt64(suspicion.min) * 1_000_000...UInt64(suspicion.max) * 1_000_000
         core.timing.longestNanoseconds = UInt64(configuration.timeouts.electionMaxMilliseconds) * 1_000_000
         core.announced = configuration.announcedMembers
-        core.gathersVotes = configuration.gathersVotes ?? (members >= Configuration.gatheringMembers)
+        core.gathersVotes = configuration.gathersVotes ?? (quorums.members >= Configuration.gatheringMembers)
         core.skipsLost = configuration.skipsLostCommands
         core.knows = Versions(level: Versions.newestLevel, machine: try Self.version(newestVersion))
         core.knows.compresses = CompressedPayload.isAvailable
@@ -55,6 +60,7 @@ extension ReactorOptions {
         }
         if let level = configuration.level { core.offers.level = UInt8(level) }
         if let version = configuration.offeredVersion { core.offers.machine = min(core.knows.machine, version) }
+        if own.role == .witness { core.becomeWitness() }
         let window = configuration.ownWindowBatches
         var engine = EngineSettings(
             core: core, batchBytes: configuration.batchBytes, windowBatches: window,
@@ -65,6 +71,8 @@ extension ReactorOptions {
             snapshotBytes: isDurable ? geometry.totalBytes / 3 : UInt64(Self.memoryRetentionBytes),
             // Without a disk every start but the first of all has forgotten its promises; only the operator's word tells (§9).
             isForgetful: !isDurable && !format, seed: trm_realtime_nanoseconds() &+ UInt64(replica))
+        // A cluster of one or two may grow while this replica runs.
+        engine.bufferedLanes = max(members, 3)
         // Two members have one link between them.
         engine.way =
             configuration.way == .multicast ? .multicast : configuration.usesRing && members > 2 ? .ring : .unicast
@@ -118,7 +126,6 @@ extension ReactorOptions {
             countersPath: countersPath)
         if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
         partitions = configuration.partitions
-        let own = written[replica]
         logDevice = own.logDevice
         pollsLogDevice = own.pollsLogDevice
         introduction = Introduction(

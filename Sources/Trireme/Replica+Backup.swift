@@ -82,6 +82,7 @@ extension Replica {
                 "durability is memory, so no snapshot outlives this process: call backup(to:), or set durability to disk"
             )
         }
+        try host.checkHasState()
         let request = host.askForSnapshot()
         while try !host.hasSnapshot(request) { try await pause() }
         return board.report.snapshotSlot

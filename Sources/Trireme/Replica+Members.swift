@@ -34,19 +34,79 @@ extension Replica {
         return try host.refusalToStop(member) == nil
     }
 
+    /// Adds a member to the running cluster. Start its replica afterwards, with ``configurationInForce``, an empty directory and `joins: true`.
+    ///
+    /// The member begins as a learner. The cluster gives it its role once it has caught up; ``ReplicaStatus/Member/role`` shows that.
+    /// A repeated call returns the same number. At a loopback address it does so only until that member has started.
+    ///
+    /// - Parameters:
+    ///   - address: IPv4 address or host name at which the others reach the new machine.
+    ///   - id: its number, 0 to 14; `nil`: the lowest vacant one.
+    ///   - force: go on although the cluster would survive less than it should, or another member has that address.
+    /// - Returns: the member's number.
+    /// - Throws: as ``replace(_:address:force:)``.
+    @discardableResult
+    public func addMember(
+        address: String, role: MemberRole = .voter, id: Int? = nil, force: Bool = false
+    ) async throws(TriremeError) -> Int {
+        let found = await awayFromTasks { Result { () throws(TriremeError) in try ReplicaHost.address(address) } }
+        return try await change(.add(address: found.get(), role: role, id: id), force: force)!
+    }
+
+    /// Removes a member for good. It may be down, the sequencer, or this replica. Its replica ends once it hears of that.
+    ///
+    /// - Parameters:
+    ///   - quorums: those of the remaining voters and witnesses. They are needed where the present ones are not majorities.
+    ///   - force: go on although the cluster would survive less than it should.
+    /// - Throws: as ``replace(_:address:force:)``.
+    public func removeMember(
+        _ member: Int, quorums: Configuration.QuorumSystem? = nil, force: Bool = false
+    ) async throws(TriremeError) {
+        try await change(.assign(nil, to: member, quorums: quorums), force: force)
+    }
+
+    /// Makes a voter of a learner that has caught up, or a learner of a voter. A witness stays one until it is removed.
+    ///
+    /// The parameters and errors are those of ``removeMember(_:quorums:force:)``.
+    public func setRole(
+        _ role: MemberRole, of member: Int, quorums: Configuration.QuorumSystem? = nil, force: Bool = false
+    ) async throws(TriremeError) {
+        try await change(.assign(role, to: member, quorums: quorums), force: force)
+    }
+
+    /// Changes the quorums of the running cluster.
+    ///
+    /// Groups and rules name members by id. Grids and weights take the voters and witnesses in the order of their ids.
+    ///
+    /// - Parameter force: go on although the cluster would survive less than it should.
+    /// - Throws: as ``replace(_:address:force:)``.
+    public func setQuorums(_ quorums: Configuration.QuorumSystem, force: Bool = false) async throws(TriremeError) {
+        try await change(.quorums(quorums), force: force)
+    }
+
+    /// This replica's configuration, with the members, roles and quorums that the cluster has now. A new member starts with it.
+    public var configurationInForce: Configuration { host.configurationInForce }
+
     private func change(_ member: Int, address: String?, keepsData: Bool, force: Bool) async throws(TriremeError) {
         let asked = await awayFromTasks { [host] in
             Result { () throws(TriremeError) in try host.seatChange(member, address: address, keepsData: keepsData) }
         }
-        let change = try asked.get()
+        try await change(.seat(asked.get()), force: force)
+    }
+
+    /// Returns the member that the request concerns.
+    @discardableResult
+    private func change(_ request: ChangeRequest, force: Bool) async throws(TriremeError) -> Int? {
         await Self.pause(ReplicaHost.settlingMilliseconds)
         guard !Task.isCancelled else { throw TriremeError(.stopped, "the task was cancelled; nothing was changed") }
-        guard let errand = try wording.errors({ () throws(TriremeError) in try host.begin(change, force: force) })
-        else { return }
+        let plan = try wording.errors { () throws(TriremeError) in try host.plan(request, force: force) }
+        guard let errand = try wording.errors({ () throws(TriremeError) in try host.begin(plan) })
+        else { return plan.member }
         while try !wording.errors({ () throws(TriremeError) in try host.isDone(errand) }) {
             if Task.isCancelled { errand.withdraw() }
             await Self.pause(10)
         }
+        return plan.member
     }
     /// A cancellation does not end it.
     private static func pause(_ milliseconds: Int) async {
@@ -61,7 +121,7 @@ extension ReplicaHost {
     /// May look up a name.
     package func seatChange(_ member: Int, address: String?, keepsData: Bool) throws(TriremeError) -> SeatChange {
         let report = board.report
-        let others = report.members.indices.filter { $0 != report.me }
+        let others = report.ids.filter { $0 != report.me }
         guard others.contains(member) else {
             let found = member == report.me ? "this replica itself: ask another one" : "no member"
             throw TriremeError(
@@ -69,103 +129,143 @@ extension ReplicaHost {
                 "\(member) is \(found); the others are \(others.map(String.init).joined(separator: ", "))")
         }
         var change = SeatChange(ReplicaID(member), keepsData: keepsData)
-        guard let address else { return change }
-        if IPv4.parse(address) != nil || HostName.isValid(address) {
-            change.address = try HostName.onlyAddress(address, "the new address is \"\(address)\"")
-        }
-        guard change.address != 0 else {
-            throw TriremeError(
-                .invalidArgument, "address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed"
-            )
-        }
-        guard !HostName.isBroadcast(change.address) else {
-            throw TriremeError(
-                .invalidArgument, "\(address) is the broadcast address of a network; that of one machine is needed")
-        }
+        if let address { change.address = try Self.address(address) }
         return change
     }
 
-    package func plan(_ change: SeatChange, force: Bool) throws(TriremeError) -> MemberChangePlan {
-        try plan(change, force: force, board.report)
-    }
-    private func plan(_ change: SeatChange, force: Bool, _ report: ReplicaReport) throws(TriremeError)
-        -> MemberChangePlan
-    {
-        let plan: MemberChangePlan
-        do {
-            plan = try MemberChangePlan(change, report, quorums: quorums, announced: announced, force: force)
-        } catch {
-            let isOpen = error.code == .unavailable && reactor.hasUnresolvedChange(of: change.member)
-            throw isOpen ? Self.unknown(change.member) : error
+    /// The address of one machine. May look up a name.
+    package static func address(_ text: String) throws(TriremeError) -> UInt32 {
+        let isHost = IPv4.parse(text) != nil || HostName.isValid(text)
+        let address = isHost ? try HostName.onlyAddress(text, "the new address is \"\(text)\"") : 0
+        guard address != 0 else {
+            throw TriremeError(
+                .invalidArgument, "address is \"\(text)\"; an IPv4 address such as 10.0.0.9 or a host name is needed")
         }
-        guard plan.verdict == .holds || report.versions.level >= Versions.membershipLevel else {
+        guard !HostName.isBroadcast(address) else {
+            throw TriremeError(
+                .invalidArgument, "\(text) is the broadcast address of a network; that of one machine is needed")
+        }
+        return address
+    }
+
+    package func plan(_ request: ChangeRequest, force: Bool) throws(TriremeError) -> MemberChangePlan {
+        let report = board.report
+        guard report.isInNewestEpoch, let quorums = report.quorums else {
             throw TriremeError(
                 .unavailable,
-                "the cluster version (level) is \(report.versions.level), and members can be changed from version \(Versions.membershipLevel) on: it rises once "
-                    + "every member is up with a release that knows it")
+                "this replica has not caught up with the last change of the members, so nothing was changed: ask another one"
+            )
+        }
+        let plan: MemberChangePlan
+        do {
+            plan = try RolePlanner(report, quorums: quorums, configuration, force: force).plan(request)
+        } catch {
+            guard error.code == .unavailable else { throw error }
+            let member = request.member.map { ReplicaID($0) }
+            throw reactor.hasUnresolvedChange(of: member) ? Self.unknown(member) : error
+        }
+        guard let change = plan.change else { return plan }
+        guard report.members[report.me].isAcceptor else {
+            throw TriremeError(
+                .invalidArgument,
+                "this replica is a learner, which cannot propose a change: ask one of the members \(MemberChangePlan.list(report.shape.acceptors))"
+            )
+        }
+        let needed = if case .seat = change { Versions.membershipLevel } else { Versions.shapeLevel }
+        guard report.versions.level >= needed else {
+            throw TriremeError(
+                .unavailable,
+                "the cluster version (level) is \(report.versions.level), and this change is possible from version \(needed) on: it rises once "
+                    + "every member is up with a release that knows it, and no level in a cluster file holds it back")
         }
         return plan
     }
 
-    /// Checks a change, and asks the other members to agree to it. Returns `nil` where it holds already.
-    package func begin(_ change: SeatChange, force: Bool) throws(TriremeError) -> SeatErrand? {
-        let report = board.report
-        guard try plan(change, force: force, report).verdict != .holds else { return nil }
-        let errand = reactor.begin(SeatErrand(change, expected: report.members[change.member.index].seat))
+    /// Asks the other members to agree to a change. Returns `nil` where it holds already.
+    package func begin(_ plan: MemberChangePlan) throws(TriremeError) -> MemberErrand? {
+        guard let change = plan.change else { return nil }
+        guard !hasEnded else {
+            throw TriremeError(.unavailable, "this replica has ended, so nothing was changed: ask another one")
+        }
+        let errand = reactor.begin(MemberErrand(change))
         guard errand.change == change else {
             throw TriremeError(
                 .unavailable,
-                "another change of member \(errand.change.member) is in flight, so nothing was changed: wait for its end"
+                "another change of \(Self.subject(errand.change.member)) is in flight, so nothing was changed: wait for its end"
             )
         }
         return errand
     }
 
-    package func isDone(_ errand: SeatErrand) throws(TriremeError) -> Bool {
-        let member = errand.change.member
-        let isStuck = hasEnded || board.report.isUnresponsive
+    package func isDone(_ errand: MemberErrand) throws(TriremeError) -> Bool {
+        let (member, isEnded, report) = (errand.change.member, hasEnded, board.report)
+        // A replica that has removed itself ends as soon as that is decided.
+        if isEnded, wasRemoved, case .shape(let change) = errand.change, member?.index == report.me, change.role == .vacant {
+            return true
+        }
+        let isStuck = isEnded || report.isUnresponsive
         if isStuck { errand.withdraw() }
         switch errand.outcome ?? (isStuck ? .unknown : nil) {
         case nil: return false
         // The call returns only when the report shows the change, so that a repetition finds it.
-        case .done: return isStuck || board.report.members[member.index].seat != errand.expected
+        case .done: return isStuck || errand.isShown(in: report)
         case .withdrawn where reactor.hasUnresolvedChange(of: member): throw Self.unknown(member)
         case .withdrawn:
             throw TriremeError(
                 .unavailable,
-                "member \(member) was not changed, and the request is withdrawn: the other members have to be a quorum that has caught up; trireme "
-                    + "member list shows them")
+                "\(Self.subject(member)) \(member == nil ? "were" : "was") not changed, and the request is withdrawn: the other members have to be a "
+                    + "quorum that has caught up; trireme member list shows them")
         case .overtaken:
             throw TriremeError(
                 .unavailable,
-                "somebody else has changed member \(member) meanwhile, so this request is withdrawn; trireme member list shows the result"
+                "somebody else has changed the members meanwhile, so this request is withdrawn; trireme member list shows the result"
             )
         case .unknown: throw Self.unknown(member)
         }
     }
-    private static func unknown(_ member: ReplicaID) -> TriremeError {
+    package var wasRemoved: Bool { failure?.hasSuffix(Advice.removed(reactor.options.identity.replica)) ?? false }
+
+    private static func subject(_ member: ReplicaID?) -> String { member.map { "member \($0)" } ?? "the quorums" }
+    private static func unknown(_ member: ReplicaID?) -> TriremeError {
         TriremeError(
             .outcomeUnknown,
-            "a change of member \(member) may have been proposed, and may still take effect: once a quorum is up, repeat it with --dry-run, "
+            "a change of \(subject(member)) may have been proposed, and may still take effect: once a quorum is up, repeat it with --dry-run, "
                 + "which says whether it holds")
     }
 
-    private var announced: Int { reactor.options.engine.core.announced }
-    package var survival: String { Survival.sentence(quorums, heard: board.report.voters, announced: announced) }
+    package var survival: String {
+        let report = board.report
+        guard report.isInNewestEpoch else { return "This replica catches up, and does not know yet how the others fare." }
+        return Survival.sentence(
+            quorums, heard: report.voters, witnesses: report.shape.stateless, announced: configuration.announcedMembers)
+    }
+
+    /// Its paths are absolute, so that they mean the same in a file elsewhere.
+    package var configurationInForce: Configuration {
+        var result = configuration.inForce(board.report, adminAddress: adminAddress)
+        (result.keyFile, result.usersFile) = (result.keyFile.map(absolute), result.usersFile.map(absolute))
+        result.tls = result.tls.map {
+            Configuration.TLS(
+                certificate: absolute($0.certificate), privateKey: absolute($0.privateKey),
+                authority: $0.authority.map(absolute), clientAuthority: $0.clientAuthority.map(absolute))
+        }
+        return result
+    }
 
     /// Why the cluster would not go on without a member; `nil` where it would.
     package func refusalToStop(_ member: Int) throws(TriremeError) -> String? {
         let report = board.report
-        guard report.members.indices.contains(member) else {
+        guard report.ids.contains(member) else {
             throw TriremeError(
-                .invalidArgument, "\(member) is not a member; the members are 0 to \(report.members.count - 1)")
+                .invalidArgument, "\(member) is not a member; the members are \(Configuration.words(report.ids))")
         }
         guard !report.isUnresponsive, report.readiness != .ended else {
             return "this replica cannot tell, since \(report.reason): ask another one"
         }
+        guard report.isInNewestEpoch else { return "this replica cannot tell, since it catches up: ask another one" }
         var rest = report.voters
         rest.remove(ReplicaID(member))
-        guard !Survival.goesOn(quorums, rest) else { return nil }
+        guard !Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else { return nil }
         return
             "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet"
     }
@@ -175,7 +275,8 @@ extension ReplicaHost {
 
     /// What a member has told of its admin address.
     package func adminAddress(of member: Int) -> HostPort? {
-        reactor.addresses.introduction(of: member, at: board.report.members[member].address).adminAddress.flatMap(
-            HostPort.init)
+        let members = board.report.members
+        guard members.indices.contains(member) else { return nil }
+        return reactor.addresses.introduction(of: member, at: members[member].address).adminAddress.flatMap(HostPort.init)
     }
 }

@@ -113,20 +113,26 @@ extension ReplicaHost {
                         clusterLow: configuration.clusterID.low, clusterHigh: configuration.clusterID.high,
                         replica: ReplicaID(0)),
                     quorums: quorums, partitions: configuration.partitions),
-                logDevices: configuration.members.map(\.logDevice))
+                logDevices: (0..<Limits.members).map { configuration.member($0)?.logDevice })
             let member = directory.superblock.identity.replica
-            guard member.index < quorums.members else {
-                throw TriremeError(
-                    .invalidConfiguration,
-                    "data directory \(dataDirectory): it is that of member \(member), and the configuration has \(quorums.members) members: "
-                        + "give that of the old cluster")
-            }
+            let witness = TriremeError(
+                .dataDirectory,
+                "data directory \(dataDirectory): member \(member) is a witness, which has no state: name the directory of a voter or a learner"
+            )
+            guard configuration.member(member.index)?.role != .witness else { throw witness }
             var core = CoreConfiguration(quorums: quorums, me: member)
             core.knows.machine = try ReactorOptions.version(machine.newestVersion)
             core.knows.compresses = CompressedPayload.isAvailable
             var settings = EngineSettings(core: core)
             settings.acceptsLossyRestore = configuration.acceptsLossyRestore
             var last = try LastState(directory, settings, before: beforeSlot ?? .max, progress: progress)
+            guard last.shape?.stateless.contains(member) != true else { throw witness }
+            guard configuration.member(member.index) != nil || last.shape != nil else {
+                throw TriremeError(
+                    .invalidConfiguration,
+                    "data directory \(dataDirectory): it is that of member \(member), and the configuration has \(configuration.members.count) members: "
+                        + "give that of the old cluster")
+            }
             guard last.cut.timestamp > 0 else {
                 throw StorageError(
                     .unformatted,
@@ -144,7 +150,7 @@ extension ReplicaHost {
             defer { host.end() }
             try last.execute(in: host)
             // The vote of an only member is the decision.
-            if quorums.members > 1 { host.endEra(after: last.slot - last.votedSlots) }
+            if quorums.members > 1 || last.shape != nil { host.endEra(after: last.slot - last.votedSlots) }
             return try last.write(host, to: path)
         } catch let error as StorageError {
             throw TriremeError(RuntimeError(error))

@@ -37,11 +37,14 @@ extension ReplicaHost {
 
     /// A resync discards a state, so a slip must not discard the right one.
     package static func refusalOfResync(from donor: Int?, _ report: ReplicaReport) -> String? {
-        let others = report.members.indices.filter { $0 != report.me }
+        let others = report.ids.filter { $0 != report.me }
         func list(_ members: [Int]) -> String { members.map(String.init).joined(separator: ", ") }
         let outvoted = others.filter { report.members[$0].isOutvoted }
         if let donor, !others.contains(donor) {
             return "\(donor) is not one of the other members, which are \(list(others))"
+        }
+        if let witness = [report.me, donor ?? report.me].first(where: report.shape.stateless.members.contains) {
+            return "replica \(witness) is a witness, which has no state, so nothing was changed: name a voter or a learner"
         }
         if let donor, outvoted.contains(donor) {
             return
@@ -66,8 +69,14 @@ extension ReplicaHost {
             + "with --from"
     }
 
+    func checkHasState() throws(TriremeError) {
+        guard isWitness else { return }
+        throw TriremeError(.invalidArgument, "this replica is a witness, which has no state: ask a voter or a learner")
+    }
+
     /// A state that a majority has outvoted must not become the beginning of a new cluster.
     package func checkBackupSource() throws(TriremeError) {
+        try checkHasState()
         guard board.report.isRefusing else { return }
         throw TriremeError(.unavailable, "this replica's state differs from the majority's: back up another member")
     }

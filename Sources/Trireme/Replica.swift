@@ -38,7 +38,7 @@ public final class Replica: Sendable {
     ///   - dataDirectory: this replica's own; locked while it runs. A relative path counts from the present working directory.
     ///   - format: the operator's word that this identity is new: an absent or empty directory is prepared. Without it an
     ///     unformatted directory is refused, since a lost directory is amnesia and not a fresh start (PROTOCOL §9).
-    ///   - joins: the operator's word that this member has run before and that its data is lost, with its machine perhaps: an absent or empty
+    ///   - joins: the operator's word that this member was added to a running cluster, or that its data is lost: an absent or empty
     ///     directory is prepared. The replica fetches the state from the others, and its votes count once they have readmitted it.
     ///   - stateMachine: in its initial state; restored from the snapshot where there is one. It need not be `Sendable`.
     ///   - logger: takes what an operator should know: who orders, which members are silent, what is wrong and how to fix it. A thread of its own
@@ -84,6 +84,24 @@ public final class Replica: Sendable {
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
             machine: StateMachines(partitions: configuration.partitions, partition), logger: logger,
             onFailure: onFailure)
+    }
+
+    /// Starts a witness, which stores and votes, and has no state machine. It refuses commands and reads.
+    ///
+    /// - Parameter configuration: the ``configurationInForce`` of another member, after ``addMember(address:role:id:force:)``.
+    public convenience init(
+        witnessOf configuration: Configuration, id: Int, dataDirectory: String, joins: Bool = false,
+        logger: Logger = Logger(label: "trireme"), onFailure: (@Sendable (TriremeError) async -> Void)? = nil
+    ) async throws(TriremeError) {
+        if let role = configuration.member(id)?.role, role != .witness {
+            throw TriremeError(
+                .invalidConfiguration,
+                "member \(id) is a \(role.rawValue) in the configuration, and needs a state machine: pass one, or add a witness with "
+                    + "Replica.addMember and pass that replica's configurationInForce")
+        }
+        try await self.init(
+            configuration, id: id, dataDirectory: dataDirectory, format: false, joins: joins,
+            machine: StateMachines(NoStateMachine()), logger: logger, onFailure: onFailure)
     }
 
     private convenience init(
@@ -279,8 +297,9 @@ public final class Replica: Sendable {
 
     /// Asks this replica, if it is the sequencer, to let go in favour of another member (PROTOCOL §4).
     public func handOver(to member: Int) {
-        guard (0..<host.members).contains(member) else {
-            logger.warning("handOver(to: \(member)) asks nobody: the members are 0 to \(host.members - 1)")
+        let acceptors = board.report.shape.acceptors.members
+        guard acceptors.contains(member) else {
+            logger.warning("handOver(to: \(member)) asks nobody: the members that can order are \(Configuration.words(acceptors))")
             return
         }
         host.handOver(to: member)

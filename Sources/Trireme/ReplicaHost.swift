@@ -26,13 +26,18 @@ package final class ReplicaHost: Sendable {
         ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
     }
     private let hasDroppedTags = Flag()
-    var quorums: Quorums { reactor.options.engine.core.quorums }
+    /// Those in force.
+    var quorums: Quorums { board.report.quorums ?? reactor.options.engine.core.quorums }
+    /// What the replica was started with.
+    package let configuration: Configuration
+    package var isWitness: Bool { reactor.options.engine.core.isWitness }
     var countersPath: String? { reactor.options.countersPath }
 
     private init(
         reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
-        limits: Client.Limits, feeds: FeedHub, keys: ReplicaKeys?
+        limits: Client.Limits, feeds: FeedHub, keys: ReplicaKeys?, configuration: Configuration
     ) {
+        self.configuration = configuration
         self.keys = keys
         self.feeds = feeds
         self.limits = limits
@@ -48,7 +53,7 @@ package final class ReplicaHost: Sendable {
     /// Starts a replica and waits until it runs. Nothing is left behind when it throws.
     ///
     /// - Parameters:
-    ///   - machine: the state in its initial state, with as many partitions as the configuration says.
+    ///   - machine: the state in its initial state, with as many partitions as the configuration says. A witness does not use it.
     ///   - load: makes a source of commands that lives on the reactor's thread, instead of client ports.
     ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the number of processors.
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
@@ -61,7 +66,9 @@ package final class ReplicaHost: Sendable {
         wording: Wording = .command, goesOn: (StartProgress) -> Bool = { _ in true },
         onFailure: (@Sendable (TriremeError) -> Void)? = nil
     ) throws(TriremeError) -> ReplicaHost {
-        try check(machine, configuration)
+        let isWitness = configuration.member(replica)?.role == .witness
+        if !isWitness { try check(machine, configuration) }
+        let machine = isWitness ? StateMachines(NoStateMachine()) : machine
         var chosen = try ReactorOptions(
             configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
             newestVersion: machine.newestVersion, replicasHere: replicasHere, logger: logger)
@@ -74,7 +81,7 @@ package final class ReplicaHost: Sendable {
         chosen.joins = joins
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
-        let choice = chosen.chooseExecution(configuration.execution, partitions: machine.count)
+        let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)
         let log = try ReplicaLog(logger, wording: wording)
         let calls = CallNotes()
         chosen.tell = log.tell
@@ -134,11 +141,11 @@ package final class ReplicaHost: Sendable {
             let watching = Self.watch(calls, board: reactor.board, log: log)
             try reactor.start(whileTrue: goesOn)
             life.started()
-            let keeper = AddressKeeper(reactor, entries: configuration.members.map(\.address))
+            let keeper = AddressKeeper(reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
             let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
-                limits: Client.Limits(configuration), feeds: feeds, keys: keys)
+                limits: Client.Limits(configuration), feeds: feeds, keys: keys, configuration: configuration)
         } catch {
             relay.close()
             log.close()
@@ -194,7 +201,10 @@ package final class ReplicaHost: Sendable {
     }
 
     /// Members that hold a command which is answered: of the smallest `Q2`, to all.
-    package var copies: ClosedRange<Int> { quorums.classic...quorums.members }
+    package var copies: ClosedRange<Int> {
+        let quorums = quorums
+        return quorums.classic...quorums.members
+    }
 
     /// A client that has room for its first command, unless the replica is busy for a whole second.
     package func client(
@@ -229,7 +239,6 @@ package final class ReplicaHost: Sendable {
                         + "executed: use send and collect, which return every tag"))
         }
     }
-    package var members: Int { quorums.members }
     package func handOver(to member: Int) { reactor.send(.handOver(to: ReplicaID(member))) }
     package func askForSnapshot() -> UInt64 { reactor.requests.askForSnapshot() }
     package func allowReadmission() { reactor.send(.readmit) }
@@ -255,7 +264,9 @@ package final class ReplicaHost: Sendable {
     /// Whether this replica orders, and hears a member that might take over.
     package var hasToHandOver: Bool {
         let report = reactor.board.report
-        let hasOthers = report.members.indices.contains { $0 != report.me && report.members[$0].isHeard }
+        let hasOthers = report.members.indices.contains {
+            $0 != report.me && report.members[$0].isHeard && report.members[$0].isAcceptor
+        }
         return (report.role == .sequencer || report.sequencer == report.me) && hasOthers && !hasEnded
     }
     package func slowDisk(by factor: UInt64) { reactor.send(.slowDisk(factor: factor)) }

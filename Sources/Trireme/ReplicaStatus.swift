@@ -15,7 +15,7 @@ public struct ReplicaStatus: Sendable, Equatable {
         case follower
         /// It orders the commands of all.
         case sequencer
-        /// It follows and serves its clients, and its votes do not count: it may have forgotten one.
+        /// It follows and serves its clients, and its votes do not count: it is a learner, or may have forgotten a vote.
         case observer
     }
 
@@ -35,8 +35,12 @@ public struct ReplicaStatus: Sendable, Equatable {
 
     /// How another member, or this one, looks from here.
     public struct Member: Sendable, Equatable, Identifiable {
-        /// Its place in ``Configuration/members``.
+        /// Its number, which it keeps for as long as it is a member.
         public let id: Int
+        /// What it does at present. A member that joins or leaves is a learner meanwhile.
+        public let role: MemberRole
+        /// Whether the cluster makes it a voter or a witness once it has caught up.
+        public let isJoining: Bool
         /// Whether it was heard within the last half second.
         public let isHeard: Bool
         /// Whether its votes count at this moment: it is heard and hears, has forgotten nothing, needs no snapshot, and its disk works.
@@ -88,7 +92,7 @@ public struct ReplicaStatus: Sendable, Equatable {
     public let divergence: Divergence?
     /// How far ``CommandBatch/timestamp`` is ahead of the members' clocks, after most of them were ahead; otherwise zero.
     public let timeLead: Duration
-    /// All members, by their ids.
+    /// All members, in the order of their ids. Once a member was removed, ids are no indices of this list.
     public let members: [Member]
 
     init(_ report: ReplicaReport) {
@@ -108,9 +112,10 @@ public struct ReplicaStatus: Sendable, Equatable {
         suspicionTimeout = .nanoseconds(Int64(clamping: report.suspicionNanoseconds))
         divergence = Divergence(report.members[report.me].state)
         timeLead = .nanoseconds(Int64(clamping: report.timeLeadNanoseconds))
-        members = report.members.enumerated().map { id, member in
-            Member(
-                id: id, isHeard: member.isHeard, isVoting: member.isVoting,
+        members = report.members.enumerated().compactMap { id, member in
+            guard let role = MemberRole(member.role) else { return nil }
+            return Member(
+                id: id, role: role, isJoining: member.isJoining, isHeard: member.isHeard, isVoting: member.isVoting,
                 slotsBehind: Int(clamping: member.slotsBehind),
                 isByUnicast: member.isByUnicast, diskDelay: .nanoseconds(Int64(clamping: member.diskNanoseconds)),
                 roundTrip: .nanoseconds(Int64(clamping: member.roundTripNanoseconds)), isSlow: member.isSlow,
@@ -127,7 +132,7 @@ extension Replica {
     /// The members as they look from here now.
     public var members: [ReplicaStatus.Member] { status.members }
 
-    /// The present status, and then each one in which the role, the readiness, the sequencer, or whether a member is heard, reached by
+    /// The present status, and then each one in which the members, a role, the readiness, the sequencer, or whether a member is heard, reached by
     /// multicast, writes to its disk, has a wrong clock or has another state differs from before. Slots alone are no change. A slow reader misses
     /// those in between. Ends with the replica.
     public var statusChanges: AsyncStream<ReplicaStatus> {

@@ -46,7 +46,7 @@ extension Replica {
     }
 
     private func adminAddress(_ given: String?, of member: Int) throws(TriremeError) -> HostPort {
-        guard let text = given ?? configuration.members[member].adminAddress else {
+        guard let text = given ?? configuration.member(member)?.adminAddress else {
             throw TriremeError(
                 .invalidArgument,
                 "serveAdmin: member \(member) has no adminAddress in the configuration; set it, or pass one, such as on: \"127.0.0.1:9100\""

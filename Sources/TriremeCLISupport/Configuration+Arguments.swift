@@ -5,6 +5,7 @@ import TriremeConfiguration
 extension Configuration.Durability: ExpressibleByArgument {}
 extension Configuration.Way: ExpressibleByArgument {}
 extension Configuration.Compression: ExpressibleByArgument {}
+extension MemberRole: ExpressibleByArgument {}
 extension Configuration.IO: ExpressibleByArgument {}
 extension Configuration.Execution: ExpressibleByArgument {}
 extension Configuration.Ordering: ExpressibleByArgument {}

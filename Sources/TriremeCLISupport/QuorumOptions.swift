@@ -27,12 +27,7 @@ package struct QuorumOptions: ParsableArguments {
         guard [quorums, grid, groups].compactMap({ $0 }).count <= 1 else {
             throw ValidationError("--quorums, --grid and --groups are three ways to say one thing: give one of them")
         }
-        if let quorums {
-            guard let sizes = Self.numbers(quorums, ","), sizes.count == 3 else {
-                throw ValidationError("--quorums is \"\(quorums)\"; three sizes are needed, such as 2,2,3")
-            }
-            return .init(phase1: sizes[0], classic: sizes[1], fast: sizes[2])
-        }
+        if let quorums { return try Self.sizes(quorums, named: "--quorums") }
         if let grid {
             guard let shape = Self.shape(grid) else {
                 throw ValidationError(
@@ -50,6 +45,13 @@ package struct QuorumOptions: ParsableArguments {
             return .groups(shape.0, of: shape.1, ofEach: ofEach)
         }
         return nil
+    }
+
+    package static func sizes(_ text: String, named name: String) throws -> Configuration.QuorumSystem {
+        guard let sizes = numbers(text, ","), sizes.count == 3 else {
+            throw ValidationError("\(name) is \"\(text)\"; three sizes are needed, such as 2,2,3")
+        }
+        return .init(phase1: sizes[0], classic: sizes[1], fast: sizes[2])
     }
 
     private static func shape(_ text: String) -> (Int, Int)? {

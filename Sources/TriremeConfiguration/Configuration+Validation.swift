@@ -19,9 +19,10 @@ extension Configuration {
     /// - Throws: ``TriremeError/Code/invalidConfiguration`` for the first one that is broken.
     public func validate() throws(TriremeError) { _ = try validatedQuorums() }
 
-    /// Checks every rule; the quorums that result.
+    /// Checks every rule. Returns the quorums of the founders.
     package func validatedQuorums() throws(TriremeError) -> Quorums {
         try validateMembers()
+        try validateRoles()
         try validateGroup()
         try validateSites()
         try validateTimeouts()
@@ -53,8 +54,17 @@ extension Configuration {
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)
         if let pollMicroseconds { try Self.check("pollMicroseconds", pollMicroseconds, Self.pollMicrosecondsAllowed) }
-        let system = quorums ?? .sizes(Self.defaultQuorums(members: members.count))
+        let system = founding.quorums ?? .sizes(Self.defaultQuorums(members: founding.members))
         do throws(QuorumError) {
+            guard founded == nil else {
+                let listed = try listedQuorums.checked(among: acceptors).quorums
+                try Self.checkAnnounced(announcedMembers, listed, ordering)
+                do throws(QuorumError) {
+                    return try system.quorums(members: founding.members, allowSingleCopy: true)
+                } catch {
+                    throw QuorumError("founded.\(error)", sets: error.sets)
+                }
+            }
             let quorums = try system.quorums(members: members.count, allowSingleCopy: allowSingleCopy)
             // Of one member there is never more than one copy, which nobody should learn too late.
             guard quorums.classic > 1 || allowSingleCopy else { throw Quorums.singleCopy("one member alone") }
@@ -91,11 +101,17 @@ extension Configuration {
     private func validateMembers() throws(TriremeError) {
         try Self.check("members: their number", members.count, 1...Limits.members)
         var seen: [String: Int] = [:]
-        for (index, member) in members.enumerated() {
-            guard member.id == index else {
+        for (place, member) in members.enumerated() {
+            let index = member.id
+            guard founded != nil || index == place else {
                 throw Self.invalid(
-                    "members: the one at place \(index) has id \(member.id); ids count up from 0 in the order of the list: "
-                        + "set it to \(index)")
+                    "members: the one at place \(place) has id \(index); ids count up from 0 in the order of the list: "
+                        + "set it to \(place)")
+            }
+            guard (0..<Limits.members).contains(index), place == 0 || index > members[place - 1].id else {
+                throw Self.invalid(
+                    "members: the one at place \(place) has id \(index); ids rise in the order of the list, from 0 to "
+                        + "\(Limits.members - 1): trireme member file prints the right ones")
             }
             guard Self.isHost(member.address) else {
                 throw Self.invalid(
@@ -138,7 +154,8 @@ extension Configuration {
                         + "as \"eu-west\", other than \"follow\" and \"anywhere\"")
             }
         }
-        guard case .site(let wanted) = sequencer, !members.contains(where: { $0.site == wanted }) else { return }
+        // The members of that site may have left.
+        guard founded == nil, case .site(let wanted) = sequencer, !members.contains(where: { $0.site == wanted }) else { return }
         let sites = Set(members.compactMap(\.site)).sorted().map { "\"\($0)\"" }
         throw Self.invalid(
             "sequencer is \"\(wanted.prefix(70))\", and no member has that site; it must be \"follow\", \"anywhere\", or "

@@ -12,8 +12,10 @@ import TriremeCore
 public struct Configuration: Sendable, Equatable {
     /// One replica of the cluster, and where the others reach it.
     public struct Member: Sendable, Equatable {
-        /// Its lane: 0, 1, 2 … in the order of the list.
+        /// Its lane: 0, 1, 2 … in the order of the list. With ``Configuration/founded``, numbers may be left out.
         public var id: Int
+        /// Founders are voters. A replica runs as a witness where its own entry says so; the cluster decides all other roles.
+        public var role: MemberRole = .voter
         /// IPv4 address that the others reach it at, or a host name: each replica looks it up once, when it starts.
         public var address: String
         /// TCP port of its RESP front end, where it has one.
@@ -184,6 +186,10 @@ public struct Configuration: Sendable, Equatable {
     public var clusterID: ClusterID
     /// All replicas of the cluster, in the order of their ids.
     public var members: [Member]
+    /// Set once the cluster's members, roles or quorums have changed. ``members`` and ``quorums`` then only inform: the log decides.
+    public var founded: Founding?
+    /// With ``founded``: the epoch whose members are listed. Each change of the members begins another epoch.
+    public var epoch: Int = 1
     /// Name of the network interface for multicast.
     public var interface: String
     /// The multicast addresses and the UDP ports that the members use.
@@ -212,7 +218,7 @@ public struct Configuration: Sendable, Equatable {
     /// Whether the others slow down for a member that pauses all the time or has a slow disk, and wait up to 0.2 s for a silent one. That
     /// keeps it up to date. Otherwise it catches up as it can, in memory by a snapshot.
     public var waitsForSlowMembers: Bool = false
-    /// Whether votes go to the sequencer first, which passes them on: fewer messages, and one more on the way of a command. `nil`: with 13 members
+    /// Whether votes go to the sequencer first, which passes them on: fewer messages, and one more on the way of a command. `nil`: with 13 founders
     /// or more.
     public var gathersVotes: Bool?
     /// Parts of the state that can execute side by side, 1 to 64; more than 1 needs a ``PartitionedStateMachine``. It is the same for ever, and

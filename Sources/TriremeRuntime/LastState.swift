@@ -27,6 +27,8 @@ public struct LastState: ~Copyable {
     /// A majority had outvoted this replica's state.
     public var hasDiverged: Bool { directory.superblock.divergedSlot > 0 }
     public var member: ReplicaID { directory.superblock.identity.replica }
+    /// The last roles that the log notes; `nil` while they are those of the founding.
+    public var shape: Shape? { recovered.core.epochs.current.shape }
 
     /// Reads everything, to see that it is whole and how far it reaches.
     ///

@@ -11,6 +11,7 @@ import TriremeCLISupport
 import TriremeCore
 import TriremeRuntime
 import TriremeService
+import TriremeStorage
 import TriremeTerminal
 import TriremeTuning
 
@@ -26,20 +27,25 @@ struct Serve: ParsableCommand {
             member that has run before: a replica that has lost its directory has also forgotten its votes. Start that one once with \
             --join: it fetches the state from the others, and its votes count once they have readmitted it. Without \
             either an empty directory is refused.
+
+            After `trireme member add`, start the new machine with --join and the admin address of any member. It fetches the cluster \
+            file, and keeps it in its directory: later starts need only --data.
             """)
 
     @Option(help: ArgumentHelp("The cluster's JSON file, the same at every replica.", valueName: "file"))
-    var config: String
-    @Option(help: ArgumentHelp("Which member this is.", valueName: "id"))
-    var replica: Int
+    var config: String?
+    @Option(help: ArgumentHelp("Which member this is (default: the one with this machine's address).", valueName: "id"))
+    var replica: Int?
     @Option(help: ArgumentHelp("This replica's directory.", valueName: "dir"))
     var data: String
     @Flag(help: "Prepare an absent or empty directory for a new replica.")
     var format = false
     @Flag(
-        help: "Prepare an absent or empty directory for a member that has run before and lost its data, or its machine."
+        help: "Prepare an absent or empty directory for a member that was added, or that has lost its data."
     )
     var join = false
+    @Argument(help: ArgumentHelp("After --join: the admin address of any member, or its URL.", valueName: "host:port"))
+    var joinAddress: String?
     @Option(
         help: ArgumentHelp(
             "Where the reactor runs and how it idles: \(Profiles.names), or a JSON file (default: by the number of CPUs).",
@@ -54,15 +60,20 @@ struct Serve: ParsableCommand {
     /// Whoever started it says where it answers.
     @Flag(help: .hidden)
     var quiet = false
+    @OptionGroup(title: OwnSettings.title) var own: OwnSettings
+    @OptionGroup(title: "For the admin address after --join") var credentials: RemoteCredentials
 
     func run() throws {
         let signals = SignalWatch()
         // A replica started by `trireme cluster` does not outlive it.
         if let parent, trm_end_with_parent(parent, SIGTERM) != 0 { throw ExitCode(1) }
+        var id = replica
         do {
-            try serve(signals)
+            let (member, joins) = try chosenMember()
+            id = member.id
+            try serve(member, joins: joins, signals)
         } catch {
-            throw fail("serve: replica \(replica)", error)
+            throw fail("serve" + (id.map { ": replica \($0)" } ?? ""), error)
         }
     }
 
@@ -71,25 +82,42 @@ struct Serve: ParsableCommand {
             throw ValidationError(
                 "--format is for a member that has never run, --join for one that has: give one of them")
         }
+        guard let joinAddress else {
+            guard !credentials.isEmpty else { return }
+            throw ValidationError("users and certificates are for the admin address after --join: name one")
+        }
+        guard join else { throw ValidationError("Unexpected argument '\(joinAddress)': an address belongs after --join") }
+        guard config == nil else {
+            throw ValidationError("--config names a cluster file, and --join with an address fetches one: give one of them")
+        }
+        try credentials.check(for: RemoteAddress(joinAddress, option: "--join"))
     }
 
-    private func serve(_ signals: SignalWatch) throws {
-        var configuration = try ClusterFile.load(config)
+    /// A service manager repeats its command, so `--join` with an address is an ordinary start where a replica has run.
+    private func chosenMember() throws -> (ServedMember, joins: Bool) {
+        let hasRun = try joinAddress != nil && [.founded, .memory].contains(DirectoryStage(of: data))
+        var member =
+            if let joinAddress, !hasRun || !ServedMember.isKept(in: data) {
+                try ServedMember(joining: joinAddress, id: replica, credentials)
+            } else {
+                try ServedMember(file: config, id: replica, directory: data)
+            }
+        try member.apply(own)
+        return (member, join && !hasRun)
+    }
+
+    private func serve(_ member: ServedMember, joins: Bool, _ signals: SignalWatch) throws {
+        var configuration = member.configuration
+        let replica = member.id
         configuration.skipsLostCommands = skipLost
         configuration.onDivergence = .refuse
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
         // Those below level 9 lack version 4.
         if let level = configuration.level, level < 9 { configuration.offeredVersion = level < 7 ? 2 : 3 }
-        guard configuration.members.indices.contains(replica) else {
+        guard member.entry.respPort != nil || member.entry.role == .witness else {
             throw TriremeError(
                 .invalidConfiguration,
-                "--replica is \(replica); the members in \(config) are 0 to \(configuration.members.count - 1)")
-        }
-        var member = configuration.members[replica]
-        guard let port = member.respPort else {
-            throw TriremeError(
-                .invalidConfiguration,
-                "\(config): members.\(replica).respPort is missing; serve needs the TCP port for this replica's clients"
+                "\(member.source): members.\(replica).respPort is missing; serve needs the TCP port for this replica's clients, there or as --resp-port"
             )
         }
         let access = try Access(configuration)
@@ -100,7 +128,7 @@ struct Serve: ParsableCommand {
         var logger = Logger(label: "trireme")
         // The lines about remote changes are notices.
         if quiet { logger.logLevel = .notice }
-        let admin = try startAdmin(configuration, access, &logger)
+        let admin = try startAdmin(configuration, replica: replica, access, &logger)
         defer { if let server = admin?.server { blocking { await server.stop() } } }
         let signals = ServeSignals(signals, configuration, access: access, isManaged: manager.isPresent, logger: logger)
         var watch = StartWatch(replica: replica, manager: manager, isQuiet: quiet)
@@ -108,7 +136,7 @@ struct Serve: ParsableCommand {
         let host: ReplicaHost
         do {
             host = try ReplicaHost.start(
-                configuration, replica: replica, dataDirectory: data, format: format, joins: join,
+                configuration, replica: replica, dataDirectory: data, format: format, joins: joins,
                 machine: .keyValue(configuration, figures), load: nil, countersPath: data + "/counters",
                 placement: placement, logger: logger, goesOn: { watch.goesOn($0, signals) })
         } catch {
@@ -117,16 +145,46 @@ struct Serve: ParsableCommand {
             return
         }
         defer { host.stop() }
+        tell(member.keep(in: data))
         signals.attach(host)
         admin?.site.attach(host)
-        member.address = IPv4.description(host.board.report.members[replica].address)
+        let address = IPv4.description(host.board.report.members[replica].address)
+        let server = try member.entry.respPort.map { port in
+            var settings = RespConfiguration()
+            (settings.access, settings.figures) = (access, figures)
+            return try listen(at: address, port, for: host, member, settings, logger)
+        }
+        defer { blocking { await server?.stop() } }
+        // Not before clients can connect. Whoever waits for this unit may then use it.
+        let place = server.map { "\(address):\($0.port)" }
+        tell(manager.ready(status: "replica \(replica) " + (place.map { "serves RESP at \($0)" } ?? "is a witness")))
+        defer { tell(manager.stopping()) }
+        if !quiet { Terminal.say("replica \(replica) pid \(getpid()) " + (place.map { "resp \($0)" } ?? "witness")) }
+        let control = ReplicaControl(host, configuration, directory: data, logger: logger)
+        admin?.site.control.attach(control)
+        while signals.goesOn() {
+            control.serve(milliseconds: 100)
+            guard let failure = host.failure else { continue }
+            control.finish()
+            throw TriremeError(.stopped, failure)
+        }
+        blocking {
+            await host.letGo(milliseconds: 1_000)
+            // On a busy machine a client may stand still for a while between an answer and its next command.
+            await server?.retire(idleMilliseconds: 250, milliseconds: 2_000)
+        }
+    }
+
+    private func listen(
+        at address: String, _ port: UInt16, for host: ReplicaHost, _ member: ServedMember, _ settings: RespConfiguration,
+        _ logger: Logger
+    ) throws -> RespServer {
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
-        var settings = RespConfiguration()
-        settings.access = access
-        settings.figures = figures
+        let (configuration, replica, source) = (host.configuration, member.id, member.source)
+        var settings = settings
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
         settings.agreedTime = { host.agreedTime }
-        settings.information = { [configuration, replica] in
+        settings.information = {
             [
                 ("cluster", "\(configuration.clusterID)"), ("replica", "\(replica)"),
                 ("durability", configuration.durability.rawValue),
@@ -135,40 +193,24 @@ struct Serve: ParsableCommand {
         let provider = ReplicaClients(
             clients, commandBytesMaximum: configuration.maximumCommandBytes,
             queryBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
-        let server = try blocking { [settings, logger, member] in
+        return try blocking { [settings] in
             do {
                 return try await RespServer(
-                    host: member.address, port: Int(port), provider: provider, configuration: settings, logger: logger)
+                    host: address, port: Int(port), provider: provider, configuration: settings, logger: logger)
             } catch {
                 throw TriremeError(
                     .network,
-                    "RESP cannot listen at \(member.address):\(port): \(error); free the port, or change respPort in \(config)",
+                    "RESP cannot listen at \(address):\(port): \(error); free the port, or change respPort in \(source), or give --resp-port",
                     cause: error)
             }
-        }
-        defer { blocking { await server.stop() } }
-        // Not before clients can connect. Whoever waits for this unit may then use it.
-        tell(manager.ready(status: "replica \(replica) serves RESP at \(member.address):\(server.port)"))
-        defer { tell(manager.stopping()) }
-        if !quiet { Terminal.say("replica \(replica) pid \(getpid()) resp \(member.address):\(server.port)") }
-        let control = ReplicaControl(host, configuration, directory: data, logger: logger)
-        admin?.site.control.attach(control)
-        while signals.goesOn() {
-            control.serve(milliseconds: 100)
-            if let failure = host.failure { throw TriremeError(.stopped, failure) }
-        }
-        blocking {
-            await host.letGo(milliseconds: 1_000)
-            // On a busy machine a client may stand still for a while between an answer and its next command.
-            await server.retire(idleMilliseconds: 250, milliseconds: 2_000)
         }
     }
 
     /// Where the cluster's file gives this member an address for it.
     private func startAdmin(
-        _ configuration: Configuration, _ access: Access, _ logger: inout Logger
+        _ configuration: Configuration, replica: Int, _ access: Access, _ logger: inout Logger
     ) throws -> (site: AdminSite, server: ReplicaAdmin)? {
-        guard let address = configuration.members[replica].adminAddress.flatMap(HostPort.init) else { return nil }
+        guard let address = configuration.member(replica)?.adminAddress.flatMap(HostPort.init) else { return nil }
         let log = RecentLogLines()
         let listening = log.listening(to: logger)
         let gate = AdminGate(access) { listening.warning("\($0)") }

@@ -39,7 +39,7 @@ extension Configuration {
     /// The members on the same host as `replica`: those at a loopback address, at its address, or at another one of this host's.
     package func neighbours(of replica: Int, hostAddresses: Set<UInt32> = Self.hostAddresses) -> [Int] {
         members.filter { member in
-            guard member.id != replica, member.address != members[replica].address else { return true }
+            guard member.id != replica, member.address != self.member(replica)?.address else { return true }
             return IPv4.parse(member.address).map { $0 >> 24 == 127 || hostAddresses.contains($0) } ?? false
         }.map(\.id)
     }

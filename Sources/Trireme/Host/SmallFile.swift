@@ -1,11 +1,13 @@
 // A file beside the log that is read and written whole. A replica works without it.
 import Glibc
 
-struct SmallFile {
+package struct SmallFile {
     let path: String
 
+    package init(path: String) { self.path = path }
+
     /// Empty where it cannot be read.
-    func read() -> [UInt8] {
+    package func read() -> [UInt8] {
         let file = open(path, O_RDONLY | O_CLOEXEC)
         guard file >= 0 else { return [] }
         defer { close(file) }
@@ -15,7 +17,7 @@ struct SmallFile {
     }
 
     /// Replaces the file in one step, and returns whether that has worked.
-    func write(_ bytes: [UInt8]) -> Bool {
+    package func write(_ bytes: [UInt8]) -> Bool {
         let file = open(path + ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard file >= 0 else { return false }
         defer { close(file) }

@@ -15,7 +15,7 @@ package struct AddressBook: Equatable {
     private var notes: [Note]
 
     /// - Parameters:
-    ///   - entries: the members' addresses in the cluster's file.
+    ///   - entries: the members' addresses in the cluster file, by id; empty for a number that it does not list.
     ///   - text: what ``text`` was. A line that makes no sense is left out.
     package init(entries: [String], text: String = "") {
         self.entries = entries
@@ -42,7 +42,7 @@ package struct AddressBook: Equatable {
     /// - Parameter outdatesEntry: whether the file's entry is known to lead to where the member was before.
     package mutating func note(seatAddress: UInt32, of member: Int, outdatesEntry: Bool) {
         guard seatAddress != 0, seatAddress != notes[member].seatAddress else { return }
-        notes[member] = Note(seatAddress: seatAddress, outdatedEntry: outdatesEntry ? entries[member] : nil)
+        notes[member] = Note(seatAddress: seatAddress, outdatedEntry: outdatesEntry && !entries[member].isEmpty ? entries[member] : nil)
     }
     package mutating func note(hostName: String, of member: Int) {
         if hostName != notes[member].hostName, HostName.isValid(hostName) { notes[member].hostName = hostName }
@@ -52,7 +52,7 @@ package struct AddressBook: Equatable {
     package func places(of member: Int) -> [String] {
         let (note, entry) = (notes[member], entries[member])
         let all = [
-            entry == note.outdatedEntry ? nil : entry, note.hostName,
+            entry.isEmpty || entry == note.outdatedEntry ? nil : entry, note.hostName,
             note.seatAddress == 0 ? nil : IPv4.description(note.seatAddress),
         ]
         return all.reduce(into: []) { places, place in if let place, !places.contains(place) { places.append(place) } }

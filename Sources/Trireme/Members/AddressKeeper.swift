@@ -23,24 +23,24 @@ final class AddressKeeper: @unchecked Sendable {
         path = reactor.options.dataDirectory + "/addresses"
         book = AddressBook(entries: entries, text: Self.read(path))
         saved = book
-        isNamed = entries.map { HostName.isNeeded($0) }
+        isNamed = entries.map { !$0.isEmpty && HostName.isNeeded($0) }
     }
 
     /// Allocates nothing while all members are heard at the numbers of the cluster's file.
     func review() {
         let report = reactor.board.report
-        for member in report.members.indices where member != report.me { note(member, report) }
-        wasCurrent = report.readiness == .ready && report.members[report.me].isVoting
+        for member in report.members.indices where member != report.me && report.members[member].role != .vacant { note(member, report) }
+        wasCurrent = report.readiness == .ready && (report.members[report.me].isVoting || report.members[report.me].role == .learner)
         if book != saved, !reactor.hasEnded, write(book.text) { saved = book }
         guard trm_monotonic_nanoseconds() >= lookUpAt else { return }
-        for member in report.members.indices where !report.members[member].isHeard { seek(member, report) }
+        for member in report.members.indices where !report.members[member].isHeard && report.members[member].role != .vacant { seek(member, report) }
         attempts += 1
         lookUpAt = trm_monotonic_nanoseconds() + Self.lookUpNanoseconds
     }
 
     private func note(_ member: Int, _ report: ReplicaReport) {
         let now = report.members[member]
-        let isOther = reactor.options.network.members[member].address != now.seat.address
+        let isOther = reactor.options.network.members.first { $0.id.index == member }?.address != now.seat.address
         book.note(seatAddress: now.seat.address, of: member, outdatesEntry: wasCurrent && isOther)
         guard now.isHeard else { return }
         if isNamed[member] || now.seat.address != 0,

@@ -12,7 +12,19 @@ package struct MemberChangePlan {
     }
     package let verdict: Verdict
     package let sentence: String
+    /// `nil` where only the quorums change.
+    package let member: Int?
+    /// What the others are asked; `nil` where it holds.
+    package let change: MemberErrand.Change?
 
+    static func holding(_ reason: String, member: Int?) -> MemberChangePlan {
+        MemberChangePlan(verdict: .holds, sentence: "\(reason), so nothing has to change.", member: member, change: nil)
+    }
+}
+
+extension MemberChangePlan {
+    /// Plans a replacement or a move.
+    ///
     /// - Parameter force: the operator's word that the checks which guard against slips do not apply.
     /// - Throws: the refusal.
     package init(
@@ -22,7 +34,7 @@ package struct MemberChangePlan {
         let member = report.members[id]
         let place = IPv4.description(change.address == 0 ? member.address : change.address)
         if let reason = Self.reasonItHolds(change, member, place: place), !force || change.keepsData {
-            (verdict, sentence) = (.holds, "Member \(id) \(reason), so nothing has to change.")
+            self = .holding("Member \(id) \(reason)", member: id)
             return
         }
         if change.address != 0, let reason = Self.refusal(of: change.address, for: id, report, force: force) {
@@ -39,18 +51,20 @@ package struct MemberChangePlan {
         }
         var rest = report.voters
         rest.remove(change.member)
-        guard force || Survival.goesOn(quorums, rest) else {
+        guard force || Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else {
             throw TriremeError(
                 .unavailable,
                 "without member \(id), the members that vote (\(Self.list(rest))) are not a quorum, so nothing was changed: check the number, and bring "
                     + "back those that are down; trireme member list shows them")
         }
+        self.member = id
+        self.change = .seat(change, expected: member.seat)
         verdict = member.isVoting && !force ? .asks : .goes
         sentence =
             "Member \(id) " + (member.isVoting ? "is healthy. It " : "")
             + (change.keepsData
                 ? "would be reached at \(place)" : "would be replaced for good by a machine at \(place)")
-            + ". Until it runs there: " + Survival.sentence(quorums, heard: rest, announced: announced)
+            + ". Until it runs there: " + Survival.sentence(quorums, heard: rest, witnesses: report.shape.stateless, announced: announced)
     }
 
     private static func reasonItHolds(_ change: SeatChange, _ member: ReplicaReport.Member, place: String) -> String? {
@@ -79,8 +93,8 @@ package struct MemberChangePlan {
         guard isLoopback(address) == isLoopback(own) else {
             return "this replica is at \(IPv4.description(own)), and a loopback address reaches loopback addresses only"
         }
-        let owner = report.members.indices.first { $0 != member && report.members[$0].address == address }
-        guard let owner, !force, !isLoopback(address), address != report.members[member].address else { return nil }
+        let owners = report.ids.filter { report.members[$0].address == address }
+        guard let owner = owners.first, !force, !isLoopback(address), !owners.contains(member) else { return nil }
         return "member \(owner) is there; add --force if both shall share that machine"
     }
 

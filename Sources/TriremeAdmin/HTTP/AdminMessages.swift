@@ -56,6 +56,8 @@ package enum AdminProtocol {
     package static let controlPath: String = "/control"
     /// The counters page, for `trireme status`.
     package static let countersPath: String = "/counters"
+    /// The cluster file in force, for `trireme serve --join`.
+    package static let clusterFilePath: String = "/cluster.json"
     /// Every control request has it, since no page of another site can make a browser send it. Its value is ``anyProcess``, or that
     /// of an earlier answer.
     package static let controlHeader: String = "Trireme-Control"

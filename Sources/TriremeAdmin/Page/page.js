@@ -69,12 +69,15 @@ function card(member) {
   const status = member.status;
   const box = element("figure", undefined, status ? "replica" : "replica gone");
   box.id = `replica-${member.id}`;
+  const isVoter = (member.role ?? "voter") === "voter";
   // A replica that has just started, or another version's, may have no figures.
   if (!status?.answerMicroseconds) {
-    box.append(element("h3", `Replica ${member.id}`), element("p", status?.reason ?? member.reason, "bad"));
+    box.append(element("h3", `Replica ${member.id}` + (isVoter ? "" : `: ${member.role}`)));
+    box.append(element("p", status?.reason ?? member.reason, "bad"));
     return box;
   }
-  const role = status.role === "observer" ? "non-voting" : status.role;
+  let role = status.role === "observer" ? "non-voting" : status.role;
+  if (!isVoter) role = status.role === "sequencer" ? `${member.role}, sequencer` : member.role;
   box.append(element("h3", `Replica ${member.id}: ${role}`));
   box.append(element("p", status.isReady ? "ready" : `not ready: ${status.reason}`, status.isReady ? "good" : "bad"));
   for (const other of status.members ?? []) {
@@ -127,10 +130,10 @@ function show(cluster) {
   const members = cluster.members;
   latest = members;
   const ready = members.filter((member) => member.status?.isReady).length;
+  // A witness has no clients.
+  const state = members.some((member) => member.role === "witness") ? "are ready" : "serve their clients";
   byId("headline").textContent =
-    ready === members.length
-      ? `All ${members.length} replicas serve their clients`
-      : `${ready} of ${members.length} replicas serve their clients`;
+    ready === members.length ? `All ${members.length} replicas ${state}` : `${ready} of ${members.length} replicas ${state}`;
   byId("survival").textContent = cluster.survival;
   byId("source").textContent = `Cluster ${cluster.clusterID}, as replica ${cluster.replica} sees it at ${clock(Date.now() / 1000)}`;
   document.title = `${ready}/${members.length} Trireme`;

@@ -75,6 +75,9 @@ package final class AdminSite: Sendable {
                 ?? .text("the replica has no counters page: it is starting, or its disk is full\n", status: 503)
         case "/status": .json(status.text + "\n")
         case "/cluster": .json(await cluster(for: caller).text + "\n")
+        case AdminProtocol.clusterFilePath:
+            host.map { .json(ClusterFileText.json($0.configurationInForce).text + "\n") }
+                ?? .text("the replica is starting or has ended: ask another member\n", status: 503)
         default: nil
         }
     }
@@ -202,18 +205,21 @@ package final class AdminSite: Sendable {
 
     private func cluster(for caller: AdminCaller) async -> JSON {
         let mine = status
-        let findings = await others.ask(configuration.members.compactMap(place), for: caller)
         let report = report
-        let members = configuration.members.map { member -> JSON in
+        let present = report.map { configuration.inForce($0).members } ?? configuration.members
+        let findings = await others.ask(present.compactMap(place), for: caller)
+        let members = present.map { member -> JSON in
             var (status, failure): (JSON?, String) = (member.id == replica ? mine : nil, OtherMembers.silence)
             switch findings[member.id] {
             case .status(let found): status = found
             case .failure(let found): failure = found
             case nil: break
             }
-            let isHeard = report?.members.indices.contains(member.id) == true && report!.members[member.id].isHeard
+            let found = report?.members.dropFirst(member.id).first
+            let isHeard = found?.isHeard ?? false
             return .members([
-                "id": .integer(member.id), "page": address(member).map { .string("\(gate.scheme)://\($0)") } ?? .null,
+                "id": .integer(member.id), "role": .string(found?.roleText ?? member.role.rawValue),
+                "page": address(member).map { .string("\(gate.scheme)://\($0)") } ?? .null,
                 "reason": .string(status == nil ? reason(member, isHeard: isHeard, failure: failure) : "it answers"),
                 "status": status ?? .null,
             ])
@@ -245,7 +251,7 @@ package final class AdminSite: Sendable {
         return address.address == 0 ? HostPort("\(presentAddress(member)):\(address.port)") : address
     }
     private func presentAddress(_ member: Configuration.Member) -> String {
-        report.map { IPv4.description($0.members[member.id].address) } ?? member.address
+        report?.members.dropFirst(member.id).first.map { IPv4.description($0.address) } ?? member.address
     }
     private func place(_ member: Configuration.Member) -> OtherMembers.Place? {
         guard member.id != replica, let address = address(member) else { return nil }

@@ -10,8 +10,8 @@ package enum ReportText {
         var lines = [headline(name, report)]
         guard report.readiness != .ended, report.readiness != .starting, !report.isUnresponsive else { return lines }
         let rows =
-            [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level"]]
-            + report.members.enumerated().map { row($0, $1, isMe: $0 == report.me) }
+            [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level", "role"]]
+            + report.ids.map { row($0, report.members[$0], isMe: $0 == report.me) }
         lines += Format.table(rows).map { "  " + $0 }
         lines.append("  " + report.waySentence)
         lines += (KeyAdvice.lines(report) + troubles(report) + timeouts(report)).map { "  " + $0 }
@@ -44,7 +44,7 @@ package enum ReportText {
             + report.members.enumerated().flatMap { id, member in
                 (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
                     + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
-                    + (member.isHeard && !member.isDeaf && !member.isVoting && id != report.me
+                    + (member.isAcceptor && member.isHeard && !member.isDeaf && !member.isVoting && id != report.me
                         ? ["the votes of replica \(id) do not count at present"] : [])
             }
     }
@@ -66,8 +66,8 @@ package enum ReportText {
         var text = "the cluster has \(report.versions)"
         let newest = report.members.map(\.knows.level).max() ?? 1
         guard newest > report.versions.level else { return text }
-        let behind = report.members.indices.filter { report.members[$0].knows.level <= report.versions.level }
-        let silent = report.members.indices.filter { !report.members[$0].isHeard }
+        let behind = report.ids.filter { report.members[$0].knows.level <= report.versions.level }
+        let silent = report.ids.filter { !report.members[$0].isHeard }
         func list(_ ids: [Int]) -> String { "replica " + ids.map(String.init).joined(separator: ", ") }
         if !behind.isEmpty {
             text += "; level \(newest) follows when \(list(behind)) offers it, too"
@@ -83,7 +83,7 @@ package enum ReportText {
         guard report.versions.level >= Versions.compressionLevel else {
             return "it needs level \(Versions.compressionLevel)"
         }
-        let obstacles = report.members.enumerated().compactMap { id, member in
+        let obstacles = report.ids.map { ($0, report.members[$0]) }.compactMap { id, member in
             !member.isHeard
                 ? "replica \(id) is not heard"
                 : member.knows.compresses ? nil : "replica \(id) does not offer it (set compression there)"
@@ -93,9 +93,13 @@ package enum ReportText {
 
     private static func role(_ report: ReplicaReport) -> String {
         let sequencer = report.sequencer.map { "replica \($0), the sequencer" } ?? "no sequencer"
+        let own = report.members.indices.contains(report.me) ? report.members[report.me] : ReplicaReport.Member()
+        let witness = own.role == .witness ? ", as a witness" : ""
         switch report.role {
-        case .sequencer: return "it is the sequencer, in round \(report.round)"
-        case .follower: return "it follows \(sequencer)"
+        case .sequencer: return "it is the sequencer, in round \(report.round)\(witness)"
+        case .follower: return "it follows \(sequencer)\(witness)"
+        case .observer where own.role == .learner:
+            return "it follows \(sequencer), as a learner" + (own.nextRole == .learner ? "" : " (\(own.roleText))")
         case .observer: return "it follows \(sequencer), and its votes do not count"
         }
     }
@@ -108,6 +112,8 @@ package enum ReportText {
                 ? "yes"
                 : member.silentNanoseconds == .max
                     ? "never" : "\(Format.duration(microseconds: member.silentMicroseconds)) ago"
+        // A witness accepts every version of the state machine.
+        let hasVersion = member.knows.machine > 1 && member.role != .witness && member.nextRole != .witness
         return [
             "\(id)", heard, member.silentNanoseconds == .max ? "" : Format.grouped(member.slotsBehind),
             isMe ? "" : member.isByUnicast ? "unicast" : "multicast",
@@ -115,15 +121,16 @@ package enum ReportText {
             member.clockOffsetNanoseconds.map { ($0 < 0 ? "-" : "+") + Alarm.span($0.magnitude) } ?? "",
             member.state.differs ? "differs" : member.state.lastEqualSlot > 0 ? "equal" : "",
             member.silentNanoseconds == .max
-                ? "" : "\(member.knows.level)" + (member.knows.machine > 1 ? ", version \(member.knows.machine)" : ""),
+                ? "" : "\(member.knows.level)" + (hasVersion ? ", version \(member.knows.machine)" : ""),
+            member.roleText,
         ]
     }
 
     /// What `--json` adds to the counters.
     package static func json(_ report: ReplicaReport) -> [JSON.Member] {
-        let members = report.members.enumerated().map { id, member in
+        let members = report.ids.map { ($0, report.members[$0]) }.map { id, member in
             JSON.members([
-                "id": .integer(id), "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
+                "id": .integer(id), "role": .string("\(member.role)"), "isJoining": .bool(member.isJoining), "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
                 "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
                 "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
                 "offersCompression": .bool(member.knows.compresses),

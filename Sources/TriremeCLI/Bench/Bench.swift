@@ -245,7 +245,7 @@ struct Bench: ParsableCommand {
         }
         do {
             return HostsOptions(
-                configuration: try ClusterFile.load(cluster).resolved(),
+                configuration: try ClusterFile.loadFounding(cluster).resolved(),
                 tokenPath: token ?? BenchToken.path(beside: cluster))
         } catch {
             throw ValidationError("\(error)")

@@ -48,10 +48,10 @@ struct BenchDaemonCommand: ParsableCommand {
         let signals = SignalWatch()
         do {
             var daemon = BenchDaemon(
-                configuration: try ClusterFile.load(config).resolved(), replica: replica, directory: data,
+                configuration: try ClusterFile.loadFounding(config).resolved(), replica: replica, directory: data,
                 token: try BenchToken(path: token ?? BenchToken.path(beside: config)),
                 service: { BenchServices.named($0, $1) },
-                readClusterFile: { try ClusterFile.load($0) })
+                readClusterFile: { try ClusterFile.loadFounding($0) })
             daemon.replicasHere = replicasHere
             daemon.parent = parent
             daemon.devices = BenchDevices(paths: logDevice.map { [$0] } ?? [], polls: pollLogDevice)

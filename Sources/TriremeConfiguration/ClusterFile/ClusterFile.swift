@@ -1,4 +1,5 @@
 // The cluster's one JSON file. The same file lies at every replica.
+import TriremeCore
 
 extension Configuration {
     /// Reads the JSON file that `trireme serve --config` takes, and checks it.
@@ -24,9 +25,21 @@ package enum ClusterFile {
         }
     }
 
+    /// The same for commands that found a cluster, and so index its members by id.
+    package static func loadFounding(_ path: String) throws(TriremeError) -> Configuration {
+        let configuration = try load(path)
+        do { try configuration.checkFounds() } catch { throw invalid("\(path.printable): \(error.message)") }
+        return configuration
+    }
+
     /// Reads and checks a file's contents.
     package static func parse(_ data: some Sequence<UInt8>) throws(TriremeError) -> Configuration {
         try read(Array(data), folder: "")
+    }
+
+    /// Reads what a file has as `quorums`, for the voters and witnesses with these ids.
+    package static func quorums(_ text: String, among ids: [Int]) throws(TriremeError) -> Configuration.QuorumSystem {
+        try QuorumSettings.parse(SettingsParser.parse(Array(text.utf8)), members: ids)
     }
 
     private static func read(_ bytes: [UInt8], folder: String) throws(TriremeError) -> Configuration {
@@ -40,6 +53,12 @@ package enum ClusterFile {
             quorums = found
             top["quorums"] = nil
         }
+        var foundingQuorums: SettingsTree?
+        if case .object(var founded) = top["founded"], let found = founded["quorums"], !found.isFlatSetting {
+            foundingQuorums = found
+            founded["quorums"] = nil
+            top["founded"] = .object(founded)
+        }
         let settings = SettingsTree.object(top).flattened()
         if let refusal = ClusterSchema.refusal(settings) { throw invalid(refusal) }
         let names = settings.map { $0.path.joined(separator: ".") }.sorted()
@@ -47,10 +66,31 @@ package enum ClusterFile {
             throw invalid("\(twice) is set twice, by this name and within an object: take one of them out")
         }
         let members = Set(settings.filter { $0.path.first == "members" }.map { $0.path[1] }).count
-        var configuration = try read(ClusterSettings(settings), members: members, folder: folder)
-        if let quorums { configuration.quorums = try QuorumSettings.parse(quorums, members: members) }
+        let file = ClusterSettings(settings)
+        var configuration = try read(file, members: members, folder: folder)
+        if let quorums = quorums ?? sizes(file, "quorums") {
+            configuration.quorums = try QuorumSettings.parse(quorums, members: configuration.acceptors)
+        }
+        configuration.founded = try founding(
+            members: file.int("founded.members"), quorums: foundingQuorums ?? sizes(file, "founded.quorums"))
         try configuration.validate()
         return configuration
+    }
+
+    private static func sizes(_ file: ClusterSettings, _ name: String) -> SettingsTree? {
+        file.integers(name).map { .array($0.map(SettingsTree.int)) }
+    }
+
+    private static func founding(members: Int?, quorums: SettingsTree?) throws(TriremeError) -> Configuration.Founding? {
+        guard let quorums else { return members.map { Configuration.Founding(members: $0) } }
+        guard let members else { throw invalid("founded.members is missing; it must be a whole number") }
+        do {
+            // A wrong number is refused later.
+            let ids = Array(0..<min(max(members, 0), Limits.members))
+            return Configuration.Founding(members: members, quorums: try QuorumSettings.parse(quorums, members: ids))
+        } catch {
+            throw invalid("founded: \(error.message)")
+        }
     }
 
     private static func read(_ file: ClusterSettings, members: Int, folder: String) throws(TriremeError)
@@ -69,18 +109,14 @@ package enum ClusterFile {
                     respPort: try member.port("respPort"), formerAddress: member.string("formerAddress"),
                     adminAddress: member.string("adminAddress"), benchAddress: member.string("benchAddress"),
                     site: member.string("site")))
+            list[place].role = try member.choice("role", default: MemberRole.voter)
             list[place].logDevice = member.string("logDevice")
             list[place].pollsLogDevice = member.bool("pollLogDevice") ?? false
         }
         var read = Configuration(clusterID: clusterID, members: list, interface: file.string("interface") ?? "")
         read.group.address = file.string("group.address") ?? read.group.address
         read.group.port = try file.port("group.port") ?? read.group.port
-        if let sizes = file.integers("quorums") {
-            guard sizes.count == 3 else {
-                throw invalid("quorums is \(sizes); three sizes are needed, [Q1, Q2, QF]")
-            }
-            read.quorums = .init(phase1: sizes[0], classic: sizes[1], fast: sizes[2])
-        }
+        read.epoch = file.int("epoch") ?? read.epoch
         read.durability = try file.choice("durability", default: read.durability)
         read.way = try file.choice("dissemination", default: read.way)
         read.compression = try file.choice("compression", default: read.compression)

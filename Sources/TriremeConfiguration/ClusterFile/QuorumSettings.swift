@@ -13,7 +13,12 @@ enum QuorumSettings {
     private static let needed =
         "[Q1, Q2, QF], or an object with \"grid\", \"groups\", \"weights\" or \"classic\" is needed"
 
-    static func parse(_ tree: SettingsTree, members: Int) throws(TriremeError) -> Configuration.QuorumSystem {
+    /// - Parameter members: the ids of the voters and witnesses.
+    static func parse(_ tree: SettingsTree, members: [Int]) throws(TriremeError) -> Configuration.QuorumSystem {
+        if case .array(let items) = tree, let sizes = integers(items) {
+            guard sizes.count == 3 else { throw invalid("quorums is \(sizes); three sizes are needed, [Q1, Q2, QF]") }
+            return System(phase1: sizes[0], classic: sizes[1], fast: sizes[2])
+        }
         guard case .object(let settings) = tree else { throw invalid("quorums is \(tree.kind); \(needed)") }
         guard let form = forms.first(where: { settings[$0.key] != nil }) else {
             throw invalid("quorums has \(list(settings.keys.sorted())); \(needed)")
@@ -60,20 +65,20 @@ enum QuorumSettings {
         return .groups(shape[0], of: shape[1], ofEach: ofEach)
     }
 
-    private static func rule(_ tree: SettingsTree?, _ name: String, _ members: Int) throws(TriremeError) -> Rule? {
+    private static func rule(_ tree: SettingsTree?, _ name: String, _ members: [Int]) throws(TriremeError) -> Rule? {
         guard let tree else { return nil }
         return try rule(tree, name, members, 1)
     }
 
     /// A number: any so many members. A list of lists: any of these sets. An object: `atLeast` so many `of` members or rules,
     /// or so much of `weights`.
-    private static func rule(_ tree: SettingsTree, _ name: String, _ members: Int, _ depth: Int) throws(TriremeError)
+    private static func rule(_ tree: SettingsTree, _ name: String, _ members: [Int], _ depth: Int) throws(TriremeError)
         -> Rule
     {
         // The exact bound is the core's; this one only keeps the recursion short.
         guard depth <= 16 else { throw invalid("\(name) is nested too deep: say it with fewer levels") }
         switch tree {
-        case .int(let least): return .atLeast(least, of: Array(0..<members))
+        case .int(let least): return .atLeast(least, of: members)
         case .array(let items): return .sets(try sets(items, name))
         case .object(let settings):
             let least = try integer(settings["atLeast"], "\(name).atLeast")
@@ -92,7 +97,7 @@ enum QuorumSettings {
         }
     }
 
-    private static func some(_ least: Int, _ items: [SettingsTree], _ name: String, _ members: Int, _ depth: Int)
+    private static func some(_ least: Int, _ items: [SettingsTree], _ name: String, _ members: [Int], _ depth: Int)
         throws(TriremeError) -> Rule
     {
         if let ids = integers(items) { return .atLeast(least, of: ids) }

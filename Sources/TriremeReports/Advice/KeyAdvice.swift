@@ -7,7 +7,7 @@ public enum KeyAdvice {
     public static func lines(_ report: ReplicaReport) -> [String] {
         guard report.members[report.me].keys.newest != 0 else { return ["encryption is off at this replica"] }
         var groups: [(state: String, members: [Int])] = []
-        for (id, member) in report.members.enumerated() {
+        for (id, member) in report.members.enumerated() where member.role != .vacant {
             let state = state(of: member)
             if let place = groups.firstIndex(where: { $0.state == state }) {
                 groups[place].members.append(id)

@@ -8,6 +8,7 @@ enum MembersAdvice {
     static func lines(_ members: Membership, _ network: UDPNetworkOptions) -> [LogLine] {
         network.members.compactMap { member in
             let seat = members.seats[member.id.index]
+            guard members.shape?.members.contains(member.id) ?? true else { return nil }
             guard let agreed = seat.addressText, seat.address != member.address else { return nil }
             let found = "members[\(member.id)].address is \(Sockets.text(member.address)) in the cluster file"
             guard member.id == network.origin.me else {

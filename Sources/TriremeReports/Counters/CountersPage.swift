@@ -45,12 +45,16 @@ public final class CountersPage {
     private let page: UnsafeMutableRawPointer
     /// Shows readers that the writer lives; negative where the file system has no such locks.
     private var mark: Int32 = -1
-    public let count: Int
+    /// How many counters, from the first on, the next publication shows.
+    public var count: Int
+    private var shownCount: Int
     private let fileBytes: Int
     private var usedBytes: Int { CountersLayout.headerBytes + count * CountersLayout.entryBytes }
 
     /// Makes the file, or takes over the one of a process that has ended.
-    public init(path: String, names: [String]) throws(CountersPageError) {
+    ///
+    /// - Parameter shown: how many of the names readers see at first; `nil`: all.
+    public init(path: String, names: [String], shown: Int? = nil) throws(CountersPageError) {
         let fileBytes = max(CountersLayout.fileBytes, CountersLayout.fileBytes(entries: names.count))
         self.fileBytes = fileBytes
         precondition(names.allSatisfy { $0.utf8.count < CountersLayout.nameBytes }, "a counter's name is too long")
@@ -72,7 +76,8 @@ public final class CountersPage {
         self.page = page
         self.memory = memory
         memoryFile = file
-        count = names.count
+        count = shown ?? names.count
+        shownCount = count
         for (index, name) in names.enumerated() {
             let entry = memory + Self.offset(index)
             for (place, byte) in name.utf8.enumerated() {
@@ -86,7 +91,7 @@ public final class CountersPage {
         mark = trm_file_mark(path)
         let words = memory.assumingMemoryBound(to: UInt64.self)
         words[0] = (UInt64(CountersLayout.version) << 32 | UInt64(CountersLayout.magic)).littleEndian
-        words[1] = UInt64(names.count).littleEndian
+        words[1] = UInt64(count).littleEndian
         words[2] = UInt64(getpid()).littleEndian
         words[3] = trm_realtime_nanoseconds().littleEndian
         words[5] = UInt64(mark >= 0 ? 1 : 0).littleEndian
@@ -111,6 +116,12 @@ public final class CountersPage {
         memory.storeBytes(
             of: value.littleEndian, toByteOffset: Self.offset(index) + CountersLayout.valueOffset, as: UInt64.self)
         guard index == count - 1 else { return }
+        if shownCount != count {
+            // A reader must not find the new counters before their values.
+            fill(0, usedBytes)
+            memory.storeBytes(of: UInt64(count).littleEndian, toByteOffset: 8, as: UInt64.self)
+            shownCount = count
+        }
         memory.storeBytes(of: trm_monotonic_nanoseconds().littleEndian, toByteOffset: 32, as: UInt64.self)
         fill(0, usedBytes)
     }

@@ -1,13 +1,20 @@
 // Puts a replica's counters on its page. The reactor's thread, about a hundred times a second.
+import TriremeCore
 import TriremeRuntime
 
 /// Fills the counters page: first ``CounterRow/all``, then the report.
 final class CountersWriter: CountersSink {
     private let page: CountersPage
+    /// How many members the page shows. It has names for all that there can be.
+    private var members: Int
 
     init(path: String, members: Int) throws(CountersPageError) {
-        page = try CountersPage(path: path, names: CounterRow.all.map(\.name) + ReplicaReport.names(members: members))
+        self.members = members
+        let names = CounterRow.all.map(\.name) + ReplicaReport.names(members: Limits.members)
+        page = try CountersPage(path: path, names: names, shown: Self.count(members: members))
     }
+
+    private static func count(members: Int) -> Int { CounterRow.all.count + ReplicaReport.names(members: members).count }
 
     func publish(starting report: ReplicaReport) { put(report) }
 
@@ -20,6 +27,10 @@ final class CountersWriter: CountersSink {
     }
 
     private func put(_ report: ReplicaReport) {
+        if report.members.count != members {
+            members = report.members.count
+            page.count = Self.count(members: members)
+        }
         var index = CounterRow.all.count
         report.forEachValue {
             page.set(index, $0)

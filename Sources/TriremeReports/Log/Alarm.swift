@@ -65,7 +65,7 @@ public enum Alarm: Hashable, Sendable {
                 return "state: the states of replica \(member) and this replica differ (\(slots))"
                     + (report.members[report.me].state.differs
                         ? ""
-                        : report.members.count == 2
+                        : report.ids.count == 2
                             ? "; decide whose is right, and run trireme member resync --from at the other one"
                             : "; trireme status there says whether it is outvoted")
             }

@@ -21,11 +21,12 @@ public struct Chronicle {
     private var last: ReplicaReport?
     private var sequencer: Int?
     private var isWithoutSequencer = false
-    private var silent: [UInt64?]
-    private var still: [UInt64?]
-    private var deaf: [Spell]
-    private var slow: [Spell]
-    private var notExecuting: [Spell]
+    private var silent: [UInt64?] = Array(repeating: nil, count: Limits.members)
+    private var still: [UInt64?] = Array(repeating: nil, count: Limits.members)
+    private var deaf: [Spell] = Array(repeating: Spell(), count: Limits.members)
+    private var slow: [Spell] = Array(repeating: Spell(), count: Limits.members)
+    private var notExecuting: [Spell] = Array(repeating: Spell(), count: Limits.members)
+    private var roles: RoleNews = RoleNews()
     /// Each with whether the log has told of it, and not yet of its end.
     private var alarms: [(alarm: Alarm, spell: Spell, isOpen: Bool)]
     private var noSequencer = Spell()
@@ -37,11 +38,6 @@ public struct Chronicle {
     private var lines: [LogLine] = []
 
     public init(members: Int) {
-        silent = Array(repeating: nil, count: members)
-        still = silent
-        deaf = Array(repeating: Spell(), count: members)
-        slow = deaf
-        notExecuting = deaf
         alarms = Alarm.all(members: members).map { ($0, Spell(), false) }
     }
 
@@ -51,6 +47,10 @@ public struct Chronicle {
     public mutating func take(_ report: ReplicaReport, now: UInt64) {
         let begunAt = begunAt ?? now
         self.begunAt = begunAt
+        if report.members.count != last?.members.count {
+            let added = Alarm.all(members: report.members.count).filter { new in !alarms.contains { $0.alarm == new } }
+            alarms += added.map { ($0, Spell(), false) }
+        }
         noteSequencer(report, now)
         noteElection(report, now)
         noteMembers(report, now)
@@ -112,6 +112,11 @@ public struct Chronicle {
 
     private mutating func noteMembers(_ report: ReplicaReport, _ now: UInt64) {
         for (member, state) in report.members.enumerated() {
+            // Nobody misses a member that has left, or a new one whose machine has not started.
+            guard state.nextRole != .vacant, state.isAcceptor || !state.awaitsSuccessor else {
+                (silent[member], still[member]) = (nil, nil)
+                continue
+            }
             noteDisk(state, of: member, report, now)
             guard member != report.me else { continue }
             noteLink(state, to: member, now)
@@ -231,11 +236,13 @@ public struct Chronicle {
     private mutating func noteQuorum(_ report: ReplicaReport, _ now: UInt64) {
         switch noQuorum.note(report.readiness == .noQuorum, now: now, after: Self.pauseNanoseconds) {
         case .begun:
-            let heard = report.members.indices.filter { report.members[$0].isHeard }.map(String.init)
+            let acceptors = report.ids.filter { report.members[$0].isAcceptor }
+            let heard = acceptors.filter { report.members[$0].isHeard }.map(String.init)
+            let found = heard.isEmpty ? "none" : "only replica \(heard.joined(separator: " and "))"
             say(
                 .quorum, now,
                 .warning(
-                    "quorum: lost; of \(report.members.count) replicas only replica \(heard.joined(separator: " and ")) \(heard.count == 1 ? "is" : "are") heard here, so nothing "
+                    "quorum: lost; of \(acceptors.count) replicas \(found) \(heard.count > 1 ? "are" : "is") heard here, so nothing "
                         + "can be decided"))
         case .ended(let took):
             say(
@@ -296,7 +303,9 @@ public struct Chronicle {
     }
 
     private mutating func noteEpoch(_ report: ReplicaReport, _ now: UInt64) {
-        guard let last, report.epoch != last.epoch else { return }
+        // Only an operator causes these, so they need no limit.
+        for news in roles.take(report) { lines.append(.info("members: \(news)")) }
+        guard let last, report.epoch != last.epoch, report.shape == last.shape, last.isInNewestEpoch else { return }
         say(.members, now, .info("members: epoch \(report.epoch) has begun; the order says who takes part from now on"))
     }
 }

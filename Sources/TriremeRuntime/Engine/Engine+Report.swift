@@ -64,14 +64,17 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         let newest = core.epochs.newest
         report.shape = newest.shape(founders: settings.core.members)
+        report.newestEpoch = newest.epoch < settings.core.listed.epoch ? 0 : newest.epoch
         report.quorums = core.membership.quorums
         while report.members.count < core.membership.width { report.members.append(ReplicaReport.Member()) }
         for seat in MemberSet.first(core.membership.width).subtracting(core.membership.all) {
             report.members[seat.index] = ReplicaReport.Member()
             report.members[seat.index].seat = newest.seats[seat.index]
+            report.members[seat.index].takeRole(of: seat, in: report.shape, isListed: false)
         }
         for member in core.membership.all {
             report.members[member.index] = self.member(member.index, decided: decided, unicastMembers)
+            report.members[member.index].takeRole(of: member, in: report.shape, isListed: true)
             report.members[member.index].seat = core.epochs.current.seats[member.index]
             report.members[member.index].awaitsSuccessor = core.awaitsSuccessor(of: member)
             report.members[member.index].state = states.comparison[member.index]
@@ -142,7 +145,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             now - reporting.executed[member].since > Readiness.hungNanoseconds
             && !status.pointee.flags.contains(.stranded)
         told.isVoting =
-            told.isPresent && !told.isDeaf && !told.isDiskStill && !told.isNotExecuting
+            core.membership.acceptors.contains(id) && told.isPresent && !told.isDeaf && !told.isDiskStill && !told.isNotExecuting
             && !status.pointee.isLast && status.pointee.flags.isDisjoint(with: [.observes, .stranded])
         return told
     }

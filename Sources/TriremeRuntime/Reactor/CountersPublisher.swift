@@ -35,9 +35,7 @@ struct CountersPublisher {
         let now = trm_monotonic_nanoseconds()
         guard let page, now >= dueAt else { return }
         dueAt = now + Reporter.everyNanoseconds
-        var report = ReplicaReport(members: options.engine.core.members)
-        report.me = options.engine.core.me.index
-        report.members[report.me].silentNanoseconds = 0
+        var report = ReplicaReport(starting: options.engine.core)
         report.readiness = .starting
         report.progressBytes = reached.readBytes
         report.progressTotalBytes = reached.snapshotBytes

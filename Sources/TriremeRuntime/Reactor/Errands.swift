@@ -4,12 +4,25 @@ import TriremeCore
 import TriremeStorage
 
 /// A change of the members, from the request to its end. It ends by itself, whether or not anybody still waits.
-public final class SeatErrand: Sendable {
+public final class MemberErrand: Sendable {
+    public enum Change: Equatable, Sendable {
+        /// With the member's seat when the change was checked.
+        case seat(SeatChange, expected: Seat)
+        case shape(ShapeChange)
+
+        /// `nil` where only the quorums change.
+        public var member: ReplicaID? {
+            switch self {
+            case .seat(let change, _): change.member
+            case .shape(let change): change.action == .keep ? nil : change.member
+            }
+        }
+    }
     public enum Outcome: Sendable {
         case done
         /// Nothing was proposed, so it never happens.
         case withdrawn
-        /// Somebody else has changed that member first.
+        /// Somebody else has changed that member, or the voters, first.
         case overtaken
         /// It was proposed, and may still be decided.
         case unknown
@@ -24,19 +37,17 @@ public final class SeatErrand: Sendable {
     }
     private static let leastNanoseconds: UInt64 = 10_000_000_000
     private static let repeatNanoseconds: UInt64 = 1_000_000_000
-    public let change: SeatChange
-    public let expected: Seat
+    public let change: Change
     private let state = Mutex(State())
 
-    /// - Parameter expected: the member's seat when the change was checked.
-    public init(_ change: SeatChange, expected: Seat) {
-        self.change = change
-        self.expected = expected
-    }
+    public init(_ change: Change) { self.change = change }
 
     public var outcome: Outcome? { state.withLock { $0.outcome } }
     /// ``outcome`` then tells whether that was in time.
     public func withdraw() { state.withLock { $0.isWithdrawn = true } }
+
+    /// Whether a report is as new as the outcome.
+    public func isShown(in report: ReplicaReport) -> Bool { state.withLock { report.epoch >= $0.end.epoch } }
 
     /// Whether its proposal may still be decided: the order has not passed the slots that it could have.
     public func mayStillTakeEffect(_ report: ReplicaReport) -> Bool {
@@ -48,18 +59,23 @@ public final class SeatErrand: Sendable {
 
     /// Returns what the core has to be told.
     public func pursue(_ core: borrowing ReplicaCore, now: UInt64) -> Event? {
-        let (seat, proposals) = (core.epochs.current.seats[change.member.index], core.epochs.wishProposals)
+        let (reached, proposals) = (progress(core), core.epochs.wishProposals)
         let place = (core.epochs.current.epoch, core.learner.commitIndex)
         let timeout = max(Self.leastNanoseconds, 3 * core.timeouts.election)
         let isOver: Bool? = state.withLock { state in
             guard state.outcome == nil else { return nil }
             let begun = state.begun ?? (now, proposals)
             (state.begun, state.end) = (begun, place)
-            if seat != expected {
-                let hasAddress = change.address == 0 || seat.address == change.address
-                state.outcome = hasAddress && (change.keepsData || seat.since != expected.since) ? .done : .overtaken
-            } else if state.isWithdrawn || now - begun.at > timeout {
-                state.outcome = proposals == begun.proposals ? .withdrawn : .unknown
+            let (isLate, wasProposed) = (state.isWithdrawn || now - begun.at > timeout, proposals != begun.proposals)
+            if case .ended(let outcome) = reached {
+                state.outcome = outcome
+            } else if reached == .leaving {
+                guard isLate else { return nil }
+                state.outcome = .done
+            } else if reached == .outdated {
+                state.outcome = wasProposed ? .unknown : .overtaken
+            } else if isLate {
+                state.outcome = wasProposed ? .unknown : .withdrawn
             } else if now >= state.askAt {
                 state.askAt = now + Self.repeatNanoseconds
             } else {
@@ -67,7 +83,39 @@ public final class SeatErrand: Sendable {
             }
             return state.outcome != nil
         }
-        return isOver.map { $0 ? .withdrawChange : .change(change) }
+        guard let isOver else { return nil }
+        switch change {
+        case _ where isOver: return .withdrawChange
+        case .seat(let change, _): return .change(change)
+        case .shape(let change): return .reshape(change)
+        }
+    }
+
+    private enum Progress: Equatable {
+        case open
+        /// The member has lost its vote, and the sequencer vacates its seat next.
+        case leaving
+        /// The acceptors are not those for which the change was checked.
+        case outdated
+        case ended(Outcome)
+    }
+    private func progress(_ core: borrowing ReplicaCore) -> Progress {
+        let members = core.epochs.current
+        switch change {
+        case .seat(let change, let expected):
+            let seat = members.seats[change.member.index]
+            guard seat != expected else { return .open }
+            let hasAddress = change.address == 0 || seat.address == change.address
+            return .ended(hasAddress && (change.keepsData || seat.since != expected.since) ? .done : .overtaken)
+        case .shape(let change):
+            let shape = members.shape(founders: core.configuration.members)
+            guard change.holds(in: shape) else {
+                return change.action == .add || shape.acceptors == change.acceptors ? .open : .outdated
+            }
+            if change.action == .assign, shape.leaving.contains(change.member) { return .leaving }
+            let isOther = change.action == .add && members.seats[change.member.index].address != change.address
+            return .ended(isOther ? .overtaken : .done)
+        }
     }
 }
 
@@ -142,16 +190,16 @@ public final class ImageErrand: Sendable {
 }
 
 struct Errands {
-    var seat: SeatErrand?
-    /// For each member, the last change whose outcome was unknown.
-    var unresolved: [Int: SeatErrand] = [:]
+    var change: MemberErrand?
+    /// For each member, and for the quorums, the last change whose outcome was unknown.
+    var unresolved: [ReplicaID?: MemberErrand] = [:]
     var barriers: [BarrierErrand] = []
     var images: [ImageErrand] = []
 
     mutating func dropFinished() {
-        if let ended = seat, let outcome = ended.outcome {
-            if outcome == .unknown { unresolved[ended.change.member.index] = ended }
-            seat = nil
+        if let ended = change, let outcome = ended.outcome {
+            if outcome == .unknown { unresolved[ended.change.member] = ended }
+            change = nil
         }
         barriers.removeAll { $0.outcome != nil }
         images.removeAll { $0.image != nil || $0.isGivenUp }

@@ -60,7 +60,7 @@ public final class Reactor: @unchecked Sendable {
         self.onEnd = onEnd
         words = .allocate(capacity: 48)
         words.initialize(repeating: 0, count: 48)
-        board = ReportBoard(members: options.engine.core.members, me: options.engine.core.me.index)
+        board = ReportBoard(ReplicaReport(starting: options.engine.core))
     }
     deinit {
         words.deallocate()
@@ -134,18 +134,18 @@ public final class Reactor: @unchecked Sendable {
     /// Asks for a change of the members: this replica orders for as long as that takes.
     ///
     /// - Returns: the change in flight, which is an earlier one if that has not ended.
-    public func begin(_ errand: SeatErrand) -> SeatErrand {
+    public func begin(_ errand: MemberErrand) -> MemberErrand {
         errands.withLock { errands in
             errands.dropFinished()
-            errands.seat = errands.seat ?? errand
-            return errands.seat!
+            errands.change = errands.change ?? errand
+            return errands.change!
         }
     }
-    /// Whether an earlier change of a member may still take effect.
-    public func hasUnresolvedChange(of member: ReplicaID) -> Bool {
+    /// Whether an earlier change of a member, or with `nil` of the quorums, may still take effect.
+    public func hasUnresolvedChange(of member: ReplicaID?) -> Bool {
         let earlier = errands.withLock { errands in
             errands.dropFinished()
-            return errands.unresolved[member.index]
+            return errands.unresolved[member]
         }
         return earlier?.mayStillTakeEffect(board.report) ?? false
     }

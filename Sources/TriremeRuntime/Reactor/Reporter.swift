@@ -15,7 +15,7 @@ struct Reporter {
 
     init(_ options: ReactorOptions, observer: any ReactorObserver) {
         self.observer = observer
-        report = ReplicaReport(members: options.engine.core.members)
+        report = ReplicaReport(starting: options.engine.core)
         spareMembers = report.members
     }
 
@@ -24,7 +24,7 @@ struct Reporter {
     ) {
         swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
-        for member in report.members.indices {
+        for member in report.members.indices where report.members[member].role != .vacant {
             let otherAt = engine.network.otherClusterAt[member]
             report.members[member].address = engine.network.address(of: ReplicaID(member))
             report.members[member].hasOtherClusterID =

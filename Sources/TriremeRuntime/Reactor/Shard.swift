@@ -130,7 +130,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             errands.dropFinished()
             return errands
         }
-        if let event = open.seat?.pursue(engine.core, now: now) { engine.step(event) }
+        if let event = open.change?.pursue(engine.core, now: now) { engine.step(event) }
         for barrier in open.barriers {
             barrier.pursue(engine.core, fetchedBytes: reporter.report.progressBytes, now: now)
         }

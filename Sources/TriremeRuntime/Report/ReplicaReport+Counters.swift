@@ -13,7 +13,7 @@ extension ReplicaReport {
             "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
             "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
             "IsVoting", "IsOfOtherCluster", "Secret", "OldestSecret", "NewestSecret", "RequiresEncryption",
-            "KeyTrouble", "TroubledSecret", "OffersCompression",
+            "KeyTrouble", "TroubledSecret", "OffersCompression", "Role", "NextRole",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -84,6 +84,8 @@ extension ReplicaReport {
         ),
         ("member0TroubledSecret", "Number of the secret that the member's key trouble concerns."),
         ("member0OffersCompression", "1 while the member offers compression: its setting is on or automatic."),
+        ("member0Role", "The member's role: 1 learner, 2 witness, 3 voter. 0: its number is vacant."),
+        ("member0NextRole", "The role that the member gets once it has joined, or 0 while it leaves; otherwise its role."),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
@@ -129,6 +131,8 @@ extension ReplicaReport {
             body(member.keyTrouble?.kind.rawValue ?? 0)
             body(UInt64(member.keyTrouble?.secret ?? 0))
             body(member.knows.compresses ? 1 : 0)
+            body(UInt64(member.role.rawValue))
+            body(UInt64(member.nextRole.rawValue))
         }
     }
 
@@ -185,7 +189,13 @@ extension ReplicaReport {
             members[member].keyTrouble = KeyTrouble.Kind(rawValue: found[18]).map {
                 KeyTrouble($0, secret: UInt16(clamping: found[19]))
             }
+            // Earlier releases have voters only.
+            let roles = Self.names(ofMember: member)[21...].map { name in
+                values[name].flatMap { SeatRole(rawValue: UInt8(clamping: $0)) } ?? .voter
+            }
+            (members[member].role, members[member].nextRole) = (roles[0], roles[1])
             if found[0] == 0 { me = member }
         }
+        if count > 0, members[me].role == .learner { role = .observer }
     }
 }

@@ -47,6 +47,9 @@ public struct ReplicaReport: Sendable, Equatable {
         public var hasOtherClusterID = false
         public var keys: MemberKeys = MemberKeys()
         public var keyTrouble: KeyTrouble?
+        public var role: SeatRole = .voter
+        /// Differs from ``role`` while the member joins or leaves.
+        public var nextRole: SeatRole = .voter
 
         // Not in the counters.
         /// What the order says of its place.
@@ -74,7 +77,21 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isPresent: Bool { silentNanoseconds < Self.absenceNanoseconds }
         public var isDiskStill: Bool { diskNanoseconds >= Self.standstillNanoseconds }
         public var isClockWrong: Bool { (clockOffsetNanoseconds ?? 0).magnitude / 1_000 > AgreedClock.tolerance }
+        public var isAcceptor: Bool { role == .voter || role == .witness }
+        public var isJoining: Bool { nextRole != role && nextRole != .vacant }
+        /// Its role, and what it becomes.
+        public var roleText: String {
+            nextRole == role ? "\(role)" : nextRole == .vacant ? "leaving" : "joining as \(nextRole)"
+        }
         public init() {}
+
+        /// One that only the cluster file lists so far counts as a learner.
+        mutating func takeRole(of member: ReplicaID, in shape: Shape, isListed: Bool) {
+            role = shape.role(of: member) == .vacant && isListed ? .learner : shape.role(of: member)
+            nextRole =
+                shape.leaving.contains(member)
+                ? .vacant : !shape.joining.contains(member) ? role : shape.stateless.contains(member) ? .witness : .voter
+        }
     }
 
     public var me = 0
@@ -125,6 +142,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var resyncs = Resync.Counts()
     /// The newest roles that this replica knows of.
     public var shape: Shape
+    /// The epoch of ``shape``; 0 while the cluster file lists a later one.
+    public var newestEpoch: UInt32 = 1
     /// Those of ``epoch``; `nil` until the engine has reported.
     public var quorums: Quorums?
     /// One for each seat that was ever used, in the order of their numbers; this replica, too. ``shape`` tells which are vacant.
@@ -135,6 +154,22 @@ public struct ReplicaReport: Sendable, Equatable {
         self.members = Array(repeating: Member(), count: members)
     }
 
+    /// Of a replica that has not read its log yet.
+    public init(starting core: CoreConfiguration) {
+        self.init(members: core.members)
+        me = core.me.index
+        while members.count <= me {
+            var member = Member()
+            member.takeRole(of: ReplicaID(members.count), in: shape, isListed: members.count == me)
+            members.append(member)
+        }
+        members[me].silentNanoseconds = 0
+    }
+
+    /// The numbers that are not vacant.
+    public var ids: [Int] { members.indices.filter { members[$0].role != .vacant } }
+    /// Whether this replica is in the newest epoch that it knows of.
+    public var isInNewestEpoch: Bool { epoch == newestEpoch }
     public var voters: MemberSet { MemberSet(members.indices.filter { members[$0].isVoting }) }
 
     /// Its thread may not be running, so the rest of the report may be old.
@@ -176,7 +211,7 @@ public struct ReplicaReport: Sendable, Equatable {
             return
                 "batches go along a ring: multicast does not reach \(deaf.count) replicas, and the link has no room for a copy for each"
         case .multicast where deaf.isEmpty: return "batches go by multicast"
-        case .multicast where deaf.count == members.count - 1:
+        case .multicast where deaf.count == ids.count - 1:
             return "batches go by unicast, since multicast does not reach the others"
         case .multicast:
             return

@@ -34,10 +34,7 @@ public final class ReportBoard: Sendable {
     /// How long the replica's disk took for what the log gave it, one write at a time.
     public let diskTimes = TimeBuckets()
 
-    public init(members: Int, me: Int) {
-        var report = ReplicaReport(members: members)
-        report.me = me
-        report.members[me].silentNanoseconds = 0
+    public init(_ report: ReplicaReport) {
         state = Mutex(State(report: report, told: report))
     }
 

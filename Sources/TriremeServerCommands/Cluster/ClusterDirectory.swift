@@ -30,7 +30,7 @@ package struct ClusterDirectory {
         self.path = path
         let file = "\(path)/cluster.json"
         if access(file, F_OK) == 0 {
-            configuration = try ClusterFile.load(file)
+            configuration = try ClusterFile.loadFounding(file)
             isNew = access("\(path)/\(Self.markName)", F_OK) == 0
             try check(replicas, configuration.members.count, "--replicas", file)
             try check(respPort, configuration.members[0].respPort ?? 0, "--resp-port", file)
@@ -72,7 +72,7 @@ package struct ClusterDirectory {
         guard rename(file + ".new", file) == 0 else {
             throw CLIError("\(file) cannot be made (\(String(cString: strerror(errno))))")
         }
-        configuration = try ClusterFile.load(file)
+        configuration = try ClusterFile.loadFounding(file)
     }
 
     // MARK: the first start

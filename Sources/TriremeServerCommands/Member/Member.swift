@@ -10,18 +10,18 @@ import TriremeTerminal
 struct Member: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract:
-            "Show the members of a cluster, give one's place to another machine, have another one order, or replace one's state.",
+            "Show the members of a cluster, add, remove or replace one, or change roles and quorums.",
         discussion:
             "Asks a running replica through a socket in its data directory, as the user who runs it, or with --at through its admin address.",
         subcommands: [
-            MemberList.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
+            MemberList.self, MemberFile.self, MemberAdd.self, MemberRemove.self, MemberSetRole.self, MemberQuorums.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
             MemberResync.self, MemberOkToStop.self,
         ])
 }
 
 struct MemberList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Show each member, how far it is, and which failures the quorums still survive.")
+        commandName: "list", abstract: "Show each member, its role, how far it is, and which failures the quorums still survive.")
 
     @OptionGroup var replica: RunningReplica
 
@@ -35,6 +35,23 @@ struct MemberList: ParsableCommand {
             Terminal.say(survival)
         } catch {
             throw fail("member list", error)
+        }
+    }
+}
+
+struct MemberFile: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "file", abstract: "Print the cluster file with the members, roles and quorums in force.",
+        discussion: "All other settings are those of the replica that is asked.")
+
+    @OptionGroup var replica: RunningReplica
+
+    func run() throws {
+        do {
+            let configuration = try ClusterFile.parse(try replica.link().ask("file").utf8)
+            Terminal.say(ClusterFileText.json(configuration).text)
+        } catch {
+            throw fail("member file", error)
         }
     }
 }

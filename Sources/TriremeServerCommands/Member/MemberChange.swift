@@ -24,7 +24,7 @@ struct MemberReplace: ParsableCommand {
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run("replace", member, address) {
+        try change.run(.init("replace", member, try change.word(address: address))) { _, _ in
             Terminal.say(
                 "Member \(member) was replaced: all others refuse its former data directory from now on.\n\nStart the new machine, with "
                     + (address.map { "members[\(member)].address \"\($0)\" in its copy of the cluster file, and " }
@@ -50,13 +50,13 @@ struct MemberMove: ParsableCommand {
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run("move", member, address) {
+        try change.run(.init("move", member, try change.word(address: address))) { _, _ in
             Terminal.say("All members reach member \(member) at \(address) from now on.")
         }
     }
 }
 
-/// What both commands do: check, perhaps ask, change, and say for certain how it has ended.
+/// What every change does: check, perhaps ask, change, and say for certain how it has ended.
 struct ChangeOptions: ParsableArguments {
     private static let unknownCode: Int32 = 2
 
@@ -64,36 +64,55 @@ struct ChangeOptions: ParsableArguments {
     @Flag(help: "Say what would happen and what the cluster survives then, and change nothing.")
     var dryRun = false
     @Flag(
-        help: "Do not ask, and do not refuse a healthy member, a shared address or a quorum that seems to be missing.")
+        help: "Do not ask, and do not refuse a healthy member, a shared address, or a cluster that survives less than it should.")
     var force = false
 
-    func run(_ verb: String, _ member: Int, _ address: String?, tellDone: () -> Void) throws {
+    /// Refuses what would not be one word of a request.
+    func word(address: String?) throws -> String? {
+        if let address, address.isEmpty || address == "-" || address.contains(where: \.isWhitespace) {
+            throw fail(
+                "member", CLIError("--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed"))
+        }
+        return address
+    }
+
+    /// - Parameter tellDone: gets the replica, and the member that was changed.
+    func run(_ words: ChangeWords, tellDone: (any ReplicaLink, Int?) throws -> Void) throws {
+        var words = words
+        words.force = force
         do {
-            if let address, address.isEmpty || address == "-" || address.contains(where: \.isWhitespace) {
-                throw CLIError(
-                    "--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed")
-            }
-            let request = "\(verb) \(member) \(address ?? "-") \(force ? "force" : "-")"
             let replica = try replica.link()
             usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
-            let plan = try replica.ask("plan \(request)").split(separator: " ", maxSplits: 1).map(String.init)
+            var plan = try replica.ask("plan \(words)").split(separator: " ", maxSplits: 1).map(String.init)
+            guard plan.count == 2 else { throw CLIError("the replica's answer makes no sense: check its release") }
             guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
             let verdict = MemberChangePlan.Verdict(rawValue: plan[0])
-            guard verdict != .holds, !dryRun else { return Terminal.say(plan[1]) }
+            if !words.isOfSeat {
+                plan = plan[1].split(separator: " ", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) + [""]
+                // A new member gets the number that was shown.
+                words.member = Int(plan[0])
+            }
+            guard verdict != .holds, !dryRun else {
+                Terminal.say(plan[1])
+                if words.verb == "add", !dryRun { try tellDone(replica, words.member) }
+                return
+            }
             if verdict == .asks, isatty(STDIN_FILENO) == 1 {
                 Terminal.write("\(plan[1])\nGo on? [y/N] ", to: STDERR_FILENO)
                 let answer = Interruption.line(from: STDIN_FILENO)?.lowercased()
                 guard ["y", "yes"].contains(answer) else { throw CLIError("nothing was changed") }
+            } else if !words.isOfSeat {
+                Terminal.say(plan[1])
             }
             let signals = SignalWatch()
             let ticket: String
-            do { ticket = try replica.ask("change \(request)") } catch let error as RemoteReplica.NoAnswer {
+            do { ticket = try replica.ask("change \(words)") } catch let error as RemoteReplica.NoAnswer {
                 throw error.mayHaveArrived ? Unknown(after: error) : error
             }
             if ticket != "holds" { try wait(for: ticket, at: replica, signals) }
-            tellDone()
+            try tellDone(replica, words.member)
         } catch {
-            throw fail("member \(verb)", error, code: error is Unknown ? Self.unknownCode : 1)
+            throw fail("member \(words.verb)", error, code: error is Unknown ? Self.unknownCode : 1)
         }
     }
 

@@ -25,7 +25,7 @@ struct RecoverCommand: ParsableCommand {
     var from: String
     @Option(
         help: ArgumentHelp(
-            "The old cluster's JSON file (default: cluster.json beside the directory, where trireme cluster has it).",
+            "The old cluster's JSON file (default: cluster.json in the directory, or beside it).",
             valueName: "file"))
     var config: String?
     @Flag(help: "Write the file, though commands may be lost whose clients have seen them acknowledged.")
@@ -41,7 +41,7 @@ struct RecoverCommand: ParsableCommand {
 
     func run() throws {
         do {
-            let config = config ?? "\(parent)cluster.json"
+            let config = config ?? (ServedMember.isKept(in: from) ? ServedMember.keptFile(in: from) : "\(parent)cluster.json")
             guard self.config != nil || access(config, F_OK) == 0 else {
                 throw CLIError("there is no \(config): name the old cluster's file with --config")
             }
@@ -119,8 +119,14 @@ struct RecoverCommand: ParsableCommand {
         Terminal.say(
             "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need:\n"
         )
+        var configuration = configuration
+        if configuration.founded != nil {
+            configuration = Self.founding(like: configuration, clusterID: clusterID)
+            Terminal.say("    echo \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
+        } else {
         Terminal.say(
             "    sed 's/\\(\"clusterID\"[^\"]*\"\\)[^\"]*/\\1\(clusterID)/' \(Self.quoted(config)) >new.json")
+        }
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {
             Terminal.say(
@@ -131,6 +137,16 @@ struct RecoverCommand: ParsableCommand {
         for member in configuration.members {
             Terminal.say("    trireme serve --config new.json --replica \(member.id) --data \(directory(member.id))")
         }
+    }
+    /// Only voters found a cluster, and their numbers have no gaps.
+    private static func founding(like changed: Configuration, clusterID: String) -> Configuration {
+        var founding = changed
+        founding.clusterID = ClusterID(clusterID) ?? changed.clusterID
+        (founding.founded, founding.epoch, founding.quorums) = (nil, 1, nil)
+        founding.members = changed.members.filter { $0.role != .witness }
+        for id in founding.members.indices { (founding.members[id].id, founding.members[id].role) = (id, .voter) }
+        if founding.members.count < 3 { founding.allowSingleCopy = true }
+        return founding
     }
     /// One word for a shell.
     private static func quoted(_ path: String) -> String {

@@ -21,7 +21,9 @@ final class ReplicaControl: @unchecked Sendable {
     private let directory: String
     private let logger: Logger
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
-    private var changes = Tickets<SeatErrand>()
+    private var changes = Tickets<MemberErrand>()
+    /// Whether a command waits to hear how its change has ended.
+    private var isAwaited: Bool = false
     private var barriers = Tickets<BarrierErrand>()
     private var images = Tickets<ImageErrand>()
 
@@ -55,6 +57,16 @@ final class ReplicaControl: @unchecked Sendable {
                 _ = stream(kept)
                 close(kept)
             }
+        }
+    }
+
+    /// For a replica that has ended: it may have been asked to remove itself, and that command waits for the answer.
+    func finish() {
+        let deadline = ContinuousClock.now + .seconds(3)
+        while queue.sync(execute: { isAwaited }), ContinuousClock.now < deadline {
+            serve(milliseconds: 100)
+            // An answer to another host is sent from another thread.
+            usleep(100_000)
         }
     }
 
@@ -102,6 +114,7 @@ final class ReplicaControl: @unchecked Sendable {
             try host.checkBackupSource()
             return "yes"
         case "readmit":
+            guard report.members[report.me].isAcceptor else { return "this replica is a learner, so nothing was changed" }
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
             return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
@@ -112,40 +125,64 @@ final class ReplicaControl: @unchecked Sendable {
             var before = Resync.Counts()
             (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
             return try host.hasResynced(since: before) ? "yes" : "no"
-        case "plan" where words.count == 5, "change" where words.count == 5:
-            let change = try host.seatChange(
-                Int(words[2]) ?? -1, address: words[3] == "-" ? nil : words[3], keepsData: words[1] == "move")
-            let force = words[4] == "force"
-            do {
-                guard words[0] == "plan" else {
-                    return try host.begin(change, force: force).map { changes.add($0) } ?? "holds"
-                }
-                let plan = try host.plan(change, force: force)
-                return "\(plan.verdict.rawValue) \(plan.sentence)"
-            } catch {
-                guard words[0] == "plan", error.code == .outcomeUnknown else { throw error }
-                return "unknown \(error)"
-            }
+        case "file": return ClusterFileText.json(host.configurationInForce).line
+        case "plan", "change":
+            guard let change = ChangeWords(Array(words.dropFirst())) else { break }
+            return try words[0] == "plan" ? plan(change) : begin(change)
         case "changed" where words.count == 2, "withdraw" where words.count == 2:
             let errand = try changes.find(words[1])
             if words[0] == "withdraw" { errand.withdraw() }
-            do { return yes(try host.isDone(errand)) } catch {
+            isAwaited = false
+            do {
+                isAwaited = try !host.isDone(errand)
+                return yes(!isAwaited)
+            } catch {
                 return "\(error.code == .outcomeUnknown ? "unknown" : "failed") \(error)"
             }
-        case "changes": return report.members.indices.map { place(of: $0, report) }.joined(separator: "\t")
+        case "changes": return report.ids.map { place(of: $0, report) }.joined(separator: "\t")
         case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, report))"
-        default: throw CLIError("\"\(words.joined(separator: " "))\" is not understood by this program")
+        default: break
+        }
+        throw CLIError("\"\(words.joined(separator: " "))\" is not understood by this program")
+    }
+
+    private func plan(_ words: ChangeWords) throws -> String {
+        let request = try words.request(at: host)
+        do {
+            let plan = try host.plan(request, force: words.force)
+            let member = words.isOfSeat ? "" : "\(plan.member.map(String.init) ?? "-") "
+            return "\(plan.verdict.rawValue) \(member)\(plan.sentence)"
+        } catch {
+            guard error.code == .outcomeUnknown else { throw error }
+            return "unknown \(error)"
         }
     }
 
+    private func begin(_ words: ChangeWords) throws -> String {
+        guard let errand = try host.begin(host.plan(words.request(at: host), force: words.force)) else { return "holds" }
+        isAwaited = true
+        return changes.add(errand)
+    }
+
     private func place(of id: Int, _ report: ReplicaReport) -> String {
-        let (member, entry) = (report.members[id], configuration.members[id].address)
+        let member = report.members[id]
+        let entry = configuration.member(id)?.address ?? IPv4.description(member.address)
         guard member.address != 0 else { return "Member \(id) has no address: this machine cannot look up \(entry)." }
         let address = IPv4.description(member.address)
         let isChanged = member.seat.address != 0 || (IPv4.parse(entry) ?? member.address) != member.address
         return "Member \(id) " + (isChanged ? "is reached at \(address)" : "is at \(address)")
             + (entry == address ? "" : " (the cluster file says \(entry))")
-            + (member.awaitsSuccessor ? "; it was replaced, and its new machine has not started." : ".")
+            + (Self.progress(of: member).map { "; \($0)." } ?? ".")
+    }
+
+    private static func progress(of member: ReplicaReport.Member) -> String? {
+        if member.awaitsSuccessor {
+            return member.isAcceptor
+                ? "it was replaced, and its new machine has not started" : "its machine has not started with --join"
+        }
+        guard member.isJoining else { return nil }
+        let state = member.isHeard ? "has \(Format.grouped(member.slotsBehind)) slots left to catch up" : "is not heard"
+        return "it joins as a \(member.nextRole), and \(state)"
     }
 
     /// Returns who was asked to take the order over.
@@ -155,11 +192,11 @@ final class ReplicaControl: @unchecked Sendable {
                 "this replica does not order"
                     + (report.sequencer.map { ": replica \($0) does, so ask there" } ?? ", and nobody does at present"))
         }
-        let others = report.members.indices.filter { $0 != report.me && report.members[$0].isHeard }
+        let others = report.ids.filter { $0 != report.me && report.members[$0].isHeard && report.members[$0].isAcceptor }
         if let wanted, !others.contains(wanted) {
             throw CLIError(
-                report.members.indices.contains(wanted) && wanted != report.me
-                    ? "replica \(wanted) is not heard, so it cannot order"
+                report.ids.contains(wanted) && wanted != report.me
+                    ? "replica \(wanted) is \(report.members[wanted].isAcceptor ? "not heard" : "a learner"), so it cannot order"
                     : "\(wanted) is not one of the other members, which are \(others.map(String.init).joined(separator: ", "))"
             )
         }
@@ -181,7 +218,7 @@ extension ReplicaControl: AdminControl {
     private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
 
     func onlyReads(_ request: String) -> Bool {
-        ["survival", "changes", "ok-to-stop"].contains(Self.words(request).first)
+        ["survival", "changes", "ok-to-stop", "file"].contains(Self.words(request).first)
     }
 
     func answer(_ request: String, from caller: String) async -> AdminAnswer {

@@ -80,14 +80,17 @@ struct QuorumsCommand: ParsableCommand {
     private func chosen() throws -> (Configuration.QuorumSystem, Quorums, announced: Int) {
         if let config {
             let configuration = try ClusterFile.load(config)
-            if let member = configuration.members.first(where: { $0.respPort == nil }) {
+            if configuration.founded == nil, let member = configuration.members.first(where: { $0.respPort == nil }) {
                 Terminal.complain(
                     "trireme quorums: \(config): members.\(member.id).respPort is missing; `trireme serve` will need it there"
                 )
             }
-            let system =
-                configuration.quorums ?? .sizes(Configuration.defaultQuorums(members: configuration.members.count))
-            return (system, try configuration.validatedQuorums(), configuration.announcedMembers)
+            let (system, ids) = (configuration.listedQuorums, configuration.acceptors)
+            if ids != Array(ids.indices) {
+                Terminal.complain("trireme quorums: the report numbers the members \(Configuration.words(ids)) from 0")
+            }
+            let checked = try system.checked(among: ids).plan.quorums(members: ids.count, allowSingleCopy: true)
+            return (system, checked, configuration.announcedMembers)
         }
         let asked = try quorums.system()
         let members = replicas ?? asked?.namedMembers ?? 3

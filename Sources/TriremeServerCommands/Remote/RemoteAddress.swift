@@ -10,9 +10,9 @@ struct RemoteAddress: CustomStringConvertible {
 
     var description: String { "\(host):\(port)" }
 
-    init(_ text: String) throws {
+    init(_ text: String, option: String = "--at") throws {
         guard !text.contains("@") else {
-            throw ValidationError("--at takes no user and no secret, since others can read arguments: use --user")
+            throw ValidationError("\(option) takes no user and no secret, since others can read arguments: use --user")
         }
         let scheme = ["http://", "https://"].first(where: text.lowercased().hasPrefix)
         var rest = text.dropFirst(scheme?.count ?? 0)
@@ -24,7 +24,7 @@ struct RemoteAddress: CustomStringConvertible {
             parts.count == 2 ? UInt16(parts[1]) : parts.count == 1 ? scheme.map { $0 == "http://" ? 80 : 443 } : nil
         guard let port, port > 0, IPv4.parse(host) != nil || HostName.isValid(host) else {
             throw ValidationError(
-                "--at is \"\(text.printable)\"; a member's adminAddress is needed, such as 10.0.0.1:7401 or https://db1.example.com:7401"
+                "\(option) is \"\(text.printable)\"; a member's adminAddress is needed, such as 10.0.0.1:7401 or https://db1.example.com:7401"
             )
         }
         self.port = Int(port)

@@ -1,4 +1,4 @@
-// The options with which `member`, `status` and `backup` reach a replica on another host.
+// The options with which `member`, `status`, `backup` and `serve --join` reach a replica on another host.
 import ArgumentParser
 import Glibc
 import Trireme
@@ -9,10 +9,30 @@ import TriremeTerminal
 
 struct RemoteOptions: ParsableArguments {
     static let title: String = "From another host"
-    private static let variable: String = "TRIREME_SECRET"
 
     @Option(help: ArgumentHelp("The admin address of a running replica, or its URL.", valueName: "host:port"))
     var at: String?
+    @OptionGroup var credentials: RemoteCredentials
+
+    func validate() throws {
+        guard let at else {
+            guard !credentials.isEmpty else { return }
+            throw ValidationError("users and certificates are for a replica on another host: name it with --at")
+        }
+        try credentials.check(for: RemoteAddress(at))
+    }
+
+    /// - Parameter data: the replica's directory, where there is no `--at`.
+    func link(otherwise data: String?) throws -> any ReplicaLink {
+        guard let at else { return LocalReplica(data: data ?? "") }
+        return try credentials.link(to: RemoteAddress(at))
+    }
+}
+
+/// Who asks at an admin address, and whom it trusts there.
+struct RemoteCredentials: ParsableArguments {
+    private static let variable: String = "TRIREME_SECRET"
+
     @Option(
         help: ArgumentHelp(
             "Who asks. The secret comes from --secret-file, from \(variable), or from a prompt.", valueName: "name"))
@@ -29,10 +49,9 @@ struct RemoteOptions: ParsableArguments {
     @Option(help: ArgumentHelp("The client certificate's private key.", valueName: "file"))
     var privateKey: String?
 
-    func validate() throws {
-        if at == nil, [user, secretFile, authority, certificate, privateKey].contains(where: { $0 != nil }) {
-            throw ValidationError("users and certificates are for a replica on another host: name it with --at")
-        }
+    var isEmpty: Bool { [user, secretFile, authority, certificate, privateKey].allSatisfy { $0 == nil } }
+
+    func check(for address: RemoteAddress) throws {
         // Neither message quotes the value, since it may hold a secret.
         if let user, !User.isName(user) {
             throw ValidationError("--user takes a name without a secret: \(UsersFile.nameRule)")
@@ -41,16 +60,11 @@ struct RemoteOptions: ParsableArguments {
         if (certificate == nil) != (privateKey == nil) {
             throw ValidationError("--certificate and --private-key belong together: give both")
         }
-        guard let at, try RemoteAddress(at).isPlain, user != nil || authority != nil || certificate != nil else {
-            return
-        }
+        guard address.isPlain, !isEmpty else { return }
         throw ValidationError("users and certificates need TLS, since no secret is sent in plaintext: use https")
     }
 
-    /// - Parameter data: the replica's directory, where there is no `--at`.
-    func link(otherwise data: String?) throws -> any ReplicaLink {
-        guard let at else { return LocalReplica(data: data ?? "") }
-        let address = try RemoteAddress(at)
+    func link(to address: RemoteAddress) throws -> RemoteReplica {
         var client = AdminClient(host: address.host, port: address.port)
         if !address.isPlain {
             let identity = certificate.map { (certificate: $0, privateKey: privateKey ?? "") }

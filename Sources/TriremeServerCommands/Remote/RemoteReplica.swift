@@ -14,6 +14,8 @@ final class RemoteReplica: ReplicaLink {
         var mayHaveArrived: Bool = false
         var isInterruption: Bool = false
     }
+    /// The address was asked in plaintext.
+    struct NeedsTLS: Error, CustomStringConvertible { let description: String }
     private typealias Outcome = Result<AdminClient.Response, AdminFailure>
 
     private static let timeoutSeconds: Int64 = 20
@@ -47,6 +49,9 @@ final class RemoteReplica: ReplicaLink {
         guard let page = StatusPage(received: try wait(for: try start(nil)).body) else { throw noAnswer(.foreign) }
         return page
     }
+
+    /// The cluster file in force. Whoever may read the live page gets it.
+    func clusterFile() throws -> [UInt8] { try wait(for: try start(nil, at: AdminProtocol.clusterFilePath)).body }
 
     private func pace(_ request: String) {
         if request == lastRequest { usleep(Self.repeatMicroseconds) }
@@ -123,8 +128,8 @@ final class RemoteReplica: ReplicaLink {
         var outcome: Outcome? { result.withLock { $0 } }
     }
 
-    /// - Parameter request: `nil` asks for the counters page.
-    private func start(_ request: String?, into pair: SocketPair? = nil) throws -> Call {
+    /// - Parameter request: `nil` asks for the page at `path`.
+    private func start(_ request: String?, at path: String = AdminProtocol.countersPath, into pair: SocketPair? = nil) throws -> Call {
         guard !Interruption.isPending else { throw NoAnswer(description: "it was interrupted", isInterruption: true) }
         let call = Call()
         Task.detached { [client, process] in
@@ -134,7 +139,7 @@ final class RemoteReplica: ReplicaLink {
             do throws(AdminFailure) {
                 outcome = .success(
                     try await client.send(
-                        request == nil ? AdminProtocol.countersPath : AdminProtocol.controlPath,
+                        request == nil ? path : AdminProtocol.controlPath,
                         headers: [AdminProtocol.controlHeader: process], body: request, into: sink))
             } catch {
                 outcome = .failure(error)
@@ -164,7 +169,7 @@ final class RemoteReplica: ReplicaLink {
         let response = try outcome.mapError(noAnswer).get()
         guard response.status != 200 else { return response }
         let text = Self.text(response)
-        if text.hasPrefix("this address uses TLS") { throw CLIError("\(address) uses TLS: use https") }
+        if text.hasPrefix("this address uses TLS") { throw NeedsTLS(description: "\(address) uses TLS: use https") }
         guard response.headers.first(name: "Content-Type")?.hasPrefix("text/plain") == true, !text.isEmpty else {
             throw noAnswer(.foreign)
         }

@@ -40,14 +40,16 @@ package protocol RespClientProvider: Sendable {
 package struct ReplicaClients: RespClientProvider {
     package let commandBytesMaximum: Int
     package let queryBytesMaximum: Int
-    package let copies: ClosedRange<Int>
+    package var copies: ClosedRange<Int> { presentCopies() }
+    private let presentCopies: @Sendable () -> ClosedRange<Int>
     private let gateway: ClientGateway
 
-    package init(_ gateway: ClientGateway, commandBytesMaximum: Int, queryBytesMaximum: Int, copies: ClosedRange<Int>) {
+    /// - Parameter copies: evaluated for each use, since the members may change.
+    package init(_ gateway: ClientGateway, commandBytesMaximum: Int, queryBytesMaximum: Int, copies: @autoclosure @escaping @Sendable () -> ClosedRange<Int>) {
         self.gateway = gateway
         self.commandBytesMaximum = commandBytesMaximum
         self.queryBytesMaximum = queryBytesMaximum
-        self.copies = copies
+        presentCopies = copies
     }
 
     package var readsMayUseLog: Bool { gateway.reads.mayUseLog }

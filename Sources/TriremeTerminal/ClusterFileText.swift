@@ -1,7 +1,6 @@
 // A configuration as the cluster file that `--config` reads.
 import Glibc
 import TriremeConfiguration
-import TriremeTerminal
 
 package enum ClusterFileText {
     package static func json(_ configuration: Configuration) -> JSON {
@@ -11,6 +10,7 @@ package enum ClusterFileText {
                 JSON.Member(name: "id", value: .integer(member.id)),
                 JSON.Member(name: "address", value: .string(member.address)),
             ]
+            if member.role != .voter { parts.append(JSON.Member(name: "role", value: .string(member.role.rawValue))) }
             if let port = member.respPort { parts.append(JSON.Member(name: "respPort", value: .integer(Int(port)))) }
             if let former = member.formerAddress {
                 parts.append(JSON.Member(name: "formerAddress", value: .string(former)))
@@ -87,6 +87,9 @@ package enum ClusterFileText {
             all.append(.init(name: "pollMicroseconds", value: .integer(poll)))
         }
         if let level = configuration.level { all.append(.init(name: "level", value: .integer(level))) }
+        if configuration.readmission != .automatic {
+            all.append(.init(name: "readmit", value: .string(configuration.readmission.rawValue)))
+        }
         if configuration.allowSingleCopy { all.append(.init(name: "allowSingleCopy", value: .bool(true))) }
         if configuration.allowMemoryFileSystem {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
@@ -101,6 +104,12 @@ package enum ClusterFileText {
         }
         if let quorums = configuration.quorums {
             all.append(.init(name: "quorums", value: quorums.json))
+        }
+        if let founded = configuration.founded {
+            let quorums = founded.quorums.map { [JSON.Member(name: "quorums", value: $0.json)] } ?? []
+            all.append(.init(name: "epoch", value: .integer(configuration.epoch)))
+            all.append(
+                .init(name: "founded", value: .object([.init(name: "members", value: .integer(founded.members))] + quorums)))
         }
         return .object(all)
     }

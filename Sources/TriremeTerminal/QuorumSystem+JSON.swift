@@ -1,6 +1,5 @@
-// A quorum system as the cluster file and the reports write it; TriremeService reads it back.
+// A quorum system as the cluster file and the reports write it; ClusterFile reads it back.
 import TriremeConfiguration
-import TriremeTerminal
 
 extension Configuration.QuorumSystem {
     package var json: JSON {

@@ -1,0 +1,38 @@
+// The configuration that describes a cluster as it is now. Pure.
+import TriremeCore
+import TriremeRuntime
+
+extension Configuration {
+    /// This configuration with the members, roles and quorums of a report.
+    ///
+    /// - Parameter adminAddress: what a member has told of its admin address.
+    package func inForce(_ report: ReplicaReport, adminAddress: (Int) -> HostPort? = { _ in nil }) -> Configuration {
+        // The replica has not learnt yet what its file says.
+        guard report.newestEpoch > 0 else { return self }
+        var next = self
+        next.members = report.ids.map { entry(of: $0, report, told: adminAddress($0)) }
+        guard founded != nil || report.shape != Shape(founders: founding.members) else { return next }
+        (next.founded, next.epoch) = (founding, Int(report.newestEpoch))
+        let acceptors = report.shape.acceptors.members
+        let present = report.shape.quorums.plan.map { QuorumSystem($0, among: acceptors) }
+        next.quorums = present ?? founding.quorums ?? .sizes(Self.defaultQuorums(members: founding.members))
+        // Majorities need no words, and fit whichever role a joining member is listed with.
+        if next.quorums == QuorumSystem(.majorities(of: acceptors.count), among: acceptors) { next.quorums = nil }
+        if next.acceptors != acceptors { next.quorums = nil }
+        return next
+    }
+
+    private func entry(of id: Int, _ report: ReplicaReport, told: HostPort?) -> Member {
+        let found = report.members[id]
+        var entry = Member(id: id, address: IPv4.description(found.address))
+        // The file's entry may be that of a machine which had the number before.
+        if let written = member(id) {
+            let isThere = IPv4.parse(written.address).map { $0 == found.address } ?? (found.seat.address == 0)
+            if isThere || id == report.me || found.address == 0 { entry = written }
+        }
+        entry.role = report.shape.stateless.contains(ReplicaID(id)) ? .witness : found.isAcceptor ? .voter : .learner
+        // Secrets are sent to the admin addresses of a file, so a member's word counts only for its own machine.
+        if let told, told.address == 0 || told.address == found.address { entry.adminAddress = "\(told)" }
+        return entry
+    }
+}

@@ -1,0 +1,130 @@
+// Which member `trireme serve` runs, and with which cluster file: one that is named, fetched from a member, or kept in the data directory.
+import CTrireme
+import Glibc
+import Trireme
+import TriremeRuntime
+import TriremeTerminal
+
+struct ServedMember {
+    private(set) var configuration: Configuration
+    let id: Int
+    /// Where the file is, for messages.
+    let source: String
+    private var isFetched: Bool = false
+
+    var entry: Configuration.Member { configuration.members[place] }
+    private let place: Int
+
+    static func keptFile(in directory: String) -> String { directory + "/cluster.json" }
+    private static func keptNumber(in directory: String) -> SmallFile { SmallFile(path: directory + "/member") }
+    static func isKept(in directory: String) -> Bool { access(keptFile(in: directory), F_OK) == 0 }
+
+    private init(_ configuration: Configuration, id: Int, source: String) throws {
+        guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
+            throw CLIError("--replica is \(id); the members in \(source) are \(configuration.memberIDs)")
+        }
+        (self.configuration, self.id, self.source, self.place) = (configuration, id, source, place)
+        // The cluster does not record the ports of a member that was added.
+        guard configuration.founded != nil, entry.respPort == nil, entry.role != .witness,
+            let model = configuration.members.first(where: { $0.respPort != nil })
+        else { return }
+        self.configuration.members[place].respPort = model.respPort.flatMap { port(like: $0, of: model) }
+    }
+
+    /// - Parameter path: `nil` for the file that the directory keeps.
+    init(file path: String?, id: Int?, directory: String) throws {
+        guard path != nil || Self.isKept(in: directory) else {
+            throw CLIError(
+                "\(directory) keeps no cluster file: name one with --config, or give a new member --join and the admin address of another one"
+            )
+        }
+        let source = path ?? Self.keptFile(in: directory)
+        let configuration = try ClusterFile.load(source)
+        let kept = Int(String(decoding: Self.keptNumber(in: directory).read(), as: UTF8.self).filter { !$0.isNewline })
+        try self.init(configuration, id: id ?? kept ?? Self.ownNumber(configuration, source: source), source: source)
+    }
+
+    /// Fetches the file in force from a member's admin address.
+    init(joining address: String, id: Int?, _ credentials: RemoteCredentials) throws {
+        let (file, link) = try Self.fetch(from: address, credentials)
+        let source = "the cluster file of \(address)"
+        let configuration: Configuration
+        do { configuration = try ClusterFile.parse(file) } catch { throw CLIError("\(source): \(error)") }
+        let report = try link.page().report
+        let id = try id ?? Self.ownNumber(configuration, source: source, report)
+        guard configuration.member(id) != nil else {
+            throw CLIError(
+                "\(id) is not a member; the members are \(configuration.memberIDs): run trireme member add for this machine first")
+        }
+        try self.init(configuration, id: id, source: source)
+        isFetched = true
+        adaptToThisMachine(model: report.flatMap { configuration.member($0.me) })
+    }
+
+    mutating func apply(_ settings: OwnSettings) throws { try settings.apply(to: &configuration, at: place) }
+
+    /// Stores a file that was fetched, so that later starts need only the directory. Returns what went wrong.
+    func keep(in directory: String) -> String? {
+        guard isFetched else { return nil }
+        let text = ClusterFileText.json(configuration).text + "\n"
+        let isKept =
+            Self.keptNumber(in: directory).write(Array("\(id)\n".utf8))
+            && SmallFile(path: Self.keptFile(in: directory)).write(Array(text.utf8))
+        return isKept ? nil : "\(Self.keptFile(in: directory)) cannot be written: give the next start the same --join"
+    }
+
+    // MARK: A new machine
+
+    /// An address without a scheme is asked in plaintext first, unless there are credentials.
+    private static func fetch(from text: String, _ credentials: RemoteCredentials) throws -> ([UInt8], RemoteReplica) {
+        if credentials.isEmpty, !text.contains("://") {
+            do { return try fetch(from: "http://" + text, credentials) } catch is RemoteReplica.NeedsTLS {}
+        }
+        let link = try credentials.link(to: RemoteAddress(text, option: "--join"))
+        return (try link.clusterFile(), link)
+    }
+
+    /// - Parameter report: of another member. It tells which of several members on this machine has not started.
+    private static func ownNumber(_ configuration: Configuration, source: String, _ report: ReplicaReport? = nil) throws
+        -> Int
+    {
+        let own = Configuration.hostAddresses
+        let here = configuration.members.filter { member in
+            (try? HostName.onlyAddress(member.address, "")).map { $0 >> 24 == 127 || own.contains($0) } ?? false
+        }.map(\.id)
+        let waiting = here.filter { id in
+            report?.members.dropFirst(id).first.map { !$0.isHeard && !$0.isAcceptor } ?? false
+        }
+        if here.count == 1, report?.members.dropFirst(here[0]).first?.isHeard != true { return here[0] }
+        if waiting.count == 1 { return waiting[0] }
+        guard !here.isEmpty else {
+            throw CLIError(
+                "no member in \(source) has an address of this machine: run trireme member add with this machine's address first")
+        }
+        throw CLIError(
+            "\(source) has the members \(here.map(String.init).joined(separator: ", ")) on this machine: name one with --replica"
+                + (report != nil && waiting.isEmpty ? ", or run trireme member add for a new one" : ""))
+    }
+
+    /// Takes the admin port of the member that was asked, and the interface that has this member's address.
+    private mutating func adaptToThisMachine(model: Configuration.Member?) {
+        guard let address = try? HostName.onlyAddress(entry.address, "") else { return }
+        if entry.adminAddress == nil, let model, let admin = model.adminAddress.flatMap(HostPort.init),
+            let port = port(like: admin.port, of: model)
+        {
+            let isOwnOnly = admin.address == 0 || admin.address >> 24 == 127
+            configuration.members[place].adminAddress = "\(HostPort(address: isOwnOnly ? admin.address : address, port: port))"
+        }
+        var found = trm_interface()
+        var message = [CChar](repeating: 0, count: 512)
+        guard trm_interface_find(IPv4.description(address), &found, &message, message.count) == 0 else { return }
+        configuration.interface = withUnsafeBytes(of: found.name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
+    }
+
+    /// Another member's port. On a shared machine it is as far from that one as the members' numbers are apart.
+    private func port(like port: UInt16, of model: Configuration.Member) -> UInt16? {
+        let isShared =
+            entry.address.hasPrefix("127.") || configuration.members.contains { $0.id != id && $0.address == entry.address }
+        return UInt16(exactly: Int(port) + (isShared ? id - model.id : 0))
+    }
+}
