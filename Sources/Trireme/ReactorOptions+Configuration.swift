@@ -27,7 +27,8 @@ extension ReactorOptions {
             segmentBytes: configuration.segmentMebibytes << 20, segments: configuration.segments)
         var core = CoreConfiguration(quorums: quorums, me: ReplicaID(replica))
         if configuration.founded != nil {
-            core.listed = ListedMembers(epoch: UInt32(configuration.epoch), members: MemberSet(configuration.members.map(\.id)))
+            core.listed = ListedMembers(
+                epoch: UInt32(configuration.epoch), members: MemberSet(configuration.members.map(\.id)))
         }
         core.ordering =
             switch configuration.ordering {

@@ -200,7 +200,9 @@ extension ReplicaHost {
     package func isDone(_ errand: MemberErrand) throws(TriremeError) -> Bool {
         let (member, isEnded, report) = (errand.change.member, hasEnded, board.report)
         // A replica that has removed itself ends as soon as that is decided.
-        if isEnded, wasRemoved, case .shape(let change) = errand.change, member?.index == report.me, change.role == .vacant {
+        if isEnded, wasRemoved, case .shape(let change) = errand.change, member?.index == report.me,
+            change.role == .vacant
+        {
             return true
         }
         let isStuck = isEnded || report.isUnresponsive
@@ -235,7 +237,9 @@ extension ReplicaHost {
 
     package var survival: String {
         let report = board.report
-        guard report.isInNewestEpoch else { return "This replica catches up, and does not know yet how the others fare." }
+        guard report.isInNewestEpoch else {
+            return "This replica catches up, and does not know yet how the others fare."
+        }
         return Survival.sentence(
             quorums, heard: report.voters, witnesses: report.shape.stateless, announced: configuration.announcedMembers)
     }
@@ -277,6 +281,7 @@ extension ReplicaHost {
     package func adminAddress(of member: Int) -> HostPort? {
         let members = board.report.members
         guard members.indices.contains(member) else { return nil }
-        return reactor.addresses.introduction(of: member, at: members[member].address).adminAddress.flatMap(HostPort.init)
+        return reactor.addresses.introduction(of: member, at: members[member].address).adminAddress.flatMap(
+            HostPort.init)
     }
 }

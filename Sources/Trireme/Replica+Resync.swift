@@ -44,7 +44,8 @@ extension ReplicaHost {
             return "\(donor) is not one of the other members, which are \(list(others))"
         }
         if let witness = [report.me, donor ?? report.me].first(where: report.shape.stateless.members.contains) {
-            return "replica \(witness) is a witness, which has no state, so nothing was changed: name a voter or a learner"
+            return
+                "replica \(witness) is a witness, which has no state, so nothing was changed: name a voter or a learner"
         }
         if let donor, outvoted.contains(donor) {
             return

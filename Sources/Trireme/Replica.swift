@@ -299,7 +299,8 @@ public final class Replica: Sendable {
     public func handOver(to member: Int) {
         let acceptors = board.report.shape.acceptors.members
         guard acceptors.contains(member) else {
-            logger.warning("handOver(to: \(member)) asks nobody: the members that can order are \(Configuration.words(acceptors))")
+            logger.warning(
+                "handOver(to: \(member)) asks nobody: the members that can order are \(Configuration.words(acceptors))")
             return
         }
         host.handOver(to: member)

@@ -141,7 +141,8 @@ package final class ReplicaHost: Sendable {
             let watching = Self.watch(calls, board: reactor.board, log: log)
             try reactor.start(whileTrue: goesOn)
             life.started()
-            let keeper = AddressKeeper(reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
+            let keeper = AddressKeeper(
+                reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
             let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,

@@ -22,7 +22,8 @@ extension Configuration {
                 guard let name, HostName.isNeeded(name), known[name] == nil else { continue }
                 do {
                     known[name] = IPv4.description(
-                        try HostName.onlyAddress(name, "members: member \(member.id) has \(setting) \"\(name)\"", lookUp))
+                        try HostName.onlyAddress(
+                            name, "members: member \(member.id) has \(setting) \"\(name)\"", lookUp))
                 } catch {
                     let isNeeded = replica == nil || (member.id == replica && setting == "address")
                     guard !isNeeded, error.cause is HostName.Failure else { throw error }

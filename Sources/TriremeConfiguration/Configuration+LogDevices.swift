@@ -20,8 +20,9 @@ extension Configuration {
                 throw refusal(
                     "a logDevice, but durability is \"memory\", which writes no log: remove one of the two settings")
             }
-            if let other = members.first(where: { $0.id < member.id && $0.logDevice == path && $0.address == member.address })
-            {
+            if let other = members.first(where: {
+                $0.id < member.id && $0.logDevice == path && $0.address == member.address
+            }) {
                 throw refusal(
                     "logDevice \(path) at \(member.address), as member \(other.id) has; give each its own device or partition"
                 )

@@ -98,7 +98,8 @@ extension Configuration.QuorumSystem {
         var set = MemberSet()
         for member in list {
             guard let rank = ids.firstIndex(of: member).map({ ReplicaID($0) }) else {
-                throw QuorumError("quorums: \(list) names member \(member); the members are \(Configuration.words(ids))")
+                throw QuorumError(
+                    "quorums: \(list) names member \(member); the members are \(Configuration.words(ids))")
             }
             guard !set.contains(rank) else {
                 throw QuorumError("quorums: \(list) names member \(member) twice: take one out")

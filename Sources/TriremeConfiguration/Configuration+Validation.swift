@@ -155,7 +155,9 @@ extension Configuration {
             }
         }
         // The members of that site may have left.
-        guard founded == nil, case .site(let wanted) = sequencer, !members.contains(where: { $0.site == wanted }) else { return }
+        guard founded == nil, case .site(let wanted) = sequencer, !members.contains(where: { $0.site == wanted }) else {
+            return
+        }
         let sites = Set(members.compactMap(\.site)).sorted().map { "\"\($0)\"" }
         throw Self.invalid(
             "sequencer is \"\(wanted.prefix(70))\", and no member has that site; it must be \"follow\", \"anywhere\", or "

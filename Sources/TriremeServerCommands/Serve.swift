@@ -86,9 +86,12 @@ struct Serve: ParsableCommand {
             guard !credentials.isEmpty else { return }
             throw ValidationError("users and certificates are for the admin address after --join: name one")
         }
-        guard join else { throw ValidationError("Unexpected argument '\(joinAddress)': an address belongs after --join") }
+        guard join else {
+            throw ValidationError("Unexpected argument '\(joinAddress)': an address belongs after --join")
+        }
         guard config == nil else {
-            throw ValidationError("--config names a cluster file, and --join with an address fetches one: give one of them")
+            throw ValidationError(
+                "--config names a cluster file, and --join with an address fetches one: give one of them")
         }
         try credentials.check(for: RemoteAddress(joinAddress, option: "--join"))
     }
@@ -154,7 +157,7 @@ struct Serve: ParsableCommand {
             (settings.access, settings.figures) = (access, figures)
             return try listen(at: address, port, for: host, member, settings, logger)
         }
-        defer { blocking { await server?.stop() } }
+        defer { if let server { blocking { await server.stop() } } }
         // Not before clients can connect. Whoever waits for this unit may then use it.
         let place = server.map { "\(address):\($0.port)" }
         tell(manager.ready(status: "replica \(replica) " + (place.map { "serves RESP at \($0)" } ?? "is a witness")))
@@ -168,7 +171,7 @@ struct Serve: ParsableCommand {
             control.finish()
             throw TriremeError(.stopped, failure)
         }
-        blocking {
+        blocking { () async -> Void in
             await host.letGo(milliseconds: 1_000)
             // On a busy machine a client may stand still for a while between an answer and its next command.
             await server?.retire(idleMilliseconds: 250, milliseconds: 2_000)
@@ -176,7 +179,8 @@ struct Serve: ParsableCommand {
     }
 
     private func listen(
-        at address: String, _ port: UInt16, for host: ReplicaHost, _ member: ServedMember, _ settings: RespConfiguration,
+        at address: String, _ port: UInt16, for host: ReplicaHost, _ member: ServedMember,
+        _ settings: RespConfiguration,
         _ logger: Logger
     ) throws -> RespServer {
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }

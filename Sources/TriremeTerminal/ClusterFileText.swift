@@ -109,7 +109,9 @@ package enum ClusterFileText {
             let quorums = founded.quorums.map { [JSON.Member(name: "quorums", value: $0.json)] } ?? []
             all.append(.init(name: "epoch", value: .integer(configuration.epoch)))
             all.append(
-                .init(name: "founded", value: .object([.init(name: "members", value: .integer(founded.members))] + quorums)))
+                .init(
+                    name: "founded",
+                    value: .object([.init(name: "members", value: .integer(founded.members))] + quorums)))
         }
         return .object(all)
     }

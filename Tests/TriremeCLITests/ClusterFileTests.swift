@@ -4,6 +4,7 @@ import Testing
 import Trireme
 import TriremeCLISupport
 import TriremeService
+import TriremeTerminal
 
 @Suite struct ClusterFileTests {
     private static let identity = "\"clusterID\": \"5f0d2c1ab3e4495f8877665544332211\""
@@ -36,6 +37,27 @@ import TriremeService
         #expect(!configuration.allowSingleCopy)
         #expect(Configuration.defaultQuorums(members: 3) == .init(phase1: 2, classic: 2, fast: 3))
         #expect(Configuration.defaultQuorums(members: 5) == .init(phase1: 3, classic: 3, fast: 4))
+    }
+
+    @Test func theFileOfAChangedClusterIsReadAndWrittenBack() throws {
+        let founded = "\"epoch\": 9, \"founded\": {\"members\": 4, \"quorums\": {\"grid\": [2, 2]}}"
+        func changed(_ settings: String...) -> String {
+            Self.file(settings.joined(separator: ", ")).replacing(
+                "\"id\": 2,", with: "\"id\": 7, \"role\": \"witness\",")
+        }
+        let configuration = try parse(changed(founded, "\"quorums\": {\"classic\": 2}"))
+        #expect(configuration.member(7)?.role == .witness && configuration.member(2) == nil)
+        #expect(configuration.quorums == .rules(phase1: nil, classic: .atLeast(2, of: [0, 1, 7]), fast: nil))
+        #expect(configuration.founded == .init(members: 4, quorums: .grid(rows: 2, columns: 2)))
+        #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
+
+        #expect(refusal(changed(founded).replacing("\"id\": 1,", with: "\"id\": 8,")).contains("ids rise"))
+        #expect(
+            refusal(changed(founded).replacing("\"members\": 4", with: "\"members\": 3")).hasPrefix("founded.quorums"))
+        #expect(refusal(changed("\"founded\": {\"members\": 3}")).contains("epoch is 1 or missing"))
+        #expect(refusal(Self.file("\"epoch\": 2")).contains("founded is missing"))
+        let learner = Self.file().replacing("\"id\": 2,", with: "\"id\": 2, \"role\": \"learner\",")
+        #expect(refusal(learner).contains("only voters found a cluster"))
     }
 
     @Test func sitesAndTimeoutsAreReadAndWrittenBack() throws {

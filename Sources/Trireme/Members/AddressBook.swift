@@ -42,7 +42,8 @@ package struct AddressBook: Equatable {
     /// - Parameter outdatesEntry: whether the file's entry is known to lead to where the member was before.
     package mutating func note(seatAddress: UInt32, of member: Int, outdatesEntry: Bool) {
         guard seatAddress != 0, seatAddress != notes[member].seatAddress else { return }
-        notes[member] = Note(seatAddress: seatAddress, outdatedEntry: outdatesEntry && !entries[member].isEmpty ? entries[member] : nil)
+        notes[member] = Note(
+            seatAddress: seatAddress, outdatedEntry: outdatesEntry && !entries[member].isEmpty ? entries[member] : nil)
     }
     package mutating func note(hostName: String, of member: Int) {
         if hostName != notes[member].hostName, HostName.isValid(hostName) { notes[member].hostName = hostName }

@@ -29,11 +29,16 @@ final class AddressKeeper: @unchecked Sendable {
     /// Allocates nothing while all members are heard at the numbers of the cluster's file.
     func review() {
         let report = reactor.board.report
-        for member in report.members.indices where member != report.me && report.members[member].role != .vacant { note(member, report) }
-        wasCurrent = report.readiness == .ready && (report.members[report.me].isVoting || report.members[report.me].role == .learner)
+        for member in report.members.indices where member != report.me && report.members[member].role != .vacant {
+            note(member, report)
+        }
+        wasCurrent =
+            report.readiness == .ready
+            && (report.members[report.me].isVoting || report.members[report.me].role == .learner)
         if book != saved, !reactor.hasEnded, write(book.text) { saved = book }
         guard trm_monotonic_nanoseconds() >= lookUpAt else { return }
-        for member in report.members.indices where !report.members[member].isHeard && report.members[member].role != .vacant { seek(member, report) }
+        for member in report.members.indices
+        where !report.members[member].isHeard && report.members[member].role != .vacant { seek(member, report) }
         attempts += 1
         lookUpAt = trm_monotonic_nanoseconds() + Self.lookUpNanoseconds
     }

@@ -64,7 +64,8 @@ extension MemberChangePlan {
             "Member \(id) " + (member.isVoting ? "is healthy. It " : "")
             + (change.keepsData
                 ? "would be reached at \(place)" : "would be replaced for good by a machine at \(place)")
-            + ". Until it runs there: " + Survival.sentence(quorums, heard: rest, witnesses: report.shape.stateless, announced: announced)
+            + ". Until it runs there: "
+            + Survival.sentence(quorums, heard: rest, witnesses: report.shape.stateless, announced: announced)
     }
 
     private static func reasonItHolds(_ change: SeatChange, _ member: ReplicaReport.Member, place: String) -> String? {

@@ -36,7 +36,8 @@ package struct RolePlanner {
 
     // MARK: The three requests
 
-    private func add(at address: UInt32, as role: MemberRole, id wanted: Int?) throws(TriremeError) -> MemberChangePlan {
+    private func add(at address: UInt32, as role: MemberRole, id wanted: Int?) throws(TriremeError) -> MemberChangePlan
+    {
         let place = IPv4.description(address)
         // Members may share a loopback address, so only one that has not started there makes a request a repetition.
         let there = report.ids.filter { id in
@@ -171,7 +172,8 @@ package struct RolePlanner {
         do throws(QuorumError) {
             var result = quorums
             if change.quorums != nil || next.acceptors != shape.acceptors, let plan = next.quorums.plan {
-                result = try plan.quorums(members: next.acceptors.count, allowSingleCopy: true).placed(on: next.acceptors)
+                result = try plan.quorums(members: next.acceptors.count, allowSingleCopy: true).placed(
+                    on: next.acceptors)
             }
             // A member is promoted only while it is up.
             let coming = next.joining.filter { change.action == .add || report.members[$0.index].isPresent }
@@ -223,7 +225,9 @@ package struct RolePlanner {
             Survival.failures($0, heard: up, witnesses: witnesses)
         }
         guard then < now, then < max(1, usual ?? 0) else { return }
-        func failures(_ count: Int) -> String { count == 0 ? "no failure" : count == 1 ? "1 failure" : "\(count) failures" }
+        func failures(_ count: Int) -> String {
+            count == 0 ? "no failure" : count == 1 ? "1 failure" : "\(count) failures"
+        }
         throw Self.invalid(
             "the cluster survives \(failures(now)) now, and would survive \(failures(then)) with the quorums \(result) of the members "
                 + "\(result.seats), so nothing was changed: add --force if that is meant")

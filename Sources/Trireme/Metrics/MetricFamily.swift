@@ -46,10 +46,12 @@ package struct MetricFamily: Sendable, Equatable {
         var places: [String: Int] = [:]
         // A vacant number would look like a member that is down.
         let vacant = entries.compactMap { entry in
-            entry.value == 0 && entry.name.hasSuffix("Role") ? entry.name.wholeMatch(of: /member(\d+)Role/).map { Label("member", String($0.1)) } : nil
+            entry.value == 0 && entry.name.hasSuffix("Role")
+                ? entry.name.wholeMatch(of: /member(\d+)Role/).map { Label("member", String($0.1)) } : nil
         }
         for entry in entries {
-            guard let (family, sample) = metric(entry.name, entry.value), !sample.labels.contains(where: vacant.contains)
+            guard let (family, sample) = metric(entry.name, entry.value),
+                !sample.labels.contains(where: vacant.contains)
             else { continue }
             if let place = places[family.name] {
                 families[place].samples.append(sample)

@@ -130,7 +130,8 @@ package enum ReportText {
     package static func json(_ report: ReplicaReport) -> [JSON.Member] {
         let members = report.ids.map { ($0, report.members[$0]) }.map { id, member in
             JSON.members([
-                "id": .integer(id), "role": .string("\(member.role)"), "isJoining": .bool(member.isJoining), "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
+                "id": .integer(id), "role": .string("\(member.role)"), "isJoining": .bool(member.isJoining),
+                "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
                 "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
                 "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
                 "offersCompression": .bool(member.knows.compresses),

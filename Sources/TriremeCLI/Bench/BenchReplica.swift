@@ -34,7 +34,8 @@ struct BenchReplicaCommand: ParsableCommand {
         trm_count_allocations()
         do {
             var replica = BenchReplica(
-                configuration: try ClusterFile.loadFounding(config), replica: replica, dataDirectory: data, pagePath: page,
+                configuration: try ClusterFile.loadFounding(config), replica: replica, dataDirectory: data,
+                pagePath: page,
                 countersPath: counters, commandBytes: commandBytes,
                 plan: LoadPlan(offset: offset, isActive: !idle, wantsReplies: service.wantsReplies),
                 service: service, parent: parent, allocations: { trm_allocations() })

@@ -81,7 +81,8 @@ package enum ClusterFile {
         file.integers(name).map { .array($0.map(SettingsTree.int)) }
     }
 
-    private static func founding(members: Int?, quorums: SettingsTree?) throws(TriremeError) -> Configuration.Founding? {
+    private static func founding(members: Int?, quorums: SettingsTree?) throws(TriremeError) -> Configuration.Founding?
+    {
         guard let quorums else { return members.map { Configuration.Founding(members: $0) } }
         guard let members else { throw invalid("founded.members is missing; it must be a whole number") }
         do {

@@ -14,7 +14,9 @@ final class CountersWriter: CountersSink {
         page = try CountersPage(path: path, names: names, shown: Self.count(members: members))
     }
 
-    private static func count(members: Int) -> Int { CounterRow.all.count + ReplicaReport.names(members: members).count }
+    private static func count(members: Int) -> Int {
+        CounterRow.all.count + ReplicaReport.names(members: members).count
+    }
 
     func publish(starting report: ReplicaReport) { put(report) }
 

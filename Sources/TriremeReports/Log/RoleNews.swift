@@ -19,7 +19,9 @@ struct RoleNews {
                     Self.change(of: $0, from: former, report)
                 }
             } else if report.shape.joining.contains(me) {
-                lines = ["this replica is a learner, and becomes a \(report.members[me.index].nextRole) once it has caught up"]
+                lines = [
+                    "this replica is a learner, and becomes a \(report.members[me.index].nextRole) once it has caught up"
+                ]
             } else if report.shape.role(of: me) != .voter {
                 lines = ["this replica is a \(report.shape.role(of: me))"]
             }

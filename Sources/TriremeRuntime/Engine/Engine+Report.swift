@@ -145,7 +145,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             now - reporting.executed[member].since > Readiness.hungNanoseconds
             && !status.pointee.flags.contains(.stranded)
         told.isVoting =
-            core.membership.acceptors.contains(id) && told.isPresent && !told.isDeaf && !told.isDiskStill && !told.isNotExecuting
+            core.membership.acceptors.contains(id) && told.isPresent && !told.isDeaf && !told.isDiskStill
+            && !told.isNotExecuting
             && !status.pointee.isLast && status.pointee.flags.isDisjoint(with: [.observes, .stranded])
         return told
     }

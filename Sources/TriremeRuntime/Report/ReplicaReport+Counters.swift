@@ -85,7 +85,10 @@ extension ReplicaReport {
         ("member0TroubledSecret", "Number of the secret that the member's key trouble concerns."),
         ("member0OffersCompression", "1 while the member offers compression: its setting is on or automatic."),
         ("member0Role", "The member's role: 1 learner, 2 witness, 3 voter. 0: its number is vacant."),
-        ("member0NextRole", "The role that the member gets once it has joined, or 0 while it leaves; otherwise its role."),
+        (
+            "member0NextRole",
+            "The role that the member gets once it has joined, or 0 while it leaves; otherwise its role."
+        ),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }

@@ -90,7 +90,8 @@ public struct ReplicaReport: Sendable, Equatable {
             role = shape.role(of: member) == .vacant && isListed ? .learner : shape.role(of: member)
             nextRole =
                 shape.leaving.contains(member)
-                ? .vacant : !shape.joining.contains(member) ? role : shape.stateless.contains(member) ? .witness : .voter
+                ? .vacant
+                : !shape.joining.contains(member) ? role : shape.stateless.contains(member) ? .witness : .voter
         }
     }
 

@@ -35,6 +35,7 @@ extension LogText {
     static func json(_ membership: Membership) -> JSON {
         .members([
             "epoch": .integer(Int(membership.epoch)),
+            "roles": membership.shape.map { .string($0.description) } ?? .null,
             "seats": .array(
                 (0..<Limits.members).filter { membership.seats[$0] != Seat() }.map {
                     .members([

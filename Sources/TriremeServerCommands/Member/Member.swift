@@ -14,14 +14,16 @@ struct Member: ParsableCommand {
         discussion:
             "Asks a running replica through a socket in its data directory, as the user who runs it, or with --at through its admin address.",
         subcommands: [
-            MemberList.self, MemberFile.self, MemberAdd.self, MemberRemove.self, MemberSetRole.self, MemberQuorums.self, MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
+            MemberList.self, MemberFile.self, MemberAdd.self, MemberRemove.self, MemberSetRole.self, MemberQuorums.self,
+            MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
             MemberResync.self, MemberOkToStop.self,
         ])
 }
 
 struct MemberList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Show each member, its role, how far it is, and which failures the quorums still survive.")
+        commandName: "list",
+        abstract: "Show each member, its role, how far it is, and which failures the quorums still survive.")
 
     @OptionGroup var replica: RunningReplica
 

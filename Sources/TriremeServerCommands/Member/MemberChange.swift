@@ -64,14 +64,17 @@ struct ChangeOptions: ParsableArguments {
     @Flag(help: "Say what would happen and what the cluster survives then, and change nothing.")
     var dryRun = false
     @Flag(
-        help: "Do not ask, and do not refuse a healthy member, a shared address, or a cluster that survives less than it should.")
+        help:
+            "Do not ask, and do not refuse a healthy member, a shared address, or a cluster that survives less than it should."
+    )
     var force = false
 
     /// Refuses what would not be one word of a request.
     func word(address: String?) throws -> String? {
         if let address, address.isEmpty || address == "-" || address.contains(where: \.isWhitespace) {
             throw fail(
-                "member", CLIError("--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed"))
+                "member",
+                CLIError("--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed"))
         }
         return address
     }
@@ -88,7 +91,10 @@ struct ChangeOptions: ParsableArguments {
             guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
             let verdict = MemberChangePlan.Verdict(rawValue: plan[0])
             if !words.isOfSeat {
-                plan = plan[1].split(separator: " ", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) + [""]
+                plan =
+                    plan[1].split(separator: " ", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) + [
+                        ""
+                    ]
                 // A new member gets the number that was shown.
                 words.member = Int(plan[0])
             }

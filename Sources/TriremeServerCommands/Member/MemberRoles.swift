@@ -24,7 +24,8 @@ struct MemberAdd: ParsableCommand {
 
     func run() throws {
         try change.run(.init("add", id, try change.word(address: address), more: role.rawValue)) { replica, id in
-            guard let id, let page = try? replica.page().report, !page.members.dropFirst(id).prefix(1).contains(where: \.isHeard)
+            guard let id, let page = try? replica.page().report,
+                !page.members.dropFirst(id).prefix(1).contains(where: \.isHeard)
             else { return }
             Terminal.say("\n" + start(id, try ClusterFile.parse(try replica.ask("file").utf8), asked: page.me))
         }
@@ -38,7 +39,8 @@ struct MemberAdd: ParsableCommand {
         let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
         guard let admin = members.lazy.compactMap({ reachable($0) }).first else {
             let source = change.replica.data.map { "--data \($0)" } ?? "--at \(change.replica.remote.at ?? "")"
-            return text + "No member has an adminAddress that the new machine reaches, so write the cluster file here:\n\n"
+            return text
+                + "No member has an adminAddress that the new machine reaches, so write the cluster file here:\n\n"
                 + "    trireme member file \(source) >cluster.json\n\nCopy it to \(address), and start member \(id) there with an empty directory:\n\n"
                 + "    \(serve) --config cluster.json --join"
         }
@@ -139,9 +141,12 @@ struct NextQuorums: ParsableArguments {
 
     func validate() throws {
         guard let rules else { return }
-        guard form.isEmpty else { throw ValidationError("--rules says what --quorums, --grid and --groups say: give one") }
+        guard form.isEmpty else {
+            throw ValidationError("--rules says what --quorums, --grid and --groups say: give one")
+        }
         guard rules.first(where: { !$0.isWhitespace }).map("{[".contains) == true else {
-            throw ValidationError("--rules is not JSON; what a cluster file has as quorums is needed, such as {\"grid\": [2, 3]}")
+            throw ValidationError(
+                "--rules is not JSON; what a cluster file has as quorums is needed, such as {\"grid\": [2, 3]}")
         }
     }
 

@@ -41,7 +41,8 @@ struct RecoverCommand: ParsableCommand {
 
     func run() throws {
         do {
-            let config = config ?? (ServedMember.isKept(in: from) ? ServedMember.keptFile(in: from) : "\(parent)cluster.json")
+            let config =
+                config ?? (ServedMember.isKept(in: from) ? ServedMember.keptFile(in: from) : "\(parent)cluster.json")
             guard self.config != nil || access(config, F_OK) == 0 else {
                 throw CLIError("there is no \(config): name the old cluster's file with --config")
             }
@@ -124,8 +125,8 @@ struct RecoverCommand: ParsableCommand {
             configuration = Self.founding(like: configuration, clusterID: clusterID)
             Terminal.say("    echo \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
         } else {
-        Terminal.say(
-            "    sed 's/\\(\"clusterID\"[^\"]*\"\\)[^\"]*/\\1\(clusterID)/' \(Self.quoted(config)) >new.json")
+            Terminal.say(
+                "    sed 's/\\(\"clusterID\"[^\"]*\"\\)[^\"]*/\\1\(clusterID)/' \(Self.quoted(config)) >new.json")
         }
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {

@@ -114,7 +114,9 @@ final class ReplicaControl: @unchecked Sendable {
             try host.checkBackupSource()
             return "yes"
         case "readmit":
-            guard report.members[report.me].isAcceptor else { return "this replica is a learner, so nothing was changed" }
+            guard report.members[report.me].isAcceptor else {
+                return "this replica is a learner, so nothing was changed"
+            }
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
             return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
@@ -159,7 +161,9 @@ final class ReplicaControl: @unchecked Sendable {
     }
 
     private func begin(_ words: ChangeWords) throws -> String {
-        guard let errand = try host.begin(host.plan(words.request(at: host), force: words.force)) else { return "holds" }
+        guard let errand = try host.begin(host.plan(words.request(at: host), force: words.force)) else {
+            return "holds"
+        }
         isAwaited = true
         return changes.add(errand)
     }
@@ -192,7 +196,9 @@ final class ReplicaControl: @unchecked Sendable {
                 "this replica does not order"
                     + (report.sequencer.map { ": replica \($0) does, so ask there" } ?? ", and nobody does at present"))
         }
-        let others = report.ids.filter { $0 != report.me && report.members[$0].isHeard && report.members[$0].isAcceptor }
+        let others = report.ids.filter {
+            $0 != report.me && report.members[$0].isHeard && report.members[$0].isAcceptor
+        }
         if let wanted, !others.contains(wanted) {
             throw CLIError(
                 report.ids.contains(wanted) && wanted != report.me

@@ -129,7 +129,9 @@ final class RemoteReplica: ReplicaLink {
     }
 
     /// - Parameter request: `nil` asks for the page at `path`.
-    private func start(_ request: String?, at path: String = AdminProtocol.countersPath, into pair: SocketPair? = nil) throws -> Call {
+    private func start(_ request: String?, at path: String = AdminProtocol.countersPath, into pair: SocketPair? = nil)
+        throws -> Call
+    {
         guard !Interruption.isPending else { throw NoAnswer(description: "it was interrupted", isInterruption: true) }
         let call = Call()
         Task.detached { [client, process] in

@@ -54,7 +54,8 @@ struct ServedMember {
         let id = try id ?? Self.ownNumber(configuration, source: source, report)
         guard configuration.member(id) != nil else {
             throw CLIError(
-                "\(id) is not a member; the members are \(configuration.memberIDs): run trireme member add for this machine first")
+                "\(id) is not a member; the members are \(configuration.memberIDs): run trireme member add for this machine first"
+            )
         }
         try self.init(configuration, id: id, source: source)
         isFetched = true
@@ -99,7 +100,8 @@ struct ServedMember {
         if waiting.count == 1 { return waiting[0] }
         guard !here.isEmpty else {
             throw CLIError(
-                "no member in \(source) has an address of this machine: run trireme member add with this machine's address first")
+                "no member in \(source) has an address of this machine: run trireme member add with this machine's address first"
+            )
         }
         throw CLIError(
             "\(source) has the members \(here.map(String.init).joined(separator: ", ")) on this machine: name one with --replica"
@@ -113,18 +115,22 @@ struct ServedMember {
             let port = port(like: admin.port, of: model)
         {
             let isOwnOnly = admin.address == 0 || admin.address >> 24 == 127
-            configuration.members[place].adminAddress = "\(HostPort(address: isOwnOnly ? admin.address : address, port: port))"
+            configuration.members[place].adminAddress =
+                "\(HostPort(address: isOwnOnly ? admin.address : address, port: port))"
         }
         var found = trm_interface()
         var message = [CChar](repeating: 0, count: 512)
         guard trm_interface_find(IPv4.description(address), &found, &message, message.count) == 0 else { return }
-        configuration.interface = withUnsafeBytes(of: found.name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
+        configuration.interface = withUnsafeBytes(of: found.name) {
+            String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+        }
     }
 
     /// Another member's port. On a shared machine it is as far from that one as the members' numbers are apart.
     private func port(like port: UInt16, of model: Configuration.Member) -> UInt16? {
         let isShared =
-            entry.address.hasPrefix("127.") || configuration.members.contains { $0.id != id && $0.address == entry.address }
+            entry.address.hasPrefix("127.")
+            || configuration.members.contains { $0.id != id && $0.address == entry.address }
         return UInt16(exactly: Int(port) + (isShared ? id - model.id : 0))
     }
 }

@@ -45,7 +45,10 @@ package struct ReplicaClients: RespClientProvider {
     private let gateway: ClientGateway
 
     /// - Parameter copies: evaluated for each use, since the members may change.
-    package init(_ gateway: ClientGateway, commandBytesMaximum: Int, queryBytesMaximum: Int, copies: @autoclosure @escaping @Sendable () -> ClosedRange<Int>) {
+    package init(
+        _ gateway: ClientGateway, commandBytesMaximum: Int, queryBytesMaximum: Int,
+        copies: @autoclosure @escaping @Sendable () -> ClosedRange<Int>
+    ) {
         self.gateway = gateway
         self.commandBytesMaximum = commandBytesMaximum
         self.queryBytesMaximum = queryBytesMaximum

@@ -1,0 +1,83 @@
+// Embedded replicas are added and removed while their cluster runs.
+import Foundation
+import Testing
+import Trireme
+
+@Suite(.serialized, .timeLimit(.minutes(3))) struct GrowthTests {
+    private func until(_ holds: () -> Bool) async throws {
+        while !holds() { try await Task.sleep(for: .milliseconds(10)) }
+    }
+    /// On a busy machine a member may look absent for a moment, and every change may be repeated.
+    private func repeating<Value>(_ change: () async throws -> Value) async throws -> Value {
+        while true {
+            do { return try await change() } catch let error as TriremeError {
+                guard [.unavailable, .outcomeUnknown].contains(error.code) else { throw error }
+            }
+        }
+    }
+    private func join(_ role: MemberRole, _ cluster: TestCluster, at replica: Replica) async throws -> Replica {
+        let id = try await repeating { try await replica.addMember(address: "127.0.0.1", role: role) }
+        #expect(try await repeating { try await replica.addMember(address: "127.0.0.1", role: role) } == id)
+        let (configuration, directory) = (replica.configurationInForce, "\(cluster.directory)/\(id)")
+        let joined =
+            role == .witness
+            ? try await Replica(witnessOf: configuration, id: id, dataDirectory: directory, joins: true)
+            : try await Replica(configuration, id: id, dataDirectory: directory, joins: true, stateMachine: Counter())
+        cluster.replicas[id] = joined
+        try await until {
+            joined.status.isReady && joined.members.contains { $0.id == id && $0.role == role && !$0.isJoining }
+        }
+        return joined
+    }
+
+    /// Answers each command with how many there were.
+    private struct Counter: StateMachine {
+        var digest: UInt64 = 0
+        mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+            for _ in 0..<batch.count {
+                digest += 1
+                replies.append(UInt8(digest))
+            }
+        }
+        func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(digest) }
+        mutating func restore(from reader: inout SnapshotReader) throws { digest = try reader.read(UInt64.self) }
+    }
+
+    @Test func aClusterOutlivesItsFounder() async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true, Counter())
+        let founder = try #require(cluster.replicas[0])
+        #expect(try await founder.submit([0]) == [1])
+
+        let learner = try await join(.learner, cluster, at: founder)
+        #expect(try await learner.submit([0]) == [2])
+        #expect(learner.status.role == .observer)
+        let refusal = await #expect(throws: TriremeError.self) {
+            try await repeating { try await learner.removeMember(0) }
+        }
+        #expect(refusal?.code == .invalidArgument)
+        try await repeating { try await founder.setRole(.voter, of: 1) }
+
+        let witness = try await join(.witness, cluster, at: founder)
+        let unanswered = await #expect(throws: TriremeError.self) { try await witness.submit([0]) }
+        #expect(unanswered?.message.contains("witness") == true)
+        await #expect(throws: TriremeError.self) { try await witness.snapshot() }
+        #expect(try await learner.submit([0], durability: .quorumPlus(1)) == [3])
+
+        try await repeating { try await witness.setQuorums(.init(phase1: 3, classic: 2, fast: 2), force: true) }
+        try await repeating {
+            try await founder.removeMember(0, quorums: .init(phase1: 2, classic: 2, fast: 2), force: true)
+        }
+        try await until { founder.failure != nil && learner.members.map(\.id) == [1, 2] }
+        #expect(founder.failure?.contains("member 0 was removed") == true)
+        #expect(try await learner.submit([0]) == [4])
+        #expect(!learner.metrics.flatMap(\.samples).contains { $0.labels.contains(.init("member", "0")) })
+
+        let founding = await #expect(throws: TriremeError.self) {
+            try await Replica(
+                learner.configurationInForce, id: 1, dataDirectory: "\(cluster.directory)/new", format: true,
+                stateMachine: Counter())
+        }
+        #expect(founding?.message.contains("cannot found") == true)
+    }
+}
