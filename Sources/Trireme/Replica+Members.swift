@@ -161,7 +161,7 @@ extension ReplicaHost {
             plan = try RolePlanner(report, quorums: quorums, configuration, force: force).plan(request)
         } catch {
             guard error.code == .unavailable else { throw error }
-            let member = request.member.map { ReplicaID($0) }
+            let member = request.member(in: report).map { ReplicaID($0) }
             throw reactor.hasUnresolvedChange(of: member) ? Self.unknown(member) : error
         }
         guard let change = plan.change else { return plan }

@@ -112,6 +112,7 @@ struct Serve: ParsableCommand {
     private func serve(_ member: ServedMember, joins: Bool, _ signals: SignalWatch) throws {
         var configuration = member.configuration
         let replica = member.id
+        if format { try configuration.checkFounds() }
         configuration.skipsLostCommands = skipLost
         configuration.onDivergence = .refuse
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.

@@ -27,7 +27,7 @@ ask() { "$TRIREME" member "${@:2}" --data "$DIR/$1" >"$WORK/member.log" 2>&1; } 
 # A busy machine makes a member look absent for a moment, and every change may be repeated.
 change() { eventually 30 ask "$@" || die "member ${*:2}: $(cat "$WORK/member.log")"; }
 answered() { grep -q -- "$1" "$WORK/member.log"; }
-refuses() { ! ask "${@:2}" && answered "$1"; } # refuses TEXT REPLICA COMMAND...
+refuses() { ! ask "${@:2}" --dry-run && answered "$1"; } # refuses TEXT REPLICA COMMAND...
 refused() { eventually 20 refuses "$@" || die "member ${*:3} is not refused with \"$1\": $(cat "$WORK/member.log")"; }
 has_role() { "$TRIREME" status --ready "$DIR/$1" 2>/dev/null | grep -E "^ +$1 +itself .*[0-9] +$2\$" >/dev/null; }
 becomes() { eventually 60 has_role "$@" || die "member $1 does not become a $2: $("$TRIREME" status --ready "$DIR/$1")"; }
@@ -89,7 +89,8 @@ change 3 add --address 127.0.0.1
 start 4 --config "$DIR/five.json" --replica 4 --join
 becomes 4 voter
 pause "from 3 members to 5" 0
-[ "$(resp 0 wait 4 5000)" = 4 ] || die "WAIT at the founder does not count the new members"
+waits_for_all() { [ "$(resp 0 wait 4 5000)" = 4 ]; }
+eventually 30 waits_for_all || die "WAIT at the founder does not count the new members"
 
 refused "would survive 1 failure" 2 quorums 4,2,4
 change 2 quorums 4,2,4 --force
@@ -153,7 +154,8 @@ eventually 60 sets 0 founded || die "two founders take no write"
 add 0 2 witness
 # More than the witness's log holds.
 timeout 120 redis-benchmark -p "$BASE_PORT" -t set -d 20000 -n 600 -r 20 -c 4 -q >"$WORK/load.log" 2>&1 || die "the load stalls"
-[ "$(counter 2 snapshotSlot)" -gt 0 ] || die "the witness has copied no snapshot"
+has_snapshot() { [ "$(counter 2 snapshotSlot)" -gt 0 ]; }
+eventually 30 has_snapshot || die "the witness has copied no snapshot"
 ! "$TRIREME" backup "$WORK/none" --data "$DIR/2" >"$WORK/tool.log" 2>&1 || die "a witness gives a backup"
 grep -q witness "$WORK/tool.log" || die "backup does not say why: $(cat "$WORK/tool.log")"
 for id in 0 1; do

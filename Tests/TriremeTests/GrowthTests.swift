@@ -37,6 +37,7 @@ import Trireme
             for _ in 0..<batch.count {
                 digest += 1
                 replies.append(UInt8(digest))
+                replies.finish()
             }
         }
         func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(digest) }
@@ -53,9 +54,9 @@ import Trireme
         #expect(try await learner.submit([0]) == [2])
         #expect(learner.status.role == .observer)
         let refusal = await #expect(throws: TriremeError.self) {
-            try await repeating { try await learner.removeMember(0) }
+            try await repeating { try await learner.addMember(address: "127.0.0.1") }
         }
-        #expect(refusal?.code == .invalidArgument)
+        #expect(refusal?.message.contains("is a learner") == true)
         try await repeating { try await founder.setRole(.voter, of: 1) }
 
         let witness = try await join(.witness, cluster, at: founder)

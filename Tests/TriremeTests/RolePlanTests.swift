@@ -29,6 +29,7 @@ private struct Members {
             let (member, role) = (ReplicaID(id), report.shape.role(of: ReplicaID(id)))
             let promoted: SeatRole = report.shape.stateless.contains(member) ? .witness : .voter
             report.members[id].role = role
+            report.members[id].seat.address = Self.address(id)
             report.members[id].nextRole =
                 report.shape.leaving.contains(member)
                 ? .vacant : report.shape.joining.contains(member) ? promoted : role
@@ -181,6 +182,20 @@ extension ChangeRequest {
         let file = members.configuration.inForce(members.report) { HostPort(address: Members.address($0 | 1), port: 1) }
         #expect(file.members.map(\.adminAddress) == [nil, "10.0.0.2:1", nil, "10.0.0.4:1"])
         #expect(file.member(3)?.role == .witness)
+    }
+
+    @Test func aNewMemberIsNotMissedAtOnce() throws {
+        var members = try Members(3)
+        var (chronicle, warnings) = (Chronicle(members: 3), [Int]())
+        for second in 100..<110 {
+            if second == 105 {
+                try members.take(.add(3))
+                members.stop(3)
+            }
+            chronicle.take(members.report, now: UInt64(second) * 1_000_000_000)
+            while let line = chronicle.next() { if line.text.contains("not been heard") { warnings.append(second) } }
+        }
+        #expect(warnings == [108])
     }
 
     @Test func theLogTellsOfRolesAndMissesNoVacantNumber() throws {

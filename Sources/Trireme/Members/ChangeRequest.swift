@@ -1,5 +1,6 @@
 // What an operator asks of the members, before anything is checked.
 import TriremeCore
+import TriremeRuntime
 
 package enum ChangeRequest: Sendable {
     /// A replacement or a move.
@@ -10,13 +11,17 @@ package enum ChangeRequest: Sendable {
     case assign(MemberRole?, to: Int, quorums: Configuration.QuorumSystem?)
     case quorums(Configuration.QuorumSystem)
 
-    /// `nil` for the quorums, and for a new member without an id.
-    var member: Int? {
+    /// The member that it concerns; `nil` for the quorums.
+    func member(in report: ReplicaReport) -> Int? {
         switch self {
         case .seat(let change): change.member.index
-        case .add(_, _, let id): id
+        case .add(_, _, let id): id ?? report.lowestVacant
         case .assign(_, let id, _): id
         case .quorums: nil
         }
     }
+}
+
+extension ReplicaReport {
+    var lowestVacant: Int? { (0..<Limits.members).first { !shape.members.contains(ReplicaID($0)) } }
 }

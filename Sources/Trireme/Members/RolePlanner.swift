@@ -21,7 +21,7 @@ package struct RolePlanner {
 
     /// - Throws: the refusal.
     package func plan(_ request: ChangeRequest) throws(TriremeError) -> MemberChangePlan {
-        if let id = request.member, !(0..<Limits.members).contains(id) {
+        if let id = request.member(in: report), !(0..<Limits.members).contains(id) {
             throw Self.invalid("\(id) is not a member's number; numbers are 0 to \(Limits.members - 1)")
         }
         switch request {
@@ -53,7 +53,7 @@ package struct RolePlanner {
                 "member \(id) is at \(place) already (\(report.members[id].roleText)): give it another role with trireme member role, or "
                     + "name a vacant number with --id and add --force if two members shall share that machine")
         }
-        guard let id = wanted ?? (0..<Limits.members).first(where: { !shape.members.contains(ReplicaID($0)) }) else {
+        guard let id = wanted ?? report.lowestVacant else {
             throw Self.invalid("the cluster has \(Limits.members) members, and no more are possible: remove one first")
         }
         let change = ShapeChange.add(ReplicaID(id), as: role.seatRole, at: address, to: shape)
@@ -82,8 +82,9 @@ package struct RolePlanner {
     private func assign(_ role: MemberRole?, to id: ReplicaID, _ system: Configuration.QuorumSystem?)
         throws(TriremeError) -> MemberChangePlan
     {
-        guard report.members.indices.contains(id.index) else { throw refusal(.noMember, of: id) }
-        let member = report.members[id.index]
+        // A number that was never used is a slip, and no repetition.
+        guard let member = report.members.dropFirst(id.index).first, member.role != .vacant || member.seat != Seat()
+        else { throw refusal(.noMember, of: id) }
         var acceptors = shape.acceptors
         if role == .voter || role == .witness { acceptors.insert(id) } else { acceptors.remove(id) }
         let named = try checked(system, among: acceptors)

@@ -17,7 +17,8 @@ public struct Chronicle {
     /// A replica that has just started has not heard the others yet, and that is no news.
     static let firstHearingNanoseconds: UInt64 = 3_000_000_000
 
-    private var begunAt: UInt64?
+    /// Since when this replica has expected to hear each member.
+    private var expectedAt: [UInt64?] = Array(repeating: nil, count: Limits.members)
     private var last: ReplicaReport?
     private var sequencer: Int?
     private var isWithoutSequencer = false
@@ -45,8 +46,6 @@ public struct Chronicle {
     public mutating func next() -> LogLine? { lines.isEmpty ? nil : lines.removeFirst() }
 
     public mutating func take(_ report: ReplicaReport, now: UInt64) {
-        let begunAt = begunAt ?? now
-        self.begunAt = begunAt
         if report.members.count != last?.members.count {
             let added = Alarm.all(members: report.members.count).filter { new in !alarms.contains { $0.alarm == new } }
             alarms += added.map { ($0, Spell(), false) }
@@ -114,9 +113,11 @@ public struct Chronicle {
         for (member, state) in report.members.enumerated() {
             // Nobody misses a member that has left, or a new one whose machine has not started.
             guard state.nextRole != .vacant, state.isAcceptor || !state.awaitsSuccessor else {
-                (silent[member], still[member]) = (nil, nil)
+                (silent[member], still[member], expectedAt[member]) = (nil, nil, nil)
                 continue
             }
+            let begunAt = expectedAt[member] ?? now
+            expectedAt[member] = begunAt
             noteDisk(state, of: member, report, now)
             guard member != report.me else { continue }
             noteLink(state, to: member, now)
@@ -139,7 +140,7 @@ public struct Chronicle {
                 }
             } else if silent[member] == nil {
                 let isNew = state.silentNanoseconds == .max
-                let since = isNew ? begunAt ?? now : now - min(now, state.silentNanoseconds)
+                let since = isNew ? begunAt : now - min(now, state.silentNanoseconds)
                 guard !isNew || now - since >= Self.firstHearingNanoseconds else { continue }
                 silent[member] = since
                 let text =
@@ -306,6 +307,10 @@ public struct Chronicle {
         // Only an operator causes these, so they need no limit.
         for news in roles.take(report) { lines.append(.info("members: \(news)")) }
         guard let last, report.epoch != last.epoch, report.shape == last.shape, last.isInNewestEpoch else { return }
+        // Naming a learner's machine is one step of its joining.
+        guard !zip(report.members, last.members).contains(where: { $0.role == .learner && $0.seat != $1.seat }) else {
+            return
+        }
         say(.members, now, .info("members: epoch \(report.epoch) has begun; the order says who takes part from now on"))
     }
 }

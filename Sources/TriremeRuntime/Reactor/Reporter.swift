@@ -22,6 +22,8 @@ struct Reporter {
     mutating func report<Device: StorageDevice & ~Copyable>(
         _ engine: inout Engine<Device, UDPNetwork>, board: ReportBoard, now: UInt64
     ) {
+        // A report that shows a new member has to show its address.
+        engine.outbox.followMembers(core: engine.core, network: &engine.network)
         swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
         for member in report.members.indices where report.members[member].role != .vacant {

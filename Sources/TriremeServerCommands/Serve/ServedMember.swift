@@ -114,9 +114,10 @@ struct ServedMember {
         if entry.adminAddress == nil, let model, let admin = model.adminAddress.flatMap(HostPort.init),
             let port = port(like: admin.port, of: model)
         {
-            let isOwnOnly = admin.address == 0 || admin.address >> 24 == 127
+            // It listens everywhere, or for its own machine only, where the other member does.
+            let keepsHost = admin.address == 0 || (admin.address >> 24 == 127 && address >> 24 != 127)
             configuration.members[place].adminAddress =
-                "\(HostPort(address: isOwnOnly ? admin.address : address, port: port))"
+                "\(HostPort(address: keepsHost ? admin.address : address, port: port))"
         }
         var found = trm_interface()
         var message = [CChar](repeating: 0, count: 512)
