@@ -187,6 +187,32 @@ import TriremeCore
         #expect(single.turn().votes == [2])
     }
 
+    // It sends no status yet, so only the answer to a question can tell it that it was removed.
+    @Test func aJoinerGoesOnAskingWhileItsEpochHasNoQuorumLeft() throws {
+        let shape = try Shape.three.with(.voter, 3).with(.learner, 4).without(0).without(1).without(2)
+        let single = Single(
+            4, isForgetful: true, isAnswered: false, listed: ListedMembers(epoch: 9, members: shape.members))
+        single.tell(shape.inEpoch(9), from: 3)
+        single.memory(from: 3) { _ in }
+        single.turn(milliseconds: 300)
+        let question = Effect.immediate(
+            .recall(Recall(generation: single.core.generation, epoch: 1)), .one(ReplicaID(3)))
+        #expect(single.turn(milliseconds: 300).contains(question) && !single.core.recalling.isProven)
+    }
+    // This replica has missed the status in which member 2 voted again.
+    @Test(arguments: [g1, g2]) func anIncarnationThatAnEpochNamesExposesNoLaterOne(named: Generation) throws {
+        let single = Single()
+        var members = Shape.three.inEpoch(2)
+        members.seats[2].since = named
+        single.entries(from: 1, [Entry(members)])
+        single.catchUp()
+        single.hear(2) { ($0.number.generation, $0.flags) = (g2, .hasForgotten) }
+        let next = Recall(generation: Generation(epoch: 1, counter: 3), epoch: 2)
+        single.send(.recall, from: 2, Packet.bytes { next.encode(into: &$0) })
+        let answer = Packet.bytes { single.core.encodeMemory(of: ReplicaID(2), asked: next.generation, into: &$0) }
+        #expect(answer.withUnsafeBytes { Memory.decode($0, members: 3)?.hasForgotten } == (named != g2))
+    }
+
     private func answer(_ question: Readmit.Question, to single: Single, from members: Int...) {
         let asked = Readmit(
             question, generation: single.core.generation, epoch: single.core.epochs.current.epoch, attempt: 0)
