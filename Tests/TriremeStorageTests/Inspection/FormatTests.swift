@@ -144,7 +144,9 @@ struct FormatTests {
         let rows = try document.table("### Items")
         #expect(rows.map { UInt8($0[0]) } == [1, 2, 3, 4, 5, 6, 7, 8, 9])
         let empty = LogItem.vote(slot: 12, ballot: ballot, half: .classic, entry: .nothing)
-        let note = LogItem.decidedEntry(slot: 1, entry: Entry(Self.cut))
+        let note = LogItem.decidedEntry(slot: 1, entry: Entry(Cut(epoch: 1)))
+        // A cut keeps the lanes that it uses, so only an empty one shows the size without lanes.
+        let bareVote = LogItem.vote(slot: 12, ballot: ballot, half: .classic, entry: Entry(Cut(epoch: 1)))
         var naming = ballot
         naming.announced = MemberSet([0, 2])
         func size(_ item: LogItem) -> Int { item.encodedBytes(members: 3) - 3 }
@@ -154,16 +156,16 @@ struct FormatTests {
         outstanding.ended = naming
         let sizes = [
             "\(size(.promise(ballot))) or \(size(.promise(naming)))",
-            "\(empty.encodedBytes(members: 3) - 3) or \(vote.encodedBytes(members: 0) - 3) + 24 × lanes, and 2 if the ballot names members",
+            "\(empty.encodedBytes(members: 3) - 3) or \(bareVote.encodedBytes(members: 0) - 3) + 24 × lanes, and 2 if the ballot names members",
             "\(LogItem.decided(first: 1, last: 2).encodedBytes(members: 3) - 3)",
             "\(LogItem.decidedEntry(slot: 1, entry: .nothing).encodedBytes(members: 3) - 3) or "
                 + "\(note.encodedBytes(members: 0) - 3) + 24 × lanes",
             "\(size(.closed(slot: 1, ballot: ballot)))", "\(least) to \(size(.outstanding(outstanding)))",
             "\(size(.versions(.first)))", "\(size(.closedStarts(of: ReplicaID(1), before: .zero)))",
-            "\(LogItem.members(Membership(epoch: 2)).encodedBytes(members: 0) - 3) + 12 × members",
+            "\(LogItem.members(Membership(epoch: 2)).encodedBytes(members: 0) - 3) + 12 × members, and more with roles",
         ]
         #expect(rows.map { $0[1] } == sizes)
-        #expect(vote.encodedBytes(members: 3) - vote.encodedBytes(members: 0) == 72)
+        #expect(vote.encodedBytes(members: 3) - bareVote.encodedBytes(members: 0) == 72)
         // The kind on the disk, then who is named.
         #expect(encode([.promise(naming)])[3...] == [1, 0, 0, 0, 9, 0, 0, 0, 2, 2, 5, 0])
         #expect(document.text.contains("(3,968 bytes)") && LogItem.capacityBytes == 3_968)
@@ -195,9 +197,9 @@ struct FormatTests {
                 ("magic", UInt64(Superblock.magic)), ("version", UInt64(Superblock.version)),
                 ("CRC of the page", number(whole, 8, 4)), ("number of the update", 9), ("generation", 1 << 32 | 6),
                 ("bytes of a segment", 65_536), ("segments", 4), ("log start", 65_536), ("durable", 69_632),
-                ("1: forgetful", 0), ("1: a snapshot", 1), ("its file", 1), ("its slot", 12),
+                ("bit 0: forgetful", 0), ("1: a snapshot", 1), ("its file", 1), ("its slot", 12),
                 ("bytes of its payload", 5_000), ("checksum of the snapshot", 0x0102_0304),
-                ("members of the cluster", 6),
+                ("members that founded", 6),
                 ("members of the smallest Q1", 3), ("members of the smallest Q2", 2), ("members of the smallest QF", 5),
                 ("CRC of the tables", number(whole, 488, 4)), ("salt", example.salt), ("partitions", 7),
             ])
