@@ -246,7 +246,7 @@ extension ReplicaHost {
 
     /// Its paths are absolute, so that they mean the same in a file elsewhere.
     package var configurationInForce: Configuration {
-        var result = configuration.inForce(board.report, adminAddress: adminAddress)
+        var result = configuration.inForce(board.report, hostName: hostName, adminAddress: adminAddress)
         (result.keyFile, result.usersFile) = (result.keyFile.map(absolute), result.usersFile.map(absolute))
         result.tls = result.tls.map {
             Configuration.TLS(
@@ -277,6 +277,12 @@ extension ReplicaHost {
     /// Tells the other members where this replica serves its live page, instead of what its configuration says.
     package func announce(adminAddress: HostPort) { reactor.addresses.announce(adminAddress: "\(adminAddress)") }
 
+    /// The name that a member has given for itself.
+    package func hostName(of member: Int) -> String? {
+        board.report.members.dropFirst(member).first.flatMap {
+            reactor.addresses.introduction(of: member, at: $0.address).hostName
+        }
+    }
     /// What a member has told of its admin address.
     package func adminAddress(of member: Int) -> HostPort? {
         let members = board.report.members

@@ -105,6 +105,7 @@ struct Serve: ParsableCommand {
             } else {
                 try ServedMember(file: config, id: replica, directory: data)
             }
+        if let joinAddress, hasRun { try member.checkCluster(at: joinAddress, directory: data, credentials) }
         try member.apply(own)
         return (member, join && !hasRun)
     }

@@ -115,6 +115,38 @@ extension ChangeRequest {
         #expect(three.answer(.remove(1)).contains("only copy"))
     }
 
+    @Test func aMemberThatIsJoiningDoesNotMakeUpForOneThatLeaves() throws {
+        var members = try Members(3)
+        try members.take(.add(3))
+        #expect(members.answer(.remove(1)).contains("would survive no failure"))
+        try members.take(.role(3, .voter))
+        #expect(members.answer(.remove(1)).hasPrefix("asks"))
+    }
+
+    @Test func aHealthyLearnerIsNotReplacedInPlace() throws {
+        var members = try Members(3)
+        try members.take(.add(3, .learner))
+        members.report.members[3].isSeated = true
+        #expect(members.answer(.seat(SeatChange(ReplicaID(3)))).hasPrefix("refused"))
+    }
+
+    @Test func aNewMachineTakesNoDeviceOfARemovedOne() throws {
+        var members = try Members(5)
+        members.configuration.members[1].logDevice = "/dev/nvme0n1"
+        try members.take(.remove(1), .add(1))
+        members.report.members[1].awaitsSuccessor = true
+        #expect(try #require(members.configuration.inForce(members.report).member(1)).logDevice == nil)
+    }
+
+    @Test func aMemberThatHasMovedKeepsTheNameThatItGives() throws {
+        var members = try Members(3)
+        members.configuration.members[1].address = "db1.example"
+        func address(told name: String?) -> String? {
+            members.configuration.inForce(members.report, hostName: { _ in name }).member(1)?.address
+        }
+        #expect(address(told: "db1.example") == "db1.example" && address(told: nil) == "10.0.0.2")
+    }
+
     @Test func witnessesAloneSurviveNothing() throws {
         #expect(try Members(2).answer(.add(2, .witness)).hasSuffix("Any one replica may fail, and the others go on."))
         var members = try Members(1)
@@ -179,7 +211,8 @@ extension ChangeRequest {
         var members = try Members(3)
         #expect(members.configuration.inForce(members.report) == members.configuration)
         try members.take(.add(3, .witness))
-        let file = members.configuration.inForce(members.report) { HostPort(address: Members.address($0 | 1), port: 1) }
+        let file = members.configuration.inForce(
+            members.report, adminAddress: { HostPort(address: Members.address($0 | 1), port: 1) })
         #expect(file.members.map(\.adminAddress) == [nil, "10.0.0.2:1", nil, "10.0.0.4:1"])
         #expect(file.member(3)?.role == .witness)
     }

@@ -5,12 +5,17 @@ import TriremeRuntime
 extension Configuration {
     /// This configuration with the members, roles and quorums of a report.
     ///
-    /// - Parameter adminAddress: what a member has told of its admin address.
-    package func inForce(_ report: ReplicaReport, adminAddress: (Int) -> HostPort? = { _ in nil }) -> Configuration {
+    /// - Parameters:
+    ///   - hostName: the name that a member has given for itself.
+    ///   - adminAddress: what a member has told of its admin address.
+    package func inForce(
+        _ report: ReplicaReport, hostName: (Int) -> String? = { _ in nil },
+        adminAddress: (Int) -> HostPort? = { _ in nil }
+    ) -> Configuration {
         // The replica has not learnt yet what its file says.
         guard report.newestEpoch > 0 else { return self }
         var next = self
-        next.members = report.ids.map { entry(of: $0, report, told: adminAddress($0)) }
+        next.members = report.ids.map { entry(of: $0, report, name: hostName($0), told: adminAddress($0)) }
         guard founded != nil || report.shape != Shape(founders: founding.members) else { return next }
         (next.founded, next.epoch) = (founding, Int(report.newestEpoch))
         let acceptors = report.shape.acceptors.members
@@ -22,13 +27,17 @@ extension Configuration {
         return next
     }
 
-    private func entry(of id: Int, _ report: ReplicaReport, told: HostPort?) -> Member {
+    private func entry(of id: Int, _ report: ReplicaReport, name: String?, told: HostPort?) -> Member {
         let found = report.members[id]
         var entry = Member(id: id, address: IPv4.description(found.address))
         // The file's entry may be that of a machine which had the number before.
         if let written = member(id) {
-            let isThere = IPv4.parse(written.address).map { $0 == found.address } ?? (found.seat.address == 0)
-            if isThere || id == report.me || found.address == 0 { entry = written }
+            let isThere =
+                IPv4.parse(written.address).map { $0 == found.address }
+                ?? (found.seat.address == 0 || name == written.address)
+            // A machine that is added at the address of a removed one takes none of that one's devices.
+            let isNew = found.awaitsSuccessor && !found.isAcceptor
+            if (isThere && !isNew) || id == report.me || found.address == 0 { entry = written }
         }
         entry.role = report.shape.stateless.contains(ReplicaID(id)) ? .witness : found.isAcceptor ? .voter : .learner
         // Secrets are sent to the admin addresses of a file, so a member's word counts only for its own machine.

@@ -59,9 +59,10 @@ extension MemberChangePlan {
         }
         self.member = id
         self.change = .seat(change, expected: member.seat)
-        verdict = member.isVoting && !force ? .asks : .goes
+        let isHealthy = member.isAcceptor ? member.isVoting : member.isPresent
+        verdict = isHealthy && !force ? .asks : .goes
         sentence =
-            "Member \(id) " + (member.isVoting ? "is healthy. It " : "")
+            "Member \(id) " + (isHealthy ? "is healthy. It " : "")
             + (change.keepsData
                 ? "would be reached at \(place)" : "would be replaced for good by a machine at \(place)")
             + ". Until it runs there: "
@@ -78,9 +79,9 @@ extension MemberChangePlan {
             return "was replaced already, and waits for its new machine at \(place)"
         }
         let isCatchingUp =
-            member.isSeated && !member.isVoting && !member.isNotExecuting
+            member.isSeated && member.isAcceptor && !member.isVoting && !member.isNotExecuting
             && [0, member.address].contains(change.address)
-        return member.isPresent && (isCatchingUp || (isRecorded && member.seat.since != .zero))
+        return member.isPresent && (isCatchingUp || (isRecorded && member.isAcceptor && member.seat.since != .zero))
             ? "was replaced already, and its new machine runs at \(place)" : nil
     }
 

@@ -168,7 +168,7 @@ package struct RolePlanner {
 
     // MARK: What the cluster survives
 
-    /// The quorums after the sequencer's own steps, and who is up then.
+    /// The quorums after the change, and who is up then. Those of an added member are the ones after its promotion.
     private func result(of change: ShapeChange, _ next: Shape) throws(TriremeError) -> (Quorums, up: MemberSet) {
         do throws(QuorumError) {
             var result = quorums
@@ -176,9 +176,9 @@ package struct RolePlanner {
                 result = try plan.quorums(members: next.acceptors.count, allowSingleCopy: true).placed(
                     on: next.acceptors)
             }
-            // A member is promoted only while it is up.
-            let coming = next.joining.filter { change.action == .add || report.members[$0.index].isPresent }
-            let acceptors = next.acceptors.union(MemberSet(result.areMajorities ? coming.map(\.index) : []))
+            // Any other change takes effect at once, and a member that is joining may never catch up.
+            let coming = change.action == .add && result.areMajorities ? next.joining : MemberSet()
+            let acceptors = next.acceptors.union(coming)
             if acceptors != next.acceptors { result = try Self.majorities(of: acceptors) }
             try Configuration.checkAnnounced(configuration.announcedMembers, result, configuration.ordering)
             return (result, report.voters.union(acceptors.subtracting(shape.acceptors)).intersection(acceptors))

@@ -206,7 +206,9 @@ package final class AdminSite: Sendable {
     private func cluster(for caller: AdminCaller) async -> JSON {
         let mine = status
         let report = report
-        let present = report.map { configuration.inForce($0).members } ?? configuration.members
+        let present =
+            report.map { configuration.inForce($0, hostName: { host?.hostName(of: $0) }).members }
+            ?? configuration.members
         let findings = await others.ask(present.compactMap(place), for: caller)
         let members = present.map { member -> JSON in
             var (status, failure): (JSON?, String) = (member.id == replica ? mine : nil, OtherMembers.silence)

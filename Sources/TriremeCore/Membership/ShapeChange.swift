@@ -33,7 +33,7 @@ public struct ShapeChange: Equatable, Sendable {
     public internal(set) var address: UInt32
     /// Of the acceptors after the change. `nil`: the present ones, or majorities where the acceptors change.
     public internal(set) var quorums: QuorumCode?
-    /// The acceptors before the change. Rules number the acceptors, so they mean something else once those have changed.
+    /// The acceptors before the change. It was checked for them, and its rules number them.
     public internal(set) var acceptors: MemberSet
 
     public static func add(_ member: ReplicaID, as role: SeatRole, at address: UInt32, to shape: Shape) -> Self {
@@ -76,7 +76,7 @@ public struct ShapeChange: Equatable, Sendable {
     ///
     /// - Parameter present: the quorums of `shape`.
     public func applied(to shape: Shape, quorums present: Quorums) throws(Refusal) -> Shape {
-        guard shape.acceptors == acceptors || quorums == nil else { throw .overtaken }
+        guard shape.acceptors == acceptors || action == .add else { throw .overtaken }
         var next = shape
         switch action {
         case .add: try seat(in: &next)

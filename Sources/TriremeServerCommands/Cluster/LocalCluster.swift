@@ -32,9 +32,14 @@ final class LocalCluster {
             children.append(try start(member.id, format: directory.needsFormat(member.id)))
         }
         for member in configuration.members {
-            guard try waitUntilItAnswers(member.id) else { throw ExitCode(1) }
-            Terminal.say(line(member.id))
+            if try waitUntilItAnswers(member.id) {
+                Terminal.say(line(member.id))
+            } else if directory.isNew || children[member.id].isRunning {
+                throw ExitCode(1)
+            }
         }
+        // A member may have been removed since the first start. The others go on without it.
+        guard children.contains(where: \.isRunning) else { throw ExitCode(1) }
         directory.finishFirstStart()
         if let page = configuration.members[0].adminAddress.flatMap(HostPort.init), Self.listens(page.port) {
             Terminal.say("\(configuration.tls == nil ? "http" : "https")://\(page)/ shows how they fare")

@@ -27,7 +27,10 @@ struct MemberAdd: ParsableCommand {
             guard let id, let page = try? replica.page().report,
                 !page.members.dropFirst(id).prefix(1).contains(where: \.isHeard)
             else { return }
-            Terminal.say("\n" + start(id, try ClusterFile.parse(try replica.ask("file").utf8), asked: page.me))
+            guard let file = try? ClusterFile.parse(try replica.ask("file").utf8) else {
+                return Terminal.say("\nMember \(id) was added. Repeat this command to see how to start it.")
+            }
+            Terminal.say("\n" + start(id, file, asked: page.me))
         }
     }
 

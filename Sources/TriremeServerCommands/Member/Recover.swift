@@ -146,7 +146,15 @@ struct RecoverCommand: ParsableCommand {
         (founding.founded, founding.epoch, founding.quorums) = (nil, 1, nil)
         founding.members = changed.members.filter { $0.role != .witness }
         for id in founding.members.indices { (founding.members[id].id, founding.members[id].role) = (id, .voter) }
+        // The cluster does not record the ports of a member that was added.
+        for id in founding.members.indices where founding.members[id].respPort == nil {
+            let taken = founding.members.filter { $0.address == founding.members[id].address }.compactMap(\.respPort)
+            let first = founding.members.compactMap(\.respPort).first ?? 6_401
+            founding.members[id].respPort = (first...UInt16.max).first { !taken.contains($0) }
+        }
         if founding.members.count < 3 { founding.allowSingleCopy = true }
+        // These may have been meant for members that have left.
+        if (try? founding.validate()) == nil { (founding.announcedMembers, founding.sequencer) = (0, .anywhere) }
         return founding
     }
     /// One word for a shell.

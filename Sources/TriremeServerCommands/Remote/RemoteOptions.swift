@@ -64,7 +64,7 @@ struct RemoteCredentials: ParsableArguments {
         throw ValidationError("users and certificates need TLS, since no secret is sent in plaintext: use https")
     }
 
-    func link(to address: RemoteAddress) throws -> RemoteReplica {
+    func link(to address: RemoteAddress, timeoutSeconds: Int64 = RemoteReplica.timeoutSeconds) throws -> RemoteReplica {
         var client = AdminClient(host: address.host, port: address.port)
         if !address.isPlain {
             let identity = certificate.map { (certificate: $0, privateKey: privateKey ?? "") }
@@ -77,7 +77,7 @@ struct RemoteCredentials: ParsableArguments {
         }
         Interruption.hold()
         if let user { client.credentials = BasicCredentials(name: user, secret: Array(try secret(of: user).utf8)) }
-        return RemoteReplica(client, at: address)
+        return RemoteReplica(client, at: address, timeoutSeconds: timeoutSeconds)
     }
 
     private func secret(of user: String) throws -> String {

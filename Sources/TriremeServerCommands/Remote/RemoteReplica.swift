@@ -18,7 +18,7 @@ final class RemoteReplica: ReplicaLink {
     struct NeedsTLS: Error, CustomStringConvertible { let description: String }
     private typealias Outcome = Result<AdminClient.Response, AdminFailure>
 
-    private static let timeoutSeconds: Int64 = 20
+    static let timeoutSeconds: Int64 = 20
     /// Each request costs a handshake, so a command that polls is slowed down to this.
     private static let repeatMicroseconds: UInt32 = 80_000
 
@@ -27,9 +27,9 @@ final class RemoteReplica: ReplicaLink {
     private var process: String = AdminProtocol.anyProcess
     private var lastRequest: String?
 
-    init(_ client: AdminClient, at address: RemoteAddress) {
+    init(_ client: AdminClient, at address: RemoteAddress, timeoutSeconds: Int64 = RemoteReplica.timeoutSeconds) {
         var client = client
-        client.timeoutMilliseconds = Self.timeoutSeconds * 1_000
+        client.timeoutMilliseconds = timeoutSeconds * 1_000
         self.client = client
         self.address = address
     }

@@ -62,6 +62,17 @@ struct ServedMember {
         adaptToThisMachine(model: report.flatMap { configuration.member($0.me) })
     }
 
+    /// Refuses a directory of another cluster than the one at this admin address. An address that does not answer holds no start up for long.
+    func checkCluster(at address: String, directory: String, _ credentials: RemoteCredentials) throws {
+        guard let file = try? Self.fetch(from: address, credentials, timeoutSeconds: 1).0,
+            let other = try? ClusterFile.parse(file).clusterID,
+            other != configuration.clusterID
+        else { return }
+        throw CLIError(
+            "\(directory) belongs to the cluster \(configuration.clusterID), and \(address) to the cluster \(other): give --data an empty "
+                + "directory, or leave --join out")
+    }
+
     mutating func apply(_ settings: OwnSettings) throws { try settings.apply(to: &configuration, at: place) }
 
     /// Stores a file that was fetched, so that later starts need only the directory. Returns what went wrong.
@@ -77,11 +88,15 @@ struct ServedMember {
     // MARK: A new machine
 
     /// An address without a scheme is asked in plaintext first, unless there are credentials.
-    private static func fetch(from text: String, _ credentials: RemoteCredentials) throws -> ([UInt8], RemoteReplica) {
+    private static func fetch(
+        from text: String, _ credentials: RemoteCredentials, timeoutSeconds: Int64 = RemoteReplica.timeoutSeconds
+    ) throws -> ([UInt8], RemoteReplica) {
         if credentials.isEmpty, !text.contains("://") {
-            do { return try fetch(from: "http://" + text, credentials) } catch is RemoteReplica.NeedsTLS {}
+            do {
+                return try fetch(from: "http://" + text, credentials, timeoutSeconds: timeoutSeconds)
+            } catch is RemoteReplica.NeedsTLS {}
         }
-        let link = try credentials.link(to: RemoteAddress(text, option: "--join"))
+        let link = try credentials.link(to: RemoteAddress(text, option: "--join"), timeoutSeconds: timeoutSeconds)
         return (try link.clusterFile(), link)
     }
 

@@ -63,7 +63,8 @@ extension RespConnection {
             reply(RespError.damaged)
             return resume()
         }
-        endWait(number, held: outcome.reply != nil ? waiting.others : nil)
+        // Members may have been removed meanwhile.
+        endWait(number, held: outcome.reply != nil ? min(waiting.others, loop.provider.copies.upperBound - 1) : nil)
     }
 
     private func endWait(_ number: UInt32, held: Int?) {

@@ -97,6 +97,7 @@ import TriremeCore
         #expect(throws: Refusal.isLeaving) { try shape.assigning(.vacant, to: 1).assigning(.voter, to: 1) }
         #expect(throws: Refusal.needsQuorums) { try shape.with(q1: 4, q2: 2).assigning(.learner, to: 1) }
         #expect(throws: Refusal.overtaken) { try shape.applying(Shape.three.quorums(q1: 3, q2: 2)) }
+        #expect(throws: Refusal.overtaken) { try shape.applying(.assign(.vacant, to: ReplicaID(1), in: .three)) }
         #expect(try shape.without(3).with(.voter, 3).role(of: ReplicaID(3)) == .voter)
     }
 
