@@ -164,8 +164,8 @@ extension World {
                     && node.executedSlot >= ledger.items.last?.slot ?? 0
             }
             guard node.place == .removed else { return true }
-            // Without multicast nobody can tell a machine that knows none of the present members.
-            return !wire.isMulticast && node.endpoint?.others.intersection(epoch.shape.members).isEmpty == true
+            // A machine that knows none of the present members asks none of them, so it may never be told.
+            return node.endpoint?.others.intersection(epoch.shape.members).isEmpty == true
         }
     }
 }
