@@ -99,7 +99,7 @@ explore: simulator
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --freezes 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 3 --quorums 3,1,2 --candidacies 2 --crashes 0 --batches 1 --announce 1 --states 5000000
 
-# Random walks through the explorer's model, on all cores: make walks SECONDS=3600 [SEED=N]. A minute goes through every combination.
+# Random walks through the explorer's model, on all cores: make walks SECONDS=3600 [SEED=N]. Some minutes go through every combination.
 walks: simulator
 	$(BINARY) explore --seconds $(or $(SECONDS),600) --seed $(or $(SEED),1)
 

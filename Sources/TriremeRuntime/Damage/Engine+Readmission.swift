@@ -68,6 +68,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         loss.readmission = ReadmissionPolicy()
         step(.readmitted)
         tally.counters.readmissions += 1
+        // A learner has no votes, and every new member begins as one.
+        guard core.membership.isAcceptor else { return }
         note(
             "this replica had forgotten what it promised or voted for; the others have told it, and its votes count again"
         )
