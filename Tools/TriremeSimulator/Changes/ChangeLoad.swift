@@ -113,6 +113,9 @@ extension Scenario {
         // A cluster that has shrunk may have fewer members than a client wants copies.
         workload.copies = nil
         timing.membersNanoseconds = 20 * timing.suspicionNanoseconds
-        if random.below(3) == 0 { drawSessions(&random) }
+        guard random.below(3) == 0 else { return }
+        drawSessions(&random)
+        // After clocks that have jumped by years, a timer would wait for years.
+        faults.removeAll { $0 == .clockJump }
     }
 }
