@@ -16,7 +16,8 @@ public final class ReplicaNarrator: ReactorObserver {
     public func note(_ finding: ReactorFinding) {
         switch finding {
         case .startsWith(let membership, let network): MembersAdvice.lines(membership, network).forEach(tell)
-        case .unknownSender(let sender, let network): tell(.warning(StrangerAdvice.sentence(sender, at: network)))
+        case .unknownSender(let sender, let network):
+            if let sentence = StrangerAdvice.sentence(sender, at: network) { tell(.warning(sentence)) }
         case .pathChanged(let change): tell(.warning(PathAdvice.sentence(change)))
         case .uringRefused(let reason): tell(.warning(ThreadsAdvice.sentence(reason)))
         }

@@ -96,14 +96,15 @@ struct Serve: ParsableCommand {
         try credentials.check(for: RemoteAddress(joinAddress, option: "--join"))
     }
 
-    /// A service manager repeats its command, so `--join` with an address is an ordinary start where a replica has run.
+    /// A service manager repeats its command, so `--join` is an ordinary start where it has run before and kept its file.
     private func chosenMember() throws -> (ServedMember, joins: Bool) {
-        let hasRun = try joinAddress != nil && [.founded, .memory].contains(DirectoryStage(of: data))
+        let mayRepeat = joinAddress != nil || (join && ServedMember.isKept(in: data))
+        let hasRun = try mayRepeat && [.founded, .memory].contains(DirectoryStage(of: data))
         var member =
             if let joinAddress, !hasRun || !ServedMember.isKept(in: data) {
                 try ServedMember(joining: joinAddress, id: replica, credentials)
             } else {
-                try ServedMember(file: config, id: replica, directory: data)
+                try ServedMember(file: config, id: replica, directory: data, joins: join && !hasRun)
             }
         if let joinAddress, hasRun { try member.checkCluster(at: joinAddress, directory: data, credentials) }
         try member.apply(own)

@@ -121,8 +121,15 @@ start 2
 becomes 2 voter
 kill_it 3
 eventually 30 sets 2 shrunk || die "members 2 and 4 take no write"
-start 3
+# A file from another member has no port for member 3. It keeps its own, whatever port the file gives member 2.
+"$TRIREME" member file --data "$DIR/2" | sed -E "s/(\"respPort\": *)$((BASE_PORT + 2))/\\1$((BASE_PORT + 10))/" >"$DIR/three.json"
+start 3 --config "$DIR/three.json"
 becomes 3 voter
+eventually 30 gets 3 shrunk || die "member 3 has another port with the file in force"
+# A service manager repeats the first command.
+kill_it 4
+start 4 --config "$DIR/five.json" --replica 4 --join
+becomes 4 voter
 ! "$TRIREME" status --ready "$DIR/2" | grep -E '^ +[01] ' || die "status shows vacant numbers"
 
 # Learners take the vacant numbers, and with them the ports through which the client verifies.

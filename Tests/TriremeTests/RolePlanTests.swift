@@ -123,6 +123,15 @@ extension ChangeRequest {
         #expect(members.answer(.remove(1)).hasPrefix("asks"))
     }
 
+    @Test func onlyTheUsualLoopbackAddressIsSharedWithoutANumber() throws {
+        var members = try Members(3)
+        for id in 0..<3 { members.report.members[id].address = 0x7F00_0001 + UInt32(id) }
+        #expect(members.answer(.add(address: 0x7F00_0002, role: .voter, id: nil)).contains("1 is at 127.0.0.2 already"))
+        #expect(members.answer(.add(address: 0x7F00_0002, role: .learner, id: nil)).hasPrefix("refused"))
+        #expect(try members.plan(.add(address: 0x7F00_0002, role: .learner, id: 3)).member == 3)
+        #expect(try members.plan(.add(address: 0x7F00_0001, role: .voter, id: nil)).member == 3)
+    }
+
     @Test func aHealthyLearnerIsNotReplacedInPlace() throws {
         var members = try Members(3)
         try members.take(.add(3, .learner))

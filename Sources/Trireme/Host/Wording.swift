@@ -15,7 +15,7 @@ package enum Wording: Sendable {
         ("trireme member add", "Replica.addMember"),
         ("trireme member role", "Replica.setRole"),
         ("trireme member file prints", "Replica.configurationInForce gives"),
-        (" --quorums, --grid or --groups", " quorums:"),
+        (" --quorums, --grid, --groups or --rules", " quorums:"),
         (" --id", " id:"),
         ("trireme member list", "Replica.members"),
         ("trireme member move", "Replica.move(_:to:) for member"),

@@ -39,16 +39,17 @@ package struct RolePlanner {
     private func add(at address: UInt32, as role: MemberRole, id wanted: Int?) throws(TriremeError) -> MemberChangePlan
     {
         let place = IPv4.description(address)
-        // Members may share a loopback address, so only one that has not started there makes a request a repetition.
+        // The members of a local cluster share 127.0.0.1, so only one that has not started there makes a request a repetition.
+        let isShared = address == 0x7F00_0001
         let there = report.ids.filter { id in
             let member = report.members[id]
             return member.address == address && member.nextRole != .vacant
-                && (wanted.map { $0 == id } ?? (address >> 24 != 127 || member.awaitsSuccessor && !member.isAcceptor))
+                && (wanted.map { $0 == id } ?? (!isShared || member.awaitsSuccessor && !member.isAcceptor))
         }
         if let id = there.first(where: { report.members[$0].nextRole == role.seatRole }) {
             return .holding("Member \(id) is at \(place) already (\(report.members[id].roleText))", member: id)
         }
-        if let id = there.first, address >> 24 != 127 {
+        if let id = there.first, !isShared {
             throw Self.invalid(
                 "member \(id) is at \(place) already (\(report.members[id].roleText)): give it another role with trireme member role, or "
                     + "name a vacant number with --id and add --force if two members shall share that machine")
@@ -64,7 +65,7 @@ package struct RolePlanner {
         guard role != .witness || configuration.durability == .disk else {
             throw Self.invalid("a witness needs a disk, and durability is \"memory\": add a voter instead")
         }
-        let naming = "trireme member role, and name the new quorums with --quorums, --grid or --groups"
+        let naming = "trireme member role, and name the new quorums with --quorums, --grid, --groups or --rules"
         guard role != .voter || quorums.areMajorities else {
             throw Self.invalid(
                 "the quorums \(quorums) are not majorities, so the cluster cannot choose those with another voter: add the member as a "
@@ -156,7 +157,7 @@ package struct RolePlanner {
                     + "remove it, and add it in the new role with an empty directory"
             case .lastVoter: "member \(id) is the last voter, and a cluster needs one: add another voter first"
             case .needsQuorums:
-                "the quorums \(quorums) are not majorities, so the cluster cannot choose the next ones: name them with --quorums, --grid or --groups"
+                "the quorums \(quorums) are not majorities, so the cluster cannot choose the next ones: name them with --quorums, --grid, --groups or --rules"
             }
         return Self.invalid(reason)
     }

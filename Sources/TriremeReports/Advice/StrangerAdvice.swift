@@ -3,9 +3,10 @@ import TriremeCore
 import TriremeTransport
 
 public enum StrangerAdvice {
-    /// For the log of a replica that has dropped such datagrams.
-    static func sentence(_ stranger: Stranger, at network: UDPNetworkOptions) -> String {
+    /// For the log of a replica that has dropped such datagrams. `nil` if it has learnt since that the sender is that member.
+    static func sentence(_ stranger: Stranger, at network: UDPNetworkOptions) -> String? {
         let member = network.members.first { $0.id == stranger.member }
+        guard member?.address != stranger.address else { return nil }
         let isMe = stranger.member == network.origin.me
         let source = Sockets.text(stranger.address)
         let home = member.map { Sockets.text($0.address) } ?? "another address"
@@ -20,7 +21,8 @@ public enum StrangerAdvice {
 
     /// What may be behind it, and what mends each case.
     public static func meaning(of member: Int) -> String {
-        "Either another cluster has the same clusterID: give each its own. Or replica \(member)'s data directory was copied, and two "
+        "If replica \(member) was just added or removed, one side does not know that yet, and this ends by itself. "
+            + "If not, either another cluster has the same clusterID: give each its own. Or replica \(member)'s data directory was copied, and two "
             + "machines run it: stop the copy. Or replica \(member) has moved: tell the others its new address with trireme member move "
             + "\(member), or as formerAddress and address in every replica's cluster file"
     }

@@ -27,7 +27,7 @@ struct MemberReplace: ParsableCommand {
         try change.run(.init("replace", member, try change.word(address: address))) { _, _ in
             Terminal.say(
                 "Member \(member) was replaced: all others refuse its former data directory from now on.\n\nStart the new machine, with "
-                    + (address.map { "members[\(member)].address \"\($0)\" in its copy of the cluster file, and " }
+                    + (address.map { "\"\($0)\" as its address in its copy of the cluster file, and " }
                         ?? "")
                     + "an empty directory:\n\n    trireme serve --config cluster.json --replica \(member) --data DIR --join"
             )
@@ -40,7 +40,7 @@ struct MemberMove: ParsableCommand {
         commandName: "move", abstract: "Tell all members the new address of one that keeps its data directory.",
         discussion: """
             Stop the member, carry its directory to the new machine, and start it there with its new address in its copy of the cluster file. \
-            Ask any other member.
+            A member that was added keeps that copy in its directory, as cluster.json. Ask any other member.
             """)
 
     @Argument(help: ArgumentHelp("The member that moves.", valueName: "id"))

@@ -10,7 +10,8 @@ struct ServedMember {
     let id: Int
     /// Where the file is, for messages.
     let source: String
-    private var isFetched: Bool = false
+    /// Whether this start stores its file in the directory.
+    private var keepsFile: Bool = false
 
     var entry: Configuration.Member { configuration.members[place] }
     private let place: Int
@@ -31,17 +32,34 @@ struct ServedMember {
         self.configuration.members[place].respPort = model.respPort.flatMap { port(like: $0, of: model) }
     }
 
-    /// - Parameter path: `nil` for the file that the directory keeps.
-    init(file path: String?, id: Int?, directory: String) throws {
+    /// - Parameters:
+    ///   - path: `nil` for the file that the directory keeps.
+    ///   - joins: whether this is the first start in that directory.
+    init(file path: String?, id: Int?, directory: String, joins: Bool) throws {
         guard path != nil || Self.isKept(in: directory) else {
             throw CLIError(
                 "\(directory) keeps no cluster file: name one with --config, or give a new member --join and the admin address of another one"
             )
         }
         let source = path ?? Self.keptFile(in: directory)
-        let configuration = try ClusterFile.load(source)
+        var configuration = try ClusterFile.load(source)
         let kept = Int(String(decoding: Self.keptNumber(in: directory).read(), as: UTF8.self).filter { !$0.isNewline })
-        try self.init(configuration, id: id ?? kept ?? Self.ownNumber(configuration, source: source), source: source)
+        let id = try id ?? kept ?? Self.ownNumber(configuration, source: source)
+        if id == kept { Self.restoreOwnSettings(of: id, in: &configuration, directory: directory) }
+        try self.init(configuration, id: id, source: source)
+        keepsFile = joins && configuration.founded != nil
+    }
+
+    /// The cluster does not record what is local to a member that was added, so a file from another member lacks it.
+    private static func restoreOwnSettings(of id: Int, in configuration: inout Configuration, directory: String) {
+        guard let kept = try? ClusterFile.load(keptFile(in: directory)), kept.clusterID == configuration.clusterID,
+            let own = kept.member(id), let place = configuration.members.firstIndex(where: { $0.id == id })
+        else { return }
+        var entry = configuration.members[place]
+        entry.respPort = entry.respPort ?? own.respPort
+        entry.adminAddress = entry.adminAddress ?? own.adminAddress
+        entry.logDevice = entry.logDevice ?? own.logDevice
+        configuration.members[place] = entry
     }
 
     /// Fetches the file in force from a member's admin address.
@@ -58,7 +76,7 @@ struct ServedMember {
             )
         }
         try self.init(configuration, id: id, source: source)
-        isFetched = true
+        keepsFile = true
         adaptToThisMachine(model: report.flatMap { configuration.member($0.me) })
     }
 
@@ -75,9 +93,9 @@ struct ServedMember {
 
     mutating func apply(_ settings: OwnSettings) throws { try settings.apply(to: &configuration, at: place) }
 
-    /// Stores a file that was fetched, so that later starts need only the directory. Returns what went wrong.
+    /// Stores the file of a member that has joined, so that later starts need only the directory. Returns what went wrong.
     func keep(in directory: String) -> String? {
-        guard isFetched else { return nil }
+        guard keepsFile else { return nil }
         let text = ClusterFileText.json(configuration).text + "\n"
         let isKept =
             Self.keptNumber(in: directory).write(Array("\(id)\n".utf8))
