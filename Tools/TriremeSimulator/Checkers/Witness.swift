@@ -312,7 +312,8 @@ package final class Witness {
             }
             told[from.index].marks[slot] = (marks.ballot, mark)
             if mark.half == .fast { noteCollision(slot, marks.ballot, mark) }
-            guard let half = mark.half else { continue }
+            // A founder that is alone sends no proposals. It may still report its votes of that time to those that join.
+            guard let half = mark.half, founders > 1 || marks.ballot.epoch > 1 else { continue }
             let place = Place(ballot: marks.ballot, half: half)
             checkClosed(slot, place, from: from)
             told[from.index].votes[slot] = max(told[from.index].votes[slot] ?? .none, place)
