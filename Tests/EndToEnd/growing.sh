@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Under load a cluster of one grows to three and five, changes its quorums, and shrinks to three without its founder. Then two voters
 # with a key file get a witness, and survive the loss of either one.
+# At the default of 500 writes/s a writer rests for 40 ms, so no shorter pause shows. RATE=5000 shows pauses from 4 ms on.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 BASE_PORT=$((20000 + RANDOM % 10000))
@@ -69,7 +70,7 @@ found growing 1 '"log": {"segmentMebibytes": 4, "segments": 8}, "encryption": "o
 start 0 --config "$DIR/founding.json" --format
 eventually 60 sets 0 founded || die "the founder takes no write"
 mapfile -t PORTS < <(seq "$BASE_PORT" $((BASE_PORT + 4)))
-coproc WRITES { "$CLIENT" --rate 500 "${PORTS[@]}" 2>"$WORK/client.log"; }
+coproc WRITES { "$CLIENT" --rate "${RATE:-500}" "${PORTS[@]}" 2>"$WORK/client.log"; }
 CLIENT_PID=$WRITES_PID
 CHILDREN+=("$CLIENT_PID")
 exec {answers}<&"${WRITES[0]}"
@@ -135,7 +136,7 @@ becomes 4 voter
 # Learners take the vacant numbers, and with them the ports through which the client verifies.
 rm -r "${DIR:?}"/[01]
 add 2 0 learner
-add 3 1 learner
+add 4 1 learner
 eventually 20 gets 0 founded || die "a learner serves no read"
 eventually 20 sets 1 learnt || die "a learner takes no write"
 refused "ask one of the members 2, 3, 4" 0 remove 1
