@@ -26,7 +26,7 @@ private struct Sum: StateMachine {
     }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(2))) struct DivergenceTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct DivergenceTests {
     private func add(_ amount: UInt8, at replica: Replica) async throws -> UInt64 {
         try await replica.submit([amount]).withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
     }

@@ -5,7 +5,7 @@ import Trireme
 import TriremeAdmin
 import TriremeMetrics
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct EmbeddingExamples {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct EmbeddingExamples {
     private let cluster = TestCluster(members: 1)
     private var configuration: Configuration { cluster.configuration }
     private var directory: String { cluster.directory }

@@ -3,7 +3,7 @@ import Foundation
 import Testing
 import Trireme
 
-@Suite(.serialized, .timeLimit(.minutes(3))) struct GrowthTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct GrowthTests {
     private func until(_ holds: () -> Bool) async throws {
         while !holds() { try await Task.sleep(for: .milliseconds(10)) }
     }

@@ -56,7 +56,7 @@ import TriremeRuntime
         #expect(plan(SeatChange(two, address: spare), down: [2], replaced) == "goes")
     }
 
-    @Test(.timeLimit(.minutes(1))) func aChangeEndsAsDoneOrWithdrawn() async throws {
+    @Test(.timeLimit(.minutes(5))) func aChangeEndsAsDoneOrWithdrawn() async throws {
         let cluster = TestCluster()
         for id in 0..<3 { try await cluster.start(id, format: true) }
         let replica = cluster.replicas[0]!

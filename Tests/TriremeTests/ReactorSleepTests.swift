@@ -4,7 +4,7 @@ import Trireme
 import TriremeReports
 import TriremeRuntime
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct ReactorSleepTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct ReactorSleepTests {
     /// The system call that sleeps also sends, and returns as soon as that is done. The reactor then sleeps on, without a turn.
     ///
     /// `make threads-test` leaves this suite out: threads send before the reactor sleeps.

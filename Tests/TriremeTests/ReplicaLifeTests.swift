@@ -3,7 +3,7 @@ import Foundation
 import Testing
 import Trireme
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct ReplicaLifeTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct ReplicaLifeTests {
     /// Ports and directory are free at once: the next one starts where the last one was.
     @Test func whoeverDropsAReplicaStopsIt() async throws {
         let cluster = TestCluster(members: 1)

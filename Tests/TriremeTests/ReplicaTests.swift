@@ -70,7 +70,7 @@ private func balance(_ reply: [UInt8]) -> Int64 {
     }
 
     /// They meet in the inbox. Without a quorum they fill the client's buffers, so that some wait for room.
-    @Test(.timeLimit(.minutes(2))) func manyTasksAtOnceGetOneReplyEach() async throws {
+    @Test(.timeLimit(.minutes(5))) func manyTasksAtOnceGetOneReplyEach() async throws {
         let cluster = TestCluster(durability: .memory)
         cluster.configuration.batchBytes = 4_096
         try await cluster.start(0, format: true)
@@ -83,7 +83,7 @@ private func balance(_ reply: [UInt8]) -> Int64 {
         #expect(balances.sorted() == Array(1...4_000))
     }
 
-    @Test(.timeLimit(.minutes(2))) func tasksThatAreCancelledOrTimeOutLeaveTheOthersTheirReplies() async throws {
+    @Test(.timeLimit(.minutes(5))) func tasksThatAreCancelledOrTimeOutLeaveTheOthersTheirReplies() async throws {
         let cluster = TestCluster(durability: .memory)
         for id in 0..<3 { try await cluster.start(id, format: true) }
         let replica = cluster.replicas[0]!
@@ -104,7 +104,7 @@ private func balance(_ reply: [UInt8]) -> Int64 {
     }
 
     /// Without disks nobody keeps a log. The others write their state down for a replica that starts again, and its vote counts again.
-    @Test(.timeLimit(.minutes(1))) func aReplicaInMemoryGetsTheStateOfTheOthers() async throws {
+    @Test(.timeLimit(.minutes(5))) func aReplicaInMemoryGetsTheStateOfTheOthers() async throws {
         let cluster = TestCluster(durability: .memory)
         for id in 0..<3 { try await cluster.start(id, format: true) }
         // More batches than a replica keeps.

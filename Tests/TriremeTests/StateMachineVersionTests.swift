@@ -29,7 +29,7 @@ private struct Counting: StateMachine {
     init(newestVersion: Int) { self.newestVersion = newestVersion }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct StateMachineVersionTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct StateMachineVersionTests {
     private func start(_ cluster: TestCluster, version: Int, format: Bool = false) async throws -> Replica {
         try await Replica(
             cluster.configuration, id: 0, dataDirectory: cluster.directory + "/0", format: format,

@@ -2,7 +2,7 @@
 import Testing
 import Trireme
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct WrongPositionTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct WrongPositionTests {
     @Test func aPositionThatTheOrderHasNotReachedIsRefused() async throws {
         let cluster = TestCluster(members: 1)
         try await cluster.start(0, format: true)

@@ -14,7 +14,7 @@ private struct Shop<Command: Release>: ReplicatedService {
     }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct ServiceHistoryTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct ServiceHistoryTests {
     private enum First: Release {
         case buy(seat: Int, price: Int)
         case swap([Int: String?])

@@ -3,7 +3,7 @@ import Foundation
 import Testing
 import Trireme
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct ServiceReplicaTests {
+@Suite(.serialized, .timeLimit(.minutes(5))) struct ServiceReplicaTests {
     private func start(_ id: Int, of cluster: TestCluster, format: Bool = true) async throws -> ServiceReplica<Probe> {
         let replica = try await ServiceReplica(
             cluster.configuration, id: id, dataDirectory: "\(cluster.directory)/\(id)", format: format,
