@@ -40,7 +40,7 @@ extension ReplicaCore {
     // MARK: Batches that the disk has lost
 
     /// No vote says that a lost batch is held, until it is back (PROTOCOL §4 ◆).
-    @usableFromInline mutating func lost(_ lane: ReplicaID, _ generation: Generation, from sequence: UInt64?) {
+    mutating func lost(_ lane: ReplicaID, _ generation: Generation, from sequence: UInt64?) {
         lanes.setLost(lane, generation, from: sequence)
         statusDue(in: timing.coalesceNanoseconds)
         // What no status has told yet is looked at again; the rest was true when it was said.
@@ -48,7 +48,7 @@ extension ReplicaCore {
         advanceRun()
     }
     /// After ``finishRecovery(generation:)``: of the votes that the log holds those are reported whose batches are here.
-    @usableFromInline mutating func suspendVotes() {
+    mutating func suspendVotes() {
         acceptor.runFirst = min(max(acceptor.runFirst, learner.commitIndex + 1), acceptor.nextVote)
         acceptor.runDurable = acceptor.runFirst - 1
         advanceRun()

@@ -30,7 +30,7 @@ extension ReplicaCore {
     /// Batches were executed. Others learn it soon, since how much they may send depends on it.
     ///
     /// - Parameter isCalm: whether that is far from their limit.
-    @usableFromInline mutating func noteReleased(isCalm: Bool) {
+    mutating func noteReleased(isCalm: Bool) {
         guard !isCalm else { return progressDue(in: timing.calmCoalesceNanoseconds) }
         statusDue(soonIn: timing.coalesceNanoseconds)
     }

@@ -14,8 +14,8 @@ public struct ReplicaCore: ~Copyable {
     var timing: Timing { configuration.timing }
 
     // See ``Fact``.
-    var logHasRoom = true
-    var fullLinkWait: UInt64 = 0
+    @usableFromInline var logHasRoom = true
+    @usableFromInline var fullLinkWait: UInt64 = 0
 
     // Time and chance.
     public internal(set) var now: UInt64 = 0
@@ -123,12 +123,19 @@ public struct ReplicaCore: ~Copyable {
         election.notePause(paused, now: self.now)
     }
 
-    /// Takes one fact. What this calls is `@usableFromInline`, so that a caller in another module can be left with its one case.
-    @inline(__always)
+    /// Takes one fact. Those that every turn tells cost their caller one store.
+    @inlinable @inline(__always)
     public mutating func note(_ fact: Fact) {
         switch fact {
         case .logHasRoom(let hasRoom): logHasRoom = hasRoom
         case .fullLinkWait(let nanoseconds): fullLinkWait = nanoseconds
+        default: noteOccasional(fact)
+        }
+    }
+
+    @usableFromInline mutating func noteOccasional(_ fact: Fact) {
+        switch fact {
+        case .logHasRoom, .fullLinkWait: preconditionFailure("a fact of every turn has taken the long way")
         case .sent(let sequence): reports.sentSequence = sequence
         case .usesRing(let usesRing): reports.usesRing = usesRing
         case .limitsRelease(let limits):

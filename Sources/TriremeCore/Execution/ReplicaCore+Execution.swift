@@ -19,11 +19,11 @@ extension ReplicaCore {
         return ahead.pull { slot <= learner.commitIndex && learner.history.join(slot, to: &$0) }
     }
 
-    @usableFromInline mutating func noteWanted(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) {
+    mutating func noteWanted(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) {
         lanes.want(lane, generation, sequence, committed: learner.committed[lane.index])
     }
 
-    @usableFromInline mutating func noteNeeded(_ lane: ReplicaID, _ generation: Generation, through sequence: UInt64) {
+    mutating func noteNeeded(_ lane: ReplicaID, _ generation: Generation, through sequence: UInt64) {
         lanes.open(lane, generation, committed: learner.committed[lane.index])
         noteWanted(lane, generation, sequence)
     }

@@ -1,28 +1,6 @@
 // What this replica holds of every lane: per generation, how far without a gap, how far durable, how far others reach
 // (PROTOCOL §3, §4 possession). Bookkeeping per batch; no payload.
 
-/// One generation of one lane. A plain value; its rings belong to ``Lanes``.
-public struct LaneTrack {
-    public fileprivate(set) var generation = Generation.zero
-    /// Whether this track is in use.
-    public fileprivate(set) var isLive = false
-    /// Sequences up to here count as held because the durable snapshot reaches them.
-    public fileprivate(set) var base: UInt64 = 0
-    /// Every sequence up to here is in this replica's log (or at or below `base`).
-    public fileprivate(set) var appended: UInt64 = 0
-    public fileprivate(set) var durable: UInt64 = 0
-    /// The lowest sequence whose content this replica's disk has lost; its name and digest are known. `.max`: none.
-    public fileprivate(set) var lost = UInt64.max
-    /// The highest sequence that anybody was heard to have.
-    public fileprivate(set) var wanted: UInt64 = 0
-    fileprivate let digests: UnsafeMutablePointer<UInt64>
-    fileprivate let indexes: UnsafeMutablePointer<LogIndex>
-    public var isMissing: Bool { isLive && wanted > appended }
-    /// Every sequence up to here is in this replica's log with its content: what possession means (PROTOCOL §4 ◆).
-    public var held: UInt64 { lost > appended ? appended : max(lost - 1, base) }
-    public var heldDurably: UInt64 { min(durable, held) }
-}
-
 public struct Lanes: ~Copyable {
     private let pinned = Pinned()
     /// Sequences of one track that lie above the committed cut: the most that a lane may be undecided.
@@ -44,6 +22,8 @@ public struct Lanes: ~Copyable {
     private var placesInUse = InlineArray<16, Int>(repeating: 0)
     /// Per lane, what the durable snapshot reaches.
     private var covered = InlineArray<16, Position>(repeating: .empty)
+    /// Every lane that lacks something is among these. There is usually none, so a turn need not look through the lanes.
+    public private(set) var mayLack = MemberSet()
 
     init(laneCapacity: Int) {
         self.laneCapacity = laneCapacity
@@ -72,9 +52,10 @@ public struct Lanes: ~Copyable {
         return first..<first + tracksPerLane
     }
     /// The places among which are all open tracks of a lane.
+    @inline(__always)
     private func inUse(_ lane: ReplicaID) -> Range<Int> {
-        let first = lane.index * tracksPerLane
-        return first..<first + placesInUse[lane.index]
+        let first = lane.index &* tracksPerLane
+        return Range(uncheckedBounds: (first, first &+ placesInUse[lane.index]))
     }
     /// Adds places to every lane.
     private mutating func grow() {
@@ -263,6 +244,7 @@ public struct Lanes: ~Copyable {
         tracks[i].wanted = max(tracks[i].wanted, batch.sequence)
         tracks[i].digests[Self.ring(batch.sequence)] = batch.digest
         tracks[i].indexes[Self.ring(batch.sequence)] = index
+        if mayLack.contains(batch.lane), !isMissingSome(batch.lane) { mayLack.remove(batch.lane) }
     }
 
     /// Batches of a lane, of all its generations, that are known to be somewhere and are not decided (PROTOCOL §3.5).
@@ -284,6 +266,7 @@ public struct Lanes: ~Copyable {
             let i = open(lane, generation, committed: committed, withPlacesBelow: Limits.reportedGenerationsPerLane)
         else { return }
         tracks[i].wanted = max(tracks[i].wanted, sequence)
+        if sequence > tracks[i].appended { mayLack.insert(lane) }
     }
 
     /// The log is durable up to `index`. Returns whether any position moved.
@@ -369,26 +352,11 @@ extension Lanes {
             if tracks[i].isLive { tracks[i].walk(&w) }
         }
         if w.isReading { for lane in 0..<laneCapacity { placesInUse[lane] = tracksPerLane } }
+        if w.isReading { mayLack = .first(laneCapacity) }
         w.visit(&executed)
         w.visit(&receivedFloor)
         w.visit(&durableFloor)
         w.visit(&covered)
         w.visit(&hasLost)
-    }
-}
-
-extension LaneTrack {
-    fileprivate mutating func walk(_ w: inout StateWalk) {
-        w.visit(&generation)
-        w.visit(&base)
-        w.visit(&appended)
-        w.visit(&durable)
-        w.visit(&lost)
-        w.visit(&wanted)
-        let first = max(base, appended - min(appended, Lanes.span - 1))
-        for sequence in first...appended {
-            w.visit(&digests[Int(sequence & (Lanes.span - 1))])
-            if sequence > base { w.visit(index: &indexes[Int(sequence & (Lanes.span - 1))]) }
-        }
     }
 }

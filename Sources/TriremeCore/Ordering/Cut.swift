@@ -24,7 +24,7 @@ public struct Cut: Sendable {
     }
     /// The component-wise maximum, and the later timestamp. Cost: one pass over the lanes.
     public mutating func join(_ other: @_addressable Cut) {
-        for lane in 0..<Limits.members where positions[lane] < other.positions[lane] {
+        for lane in 0..<other.width(atLeast: 0) where positions[lane] < other.positions[lane] {
             positions[lane] = other.positions[lane]
         }
         timestamp = max(timestamp, other.timestamp)
@@ -45,9 +45,9 @@ public struct Cut: Sendable {
     var nextEpoch: UInt32 { max(epoch, 1) &+ 1 }
     /// The highest lane that is not empty, plus one; at least `least`.
     @_addressableSelf public func width(atLeast least: Int) -> Int {
-        var width = Limits.members
-        while width > least, positions[width - 1].isEmpty { width -= 1 }
-        return width
+        // Bounds that are constants let the compiler unroll it.
+        for lane in (0..<Limits.members).reversed() where !positions[lane].isEmpty { return max(least, lane + 1) }
+        return least
     }
 
     /// Whether every position of `other` is at or below this cut's.

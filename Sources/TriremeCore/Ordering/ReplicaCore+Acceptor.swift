@@ -211,9 +211,15 @@ extension ReplicaCore {
         acceptor.proposals[slot].slot == slot && acceptor.proposals[slot].ballot == ballot
     }
 
+    /// Whether the next slot to vote for is proposed or decided. In most turns it is neither, and that is quicker to tell than ``mayVote``.
+    private var hasSlotToPass: Bool {
+        let slot = acceptor.nextVote
+        return acceptor.proposals[slot].slot == slot || slot <= max(learner.commitIndex, snapshot.slot)
+    }
+
     /// Votes for the proposals of the voting ballot, in slot order, as far as this log holds what they cover.
     mutating func vote(into effects: inout Effects) {
-        guard mayVote, logHasRoom else { return }
+        guard hasSlotToPass, mayVote, logHasRoom else { return }
         for _ in 0..<64 {
             let slot = acceptor.nextVote
             guard acceptor.votingBallot >= acceptor.promise,

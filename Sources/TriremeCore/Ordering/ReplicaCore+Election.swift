@@ -64,8 +64,13 @@ public struct Election {
 
 extension ReplicaCore {
     /// A ballot was seen anywhere: a higher one than one's own ends a candidacy or a reign.
+    @inline(__always)
     mutating func saw(_ ballot: Ballot) {
         guard ballot > election.currentBallot, ballot.epoch == epoch else { return }
+        sawHigher(ballot)
+    }
+    @inline(never)
+    private mutating func sawHigher(_ ballot: Ballot) {
         election.currentBallot = ballot
         election.proposedFirst = .max
         election.proposedLast = 0

@@ -1,41 +1,5 @@
 // The learner: which slots are decided, and fetching what was missed (PROTOCOL §4 decide, §8).
 
-public struct Learner: ~Copyable {
-    public internal(set) var commitIndex: UInt64 = 0
-    /// `C(commitIndex)` without the timestamp's step bound: what is decided, not what was executed.
-    public internal(set) var committed = Cut()
-    /// What is in force at least: a log that was cut short tells of more than its last slot.
-    var versions = Versions.first
-    /// What of it this life has noted in the log, and where.
-    var notedVersions = Versions.first
-    var versionsIndex: LogIndex = 0
-    var isNoteAwaited = false
-    var history: EntryHistory
-    public internal(set) var oldestEntry: UInt64 = 1
-    var lastCommitAt: UInt64 = 0
-    /// Slots up to here are noted in the log as decided.
-    public internal(set) var noted: UInt64 = 0
-    var notedAt: UInt64 = 0
-    /// The last of these notes.
-    var notedIndex: LogIndex = 0
-    var fetch = Retry()
-    /// Nobody has the entries that this replica lacks any more.
-    var lacksEntries = false
-    /// The decided slot whose batches nobody gives any more, until it is executed.
-    public internal(set) var lackedSlot: UInt64 = 0
-    var entryWait = VainWait()
-    var batchWait = VainWait()
-
-    mutating func join(_ entry: @_addressable Entry) {
-        committed.join(entry)
-        versions.join(committed.versions)
-    }
-
-    init(historySlots: Int, laneCapacity: Int) {
-        history = EntryHistory(slots: historySlots, laneCapacity: laneCapacity)
-    }
-}
-
 extension ReplicaCore {
     /// Set while nobody has the entries or the batches that this replica lacks any more (PROTOCOL §8).
     public var isStranded: Bool {
@@ -113,7 +77,15 @@ extension ReplicaCore {
     }
 
     /// Decides slots in order, as far as a `Q2` reports votes under one ballot whose proposal is known (PROTOCOL §4 ◆).
-    mutating func decide() {
+    @inline(__always)
+    mutating func decide() { if hasSlotToDecide { decideSlots() } }
+
+    private var hasSlotToDecide: Bool {
+        let slot = learner.commitIndex + 1
+        return acceptor.proposals[slot].slot == slot || fast.isInUse
+    }
+
+    private mutating func decideSlots() {
         while canCommit, !isEpochOver {
             if decideInRun() { continue }
             guard fast.isInUse, let (entry, half) = decidedFast(learner.commitIndex + 1) else { return }
@@ -313,7 +285,7 @@ extension ReplicaCore {
     }
 
     /// The engine lacks a batch of this decided slot: if nobody keeps batches that old, this replica cannot catch up from logs.
-    @usableFromInline mutating func considerStranded(slot: UInt64) {
+    mutating func considerStranded(slot: UInt64) {
         var ahead = false
         var isGiven = false
         for member in membership.others {

@@ -13,7 +13,7 @@ extension ReplicaCore {
         learner.versionsIndex = append(.versions(versions), into: &effects)
     }
     /// Another replica has a snapshot of these versions, which waits for their note.
-    @usableFromInline mutating func awaitNote(of inForce: Versions) {
+    mutating func awaitNote(of inForce: Versions) {
         learner.versions.join(inForce)
         learner.isNoteAwaited = !learner.notedVersions.covers(inForce)
     }

@@ -3,6 +3,7 @@
 
 /// What a replica has measured of its cluster, and the timeouts that follow from it.
 public struct Timeouts: ~Copyable {
+    private let pinned = Pinned()
     /// How long a sequencer may leave a question unanswered before this replica suspects it.
     public private(set) var suspicion: UInt64 = 0
     /// The round trip to the nearest `Q2`.
@@ -182,9 +183,7 @@ extension MemberSet {
         var (left, taken, bound) = (self, MemberSet(), UInt64(0))
         while !left.isEmpty, !isEnough(taken) {
             var next = left.bits.trailingZeroBitCount
-            for member in next + 1..<16 where left.contains(ReplicaID(member)) && values[member] < values[next] {
-                next = member
-            }
+            for member in left where values[member.index] < values[next] { next = member.index }
             left.remove(ReplicaID(next))
             taken.insert(ReplicaID(next))
             bound = values[next]

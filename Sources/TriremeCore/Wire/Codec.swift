@@ -17,11 +17,20 @@ public struct WireWriter: ~Copyable {
     public var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: count) }
 
     @inline(__always) public mutating func put<T: FixedWidthInteger>(_ value: T) {
-        precondition(count + MemoryLayout<T>.size <= capacity, "message body over its capacity")
-        base.storeBytes(of: value.littleEndian, toByteOffset: count, as: T.self)
-        count += MemoryLayout<T>.size
+        let start = count
+        count &+= MemoryLayout<T>.size
+        precondition(count <= capacity, "message body over its capacity")
+        base.storeBytes(of: value.littleEndian, toByteOffset: start, as: T.self)
     }
-    public mutating func put(_ ballot: Ballot) {
+    /// Lets `body` append many fields with a writer that stays in registers. This one is read again after each field, since for all that
+    /// the compiler knows, the field was stored into it.
+    @inline(__always) mutating func putMany(_ body: (inout WireWriter) -> Void) {
+        var rest = WireWriter(UnsafeMutableRawBufferPointer(start: base + count, count: remaining), level: level)
+        body(&rest)
+        count += rest.count
+        level = rest.level
+    }
+    @inline(__always) public mutating func put(_ ballot: Ballot) {
         put(ballot.epoch)
         put(ballot.round)
         put(ballot.owner.rawValue)
@@ -31,7 +40,7 @@ public struct WireWriter: ~Copyable {
         put(ballot.announced.bits)
     }
     fileprivate static let announcedKind: UInt8 = 2
-    public mutating func put(_ position: Position) {
+    @inline(__always) public mutating func put(_ position: Position) {
         put(position.generation.rawValue)
         put(position.sequence)
         put(position.digest)
@@ -95,7 +104,7 @@ public struct WireReader: ~Copyable, ~Escapable {
         return !failed
     }
     @inline(__always) mutating func next<T: FixedWidthInteger & BitwiseCopyable>(_ type: T.Type = T.self) -> T {
-        defer { offset += MemoryLayout<T>.size }
+        defer { offset &+= MemoryLayout<T>.size }
         return T(littleEndian: bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: T.self))
     }
     public mutating func takeReplica() -> ReplicaID {
@@ -103,7 +112,8 @@ public struct WireReader: ~Copyable, ~Escapable {
         if raw >= Limits.members { failed = true }
         return ReplicaID(failed ? 0 : raw)
     }
-    public mutating func takeBallot() -> Ballot {
+    /// Inlined, since a reader that is handed to any function no longer stays in registers.
+    @inline(__always) public mutating func takeBallot() -> Ballot {
         guard has(Ballot.leastByteCount) else { return .none }
         let epoch: UInt32 = next()
         let round: UInt32 = next()

@@ -133,6 +133,28 @@ public struct StatusMessage: Sendable {
     /// - Parameter members: the founders. Further lanes come last.
     @_addressableSelf public func encode(into w: inout WireWriter, members: Int) {
         if width > members { w.raise(to: Versions.shapeLevel) }
+        w.putMany { encodeBeforeMarks(into: &$0, members: members) }
+        marks.encode(into: &w)
+        if w.level > 1 { w.put(knows.machine) }
+        if w.level >= Versions.ringLevel {
+            let beyond =
+                w.level >= Versions.shortLevelMaximum ? knows.level - min(knows.level, Versions.shortLevelMaximum) : 0
+            w.put(UInt8(usesRing ? 1 : 0) | (isLast && w.level >= Versions.placementLevel ? 2 : 0) | beyond << 2)
+            w.put(passedVotes.voters.bits)
+            w.put(passedVotes.slots)
+            w.put(passedVotes.starts)
+        }
+        // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
+        if knows.compresses, w.level >= Versions.compressionLevel {
+            w.put(UInt8(1))
+        } else if width > members {
+            w.put(UInt8(0))
+        }
+        for lane in members..<max(members, width) { encode(lane: lane, into: &w) }
+    }
+
+    @inline(__always)
+    @_addressableSelf private func encodeBeforeMarks(into w: inout WireWriter, members: Int) {
         w.put(number.generation.rawValue)
         w.put(number.counter)
         w.put(epoch)
@@ -156,23 +178,6 @@ public struct StatusMessage: Sendable {
         w.put(decideMicroseconds)
         w.put(decideSamples)
         for lane in 0..<members { encode(lane: lane, into: &w) }
-        marks.encode(into: &w)
-        if w.level > 1 { w.put(knows.machine) }
-        if w.level >= Versions.ringLevel {
-            let beyond =
-                w.level >= Versions.shortLevelMaximum ? knows.level - min(knows.level, Versions.shortLevelMaximum) : 0
-            w.put(UInt8(usesRing ? 1 : 0) | (isLast && w.level >= Versions.placementLevel ? 2 : 0) | beyond << 2)
-            w.put(passedVotes.voters.bits)
-            w.put(passedVotes.slots)
-            w.put(passedVotes.starts)
-        }
-        // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses, w.level >= Versions.compressionLevel {
-            w.put(UInt8(1))
-        } else if width > members {
-            w.put(UInt8(0))
-        }
-        for lane in members..<max(members, width) { encode(lane: lane, into: &w) }
     }
 
     @inline(__always)

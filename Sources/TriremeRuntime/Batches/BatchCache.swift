@@ -14,6 +14,7 @@ enum Admission: Equatable {
 }
 
 package struct BatchCache: ~Copyable {
+    private let pinned = Pinned()
     package let store: BatchStore
     let early: EarlyBatches
     /// Batches that came early found no room when their turn came.

@@ -38,6 +38,8 @@ package struct BatchRepair {
     private let generation: Generation
     private let retryNanoseconds: UInt64
     private var asks = InlineArray<16, BatchAsk>(repeating: BatchAsk())
+    /// The lanes whose ``asks`` are running.
+    private var asking = MemberSet()
     private var share: LinkShare
 
     package init(_ settings: EngineSettings) {
@@ -48,13 +50,16 @@ package struct BatchRepair {
 
     // MARK: Asking
 
-    @_addressableSelf package func dueAt(width: Int) -> UInt64 {
+    @_addressableSelf package func dueAt() -> UInt64 {
         var due = UInt64.max
-        for lane in 0..<width { due = min(due, asks[lane].dueAt ?? .max) }
+        for lane in asking { due = min(due, asks[lane.index].dueAt ?? .max) }
         return due
     }
     /// What a lane lacks is asked for again after the first, short wait.
-    mutating func restart(_ lane: ReplicaID) { asks[lane.index].stop() }
+    mutating func restart(_ lane: ReplicaID) {
+        asks[lane.index].stop()
+        asking.remove(lane)
+    }
     /// The rest of an answer may be on its way, so the clock starts again. Only the oldest gap counts: what the owner sends in a later generation is no answer, and would put off the next question.
     mutating func noteArrival(_ batch: BatchDescriptor, core: borrowing ReplicaCore) {
         if asks[batch.lane.index].dueAt != nil, batch.generation == oldestGap(batch.lane, core) { restart(batch.lane) }
@@ -65,12 +70,13 @@ package struct BatchRepair {
         log: borrowing Log<Device>,
         core: inout ReplicaCore, network: inout Wire, tally: inout Tally
     ) {
-        for index in 0..<core.membership.width {
-            let lane = ReplicaID(index)
+        for lane in core.lanes.mayLack.union(asking) {
+            let index = lane.index
             guard core.lanes.isMissingSome(lane), let gap = oldestGap(lane, core) else {
                 if asks[index].dueAt != nil { restart(lane) }
                 continue
             }
+            asking.insert(lane)
             asks[index].start(
                 now: now,
                 after: Self.firstWaitNanoseconds + core.randomWait(Self.firstWaitNanoseconds)

@@ -87,9 +87,7 @@ package struct BatchStore: ~Copyable {
         for lane in 0..<width {
             let reached = cut[lane].generation
             var count = 0
-            for i in slots(ReplicaID(lane)) where tracks[i].cells != nil && tracks[i].generation >= reached {
-                count += 1
-            }
+            for i in inUse(ReplicaID(lane)) where tracks[i].generation >= reached { count += 1 }
             most = max(most, count)
         }
         return most
@@ -98,6 +96,8 @@ package struct BatchStore: ~Copyable {
     private func slots(_ lane: ReplicaID) -> Range<Int> {
         lane.index * table.pointee.perLane..<(lane.index + 1) * table.pointee.perLane
     }
+    /// The places that have a ring. Rings are taken in order and never given back, so these are the first ones.
+    private func inUse(_ lane: ReplicaID) -> Range<Int> { slots(lane).prefix { tracks[$0].cells != nil } }
     private func find(_ lane: ReplicaID, _ generation: Generation) -> UnsafeMutablePointer<Track>? {
         for i in slots(lane) where tracks[i].cells != nil && tracks[i].generation == generation { return tracks + i }
         return nil
@@ -241,7 +241,7 @@ package struct BatchStore: ~Copyable {
         var most: UInt64 = 0
         for lane in 0..<width {
             let reached = cut[lane]
-            for i in slots(ReplicaID(lane)) where tracks[i].cells != nil {
+            for i in inUse(ReplicaID(lane)) {
                 let covered = tracks[i].generation == reached.generation ? reached.sequence : 0
                 if tracks[i].last > covered, tracks[i].generation >= reached.generation {
                     most = max(most, tracks[i].last - covered)

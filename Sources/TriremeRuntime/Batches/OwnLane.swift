@@ -4,10 +4,11 @@ import CTrireme
 import TriremeCore
 import TriremeStorage
 
-public struct OwnLane {
+public struct OwnLane: ~Copyable {
     /// With more own batches in flight, the CPUs or the disks limit the cluster, not the time that a decision takes.
     static var fewBatches: UInt64 { 2 }
 
+    private let pinned = Pinned()
     private let settings: EngineSettings
     private var laggards: Laggards
     private(set) var sealed: UInt64 = 0

@@ -2,7 +2,7 @@
 import TriremeCore
 import TriremeTransport
 
-package struct Ring {
+package struct Ring: ~Copyable {
     /// How long a lane may stall, beside the time round the ring, before its next batch is asked for although other lanes' batches come: on a
     /// full link its turn may be that late. Whoever asks for what is only late makes the link fuller.
     private static var timeoutNanoseconds: UInt64 { 100_000_000 }
@@ -13,6 +13,7 @@ package struct Ring {
     /// Without a batch for so long the link from the member before this one is idle. Distance shifts batches, and does not space them.
     private static var idleLinkNanoseconds: UInt64 { 5_000_000 }
 
+    private let pinned = Pinned()
     private let me: ReplicaID
     private let way: ReplicaReport.Way
     private let heartbeatNanoseconds: UInt64

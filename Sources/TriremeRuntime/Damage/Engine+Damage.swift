@@ -83,6 +83,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                     tally: &tally)
             }
         }
+        guard retention.damagedBefore != nil else { return }
         retention.giveUpDamaged(awaitsSnapshot: snapshots.precedesCarrying(core), core: &core, log: &log, tally: &tally)
     }
 }

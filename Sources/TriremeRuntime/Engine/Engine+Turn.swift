@@ -199,6 +199,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
-        return min(due, repair.dueAt(width: core.membership.width))
+        return min(due, repair.dueAt())
     }
 }

@@ -173,7 +173,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         carryOut()
     }
 
+    @inline(__always)
     mutating func carryOut() {
+        guard outbox.hasWork else { return }
         outbox.carryOut(core: core, retention: &retention, log: &log, network: &network, counters: &tally.counters)
     }
     mutating func sendStatus() { outbox.sendStatus(core: &core, network: &network, counters: &tally.counters) }

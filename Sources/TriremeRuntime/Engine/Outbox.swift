@@ -4,6 +4,7 @@ import TriremeStorage
 import TriremeTransport
 
 struct Outbox: ~Copyable {
+    private let pinned = Pinned()
     private let message: UnsafeMutableRawBufferPointer
     private var effects = Effects()
     private var gate = Gate()
@@ -40,6 +41,8 @@ struct Outbox: ~Copyable {
     mutating func collectEndOfTurn(from core: inout ReplicaCore, isLogBusy: Bool) {
         core.endTurn(into: &effects, isLogBusy: isLogBusy)
     }
+    /// Most steps leave nothing to carry out.
+    var hasWork: Bool { effects.count > 0 || gate.isWaiting }
     /// Carries out the collected effects, in order.
     mutating func carryOut<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         core: borrowing ReplicaCore, retention: inout LogRetention, log: inout Log<Device>, network: inout Wire,

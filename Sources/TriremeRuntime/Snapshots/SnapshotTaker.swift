@@ -339,7 +339,7 @@ package struct SnapshotTaker {
     }
     /// Without a disk: frees what nobody fetches, unless a backup wants it.
     mutating func discard<Device: StorageDevice & ~Copyable>(now: UInt64, log: inout Log<Device>) {
-        guard log.currentSnapshot != nil || hasAbandonedBlocks, !log.isWritingSnapshot, !log.isReadingSnapshot,
+        guard log.hasSnapshot || hasAbandonedBlocks, !log.isWritingSnapshot, !log.isReadingSnapshot,
             now >= keptUntil
         else { return }
         log.discardSnapshots()

@@ -100,6 +100,8 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public var oldestNeeded: UInt64 { superblock.current.logStart }
     public func segmentStart(of offset: UInt64) -> UInt64 { stream.geometry.segmentStart(offset) }
     public var snapshotDescription: SnapshotDescription? { superblock.current.snapshot }
+    /// Whether there is a ``currentSnapshot``. A comparison with `nil` would copy it twice.
+    public var hasSnapshot: Bool { if case .some = currentSnapshot { true } else { false } }
     public var isForgetful: Bool { superblock.current.isForgetful }
     /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 { superblock.current.readmittedAt }

@@ -11,7 +11,7 @@ import TriremeRuntime
         s = try Surroundings()
         repair = BatchRepair(s.settings)
     }
-    private var dueAt: UInt64 { repair.dueAt(width: 3) }
+    private var dueAt: UInt64 { repair.dueAt() }
     private func need(through last: UInt64) {
         s.core.note(.executionAwaits(Surroundings.lane, Surroundings.generation, through: last))
     }

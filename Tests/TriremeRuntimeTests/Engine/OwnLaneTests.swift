@@ -3,7 +3,7 @@ import Testing
 import TriremeCore
 import TriremeRuntime
 
-@Suite struct OwnLaneTests {
+@Suite final class OwnLaneTests {
     private let generation = Generation(epoch: 1, counter: 3)
     private var lane: OwnLane
 
@@ -13,13 +13,13 @@ import TriremeRuntime
         settings.generation = generation
         lane = OwnLane(settings, isDurable: true)
     }
-    @discardableResult private mutating func seal(_ command: UInt64, now: UInt64 = 0) -> BatchDescriptor {
+    @discardableResult private func seal(_ command: UInt64, now: UInt64 = 0) -> BatchDescriptor {
         withUnsafeBytes(of: command) {
             lane.seal(Submission(buffer: 0, payloadBytes: 8, count: 1, stride: 8), payload: $0.baseAddress!, now: now)
         }
     }
 
-    @Test mutating func eachBatchContinuesTheDigestOfTheOneBefore() {
+    @Test func eachBatchContinuesTheDigestOfTheOneBefore() {
         let (first, second) = (seal(7), seal(7))
         #expect(
             [first.sequence, second.sequence] == [1, 2] && second.lane == ReplicaID(1)
@@ -29,7 +29,7 @@ import TriremeRuntime
         #expect(lane.inFlight == 1)
     }
 
-    @Test mutating func aSnapshotSkipsOnlyUnexecutedBatchesOfThisGeneration() {
+    @Test func aSnapshotSkipsOnlyUnexecutedBatchesOfThisGeneration() {
         for command in 0..<5 as Range<UInt64> { seal(command) }
         lane.noteExecuted(2)
         let skipped = [
@@ -39,12 +39,12 @@ import TriremeRuntime
         #expect(skipped == [0, 0, 2] && lane.inFlight == 1)
     }
 
-    @Test mutating func aLongRoundTripSpreadsTheWindow() {
+    @Test func aLongRoundTripSpreadsTheWindow() {
         for command in 0..<4 as Range<UInt64> { seal(command, now: 1_000) }
         #expect(lane.sealDueAt(waitedAt: 1_300, decisionRoundTrip: 14_000) == 1_300)
         seal(4, now: 1_000)
         #expect(lane.sealDueAt(waitedAt: 1_300, decisionRoundTrip: 14_000) == 2_000)
     }
 
-    @Test func aBusyDiskNarrowsTheWindow() { #expect([9, 10].map(lane.window) == [16, 3]) }
+    @Test func aBusyDiskNarrowsTheWindow() { #expect([9, 10].map { lane.window(recordsWaiting: $0) } == [16, 3]) }
 }

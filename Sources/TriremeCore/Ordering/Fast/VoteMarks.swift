@@ -69,7 +69,7 @@ public struct VoteMarks: Equatable, Sendable {
         return values[Int(slot - first)]
     }
 
-    func encode(into w: inout WireWriter) {
+    @_addressableSelf func encode(into w: inout WireWriter) {
         w.put(UInt8(count))
         guard count > 0 else { return }
         w.put(ballot)
@@ -77,6 +77,7 @@ public struct VoteMarks: Equatable, Sendable {
         for i in 0..<count { w.put(values[i].rawValue) }
     }
     /// In place: most statuses tell of none, and whoever reads them asks for their number first.
+    @inline(__always)
     static func decode(_ r: inout WireReader, into marks: UnsafeMutablePointer<VoteMarks>) {
         marks.pointee.clear()
         let count: UInt8 = r.take()

@@ -8,12 +8,12 @@ public struct MemberSet: Hashable, Sendable, CustomStringConvertible {
         self.init()
         for member in members { insert(ReplicaID(member)) }
     }
-    @inlinable public static func first(_ n: Int) -> Self { Self(bits: UInt16((1 << n) - 1)) }
+    @inlinable @inline(__always) public static func first(_ n: Int) -> Self { Self(bits: UInt16((1 << n) - 1)) }
     @inlinable public var count: Int { bits.nonzeroBitCount }
     @inlinable public var isEmpty: Bool { bits == 0 }
-    @inlinable public func contains(_ id: ReplicaID) -> Bool { bits >> id.rawValue & 1 != 0 }
+    @inlinable @inline(__always) public func contains(_ id: ReplicaID) -> Bool { bits >> id.rawValue & 1 != 0 }
     @inlinable public mutating func insert(_ id: ReplicaID) { bits |= 1 << id.rawValue }
-    @inlinable public mutating func remove(_ id: ReplicaID) { bits &= ~(1 << id.rawValue) }
+    @inlinable @inline(__always) public mutating func remove(_ id: ReplicaID) { bits &= ~(1 << id.rawValue) }
     @inlinable public func intersection(_ other: Self) -> Self { Self(bits: bits & other.bits) }
     @inlinable public func union(_ other: Self) -> Self { Self(bits: bits | other.bits) }
     @inlinable public func subtracting(_ other: Self) -> Self { Self(bits: bits & ~other.bits) }
