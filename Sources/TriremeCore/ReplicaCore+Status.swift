@@ -166,6 +166,7 @@ extension ReplicaCore {
     public mutating func randomWait(about wait: UInt64) -> UInt64 { random.about(wait) }
 
     /// What another member last said of itself. In place: it changes when the next one arrives.
+    @inline(__always)
     public func status(of member: ReplicaID) -> UnsafePointer<StatusMessage> {
         UnsafePointer((peers + member.index).pointer(to: \.status)!)
     }

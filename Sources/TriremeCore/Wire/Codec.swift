@@ -22,11 +22,13 @@ public struct WireWriter: ~Copyable {
         precondition(count <= capacity, "message body over its capacity")
         base.storeBytes(of: value.littleEndian, toByteOffset: start, as: T.self)
     }
-    /// Lets `body` append many fields with a writer that stays in registers. This one is read again after each field, since for all that
-    /// the compiler knows, the field was stored into it.
-    @inline(__always) mutating func putMany(_ body: (inout WireWriter) -> Void) {
-        var rest = WireWriter(UnsafeMutableRawBufferPointer(start: base + count, count: remaining), level: level)
-        body(&rest)
+    /// A writer for the room that is left, to append many fields. It stays in registers. One that was handed in is read again after each
+    /// field, since for all that the compiler knows, the field was stored into it.
+    @inline(__always) func rest() -> WireWriter {
+        WireWriter(UnsafeMutableRawBufferPointer(start: base + count, count: remaining), level: level)
+    }
+    /// Goes on after what ``rest()`` has written.
+    @inline(__always) mutating func resume(after rest: consuming WireWriter) {
         count += rest.count
         level = rest.level
     }

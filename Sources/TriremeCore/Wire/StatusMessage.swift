@@ -133,7 +133,9 @@ public struct StatusMessage: Sendable {
     /// - Parameter members: the founders. Further lanes come last.
     @_addressableSelf public func encode(into w: inout WireWriter, members: Int) {
         if width > members { w.raise(to: Versions.shapeLevel) }
-        w.putMany { encodeBeforeMarks(into: &$0, members: members) }
+        var rest = w.rest()
+        encodeBeforeMarks(into: &rest, members: members)
+        w.resume(after: rest)
         marks.encode(into: &w)
         if w.level > 1 { w.put(knows.machine) }
         if w.level >= Versions.ringLevel {

@@ -3,12 +3,13 @@ import TriremeCore
 
 /// An origin waits for a member that lags behind its lane, because a member that loses batches is slow to catch up. It does not wait for a
 /// straggler, as long as a `Q2` keeps up, and never for a learner.
-struct Laggards {
+struct Laggards: ~Copyable {
     /// How far a lagging member has released this lane, and since when it has got no further.
     private struct Stall {
         var at: UInt64 = 0
         var since: UInt64?
     }
+    private let pinned = Pinned()
     private var stalls = InlineArray<16, Stall>(repeating: Stall())
     /// How far all other members had released this lane when the turn began to seal.
     private var releasedByAll: UInt64 = 0
