@@ -18,7 +18,7 @@ import TriremeRuntime
 /// ```
 public struct Client: ~Copyable, @unchecked Sendable {
     @usableFromInline var base: PortClient
-    private var port: ClientPort { base.port }
+    package var port: ClientPort { base.port }
     /// Most bytes of a query, and of a command that travels in one piece.
     private let largest: Int
     let limits: Limits

@@ -20,6 +20,11 @@ package struct StateMachines {
         machines = (0..<partitions).map { AnyStateMachine.make(partition($0)) }
         router = TypedRouter<Machine>()
     }
+    /// For partitions whose type cannot route, because its functions are only known at run time.
+    package init(_ machines: [AnyStateMachine], routing: some PartitionRouting) {
+        self.machines = machines
+        router = ValueRouter(routing)
+    }
 
     package var count: Int { machines.count }
     package var newestVersion: Int { machines[0].newestVersion }
@@ -73,5 +78,39 @@ private final class TypedRouter<Machine: PartitionedStateMachine & ~Copyable>: P
         _ queries: borrowing CommandBatch, from machines: [AnyStateMachine], replies: inout ReplyWriter
     ) {
         Machine.answer(queries: queries, from: Partitions(machines), replies: &replies)
+    }
+}
+
+/// The static functions of a ``PartitionedStateMachine``, as those of a value that knows its partitions.
+package protocol PartitionRouting {
+    func route(
+        _ batch: borrowing CommandBatch, areQueries: Bool, among count: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int
+    func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter)
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter)
+}
+
+private final class ValueRouter<Routing: PartitionRouting>: PartitionRouter {
+    private let routing: Routing
+
+    init(_ routing: Routing) { self.routing = routing }
+
+    override func route(
+        _ batch: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        routing.route(batch, areQueries: false, among: count, into: routes)
+    }
+    override func route(
+        queries: borrowing CommandBatch, among count: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        routing.route(queries, areQueries: true, among: count, into: routes)
+    }
+    override func apply(_ batch: borrowing CommandBatch, to machines: [AnyStateMachine], replies: inout ReplyWriter) {
+        routing.apply(batch, replies: &replies)
+    }
+    override func answer(
+        _ queries: borrowing CommandBatch, from machines: [AnyStateMachine], replies: inout ReplyWriter
+    ) {
+        routing.answer(queries: queries, replies: &replies)
     }
 }

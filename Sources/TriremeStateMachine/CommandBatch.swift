@@ -11,7 +11,7 @@ public struct CommandBatch: ~Copyable {
     @usableFromInline let byteCount: Int
     /// Keeps the memory of a batch that does not come from a replica.
     @usableFromInline let owner: AnyObject?
-    @usableFromInline let origins: CommandOrigins
+    @usableFromInline package let origins: CommandOrigins
 
     /// Number of commands, at least 1.
     public let count: Int

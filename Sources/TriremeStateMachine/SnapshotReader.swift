@@ -51,6 +51,8 @@ public struct SnapshotReader: ~Copyable {
 
     /// Bytes of this piece not yet read.
     @inlinable public var leftBytes: Int { byteCount - offset }
+    /// Those bytes themselves.
+    package var unread: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base + offset, count: leftBytes) }
 
     /// Reads an integer that was written little-endian.
     ///
