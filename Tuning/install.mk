@@ -1,6 +1,7 @@
 # Installing on hosts that have no Swift toolchain. Included by the top Makefile.
-#   make install [PREFIX=/usr/local] [DESTDIR=DIR]   builds and installs the binaries, the unit, and the host's settings to choose from
-#   make static                                      builds the binaries only; then `sudo make install` needs no toolchain
+#   make install [PREFIX=/usr/local] [DESTDIR=DIR]   builds and installs the binaries, the C library, the unit, and the host's settings to choose from
+#   make static                                      builds the binaries and the library only; then `sudo make install` needs no toolchain
+#   make install-library [PREFIX=…] [BUILD=debug]    installs only the C library, from the build in .build that the tests use too
 #   make uninstall [PREFIX=…] [DESTDIR=…]            removes what was installed
 #   make install-test                                installs on an empty Debian host, up to three replicas that serve (root, mmdebstrap)
 
@@ -10,10 +11,16 @@ STATIC_BUILD := .build/install
 STATIC_BINARY := $(STATIC_BUILD)/trireme
 STATIC_OPTIONS := -c release --static-swift-stdlib --scratch-path $(STATIC_BUILD) -Xlinker -L$(CURDIR)/$(STATIC_BUILD)/lib
 INSTALL := PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' Tuning/install.sh
+BUILD ?= release
 
-.PHONY: install static uninstall install-check install-test
+.PHONY: install install-library static uninstall install-check install-test
 install: install-check $(STATIC_BINARY)
 	@$(INSTALL) install $(STATIC_BINARY)
+
+install-library: install-check setup
+	Tools/swift build -c $(BUILD) --product TriremeInterface
+	Tools/link-library .build/$(BUILD) .build/$(BUILD)/libtrireme.so
+	@$(INSTALL) library .build/$(BUILD)/libtrireme.so
 
 static: $(STATIC_BINARY)
 
@@ -28,7 +35,7 @@ install-test: $(STATIC_BINARY)
 
 # The linker takes liburing, libnuma and liblz4 from the first folder that has them, and this one has no shared ones. LZ4 is linked by the name of its
 # shared library, so its archive takes that name. Function names stay in the
-# binary: crash reports and profilers show them. trireme is written last, so it is up to date only if trireme-simulator is too.
+# binary: crash reports and profilers show them. trireme is written last, so it is up to date only if trireme-simulator and the library are too.
 $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	@./run install bench
 	@mkdir -p $(STATIC_BUILD)/lib
@@ -39,5 +46,7 @@ $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	done
 	Tools/swift build $(STATIC_OPTIONS) --product trireme
 	Tools/swift build $(STATIC_OPTIONS) --product trireme-simulator
+	Tools/swift build $(STATIC_OPTIONS) --product TriremeInterface
+	Tools/link-library $(STATIC_BUILD)/release $(STATIC_BUILD)/libtrireme.so
 	strip --strip-debug -o $@-simulator $(STATIC_BUILD)/release/trireme-simulator
 	strip --strip-debug -o $@ $(STATIC_BUILD)/release/trireme

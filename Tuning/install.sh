@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Puts Trireme's files where a host looks for them, and takes them away again. Called by `make install` and `make uninstall`.
 #   Tuning/install.sh check            whether the folder can be written, before anything is built
-#   Tuning/install.sh install BINARY   with the trireme-simulator beside it
+#   Tuning/install.sh install BINARY   with the trireme-simulator and libtrireme.so beside it
+#   Tuning/install.sh library LIBRARY  only the C library, its header and its pkg-config file
 #   Tuning/install.sh uninstall        removes what install has put there, and nothing else
 # Variables:
 #   PREFIX    the folder on the host (/usr/local)
@@ -14,6 +15,7 @@ TO=$DESTDIR$PREFIX
 # What is applied only when an operator says so lies here; systemd finds the unit and its user by itself.
 SHARE=$TO/share/trireme
 UNITS=(trireme@.service trireme-bench@.service)
+SONAME=libtrireme.so.1
 
 say() { echo "install: $*"; }
 die() {
@@ -29,12 +31,36 @@ check() {
         || die "PREFIX is \"$PREFIX\"; a path from / on is needed, of letters, digits and . _ + - only, such as /opt/trireme"
     local part folder how="run \`sudo make uninstall\`"
     [ "$1" = uninstall ] || how="run \`make static\` and then \`sudo make install\`, or choose a PREFIX of your own"
-    for part in bin lib/systemd/system lib/sysusers.d share/trireme; do
+    for part in bin include lib lib/pkgconfig lib/systemd/system lib/sysusers.d share/trireme; do
         folder=$TO/$part
         until [ -e "$folder" ]; do folder=$(dirname "$folder"); done
         [ -d "$folder" ] || die "$folder is a file where a folder is needed: choose another PREFIX or DESTDIR"
         [ -w "$folder" ] || die "$folder cannot be written by $(id -un): $how"
     done
+}
+
+# The loader finds a library in /usr/local/lib only through its cache.
+refresh_loader() { [ -n "$DESTDIR" ] || [[ ! ${PREFIX%/} =~ ^/usr(/local)?$ ]] || [ "$(id -u)" != 0 ] || ldconfig; }
+
+install_library() {
+    local version
+    version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/TriremeTerminal/TriremeVersion.swift")
+    install -D -m 644 "$1" "$TO/lib/$SONAME"
+    ln -sfn $SONAME "$TO/lib/libtrireme.so"
+    install -D -m 644 "$TUNING/../Sources/CTriremeInterface/include/trireme.h" "$TO/include/trireme.h"
+    install -D -m 644 /dev/stdin "$TO/lib/pkgconfig/trireme.pc" <<END
+prefix=${PREFIX%/}
+libdir=\${prefix}/lib
+includedir=\${prefix}/include
+
+Name: trireme
+Description: State machine replication
+Version: $version
+Libs: -L\${libdir} -ltrireme
+Cflags: -I\${includedir}
+END
+    refresh_loader
+    say "the C library is in $TO/lib; docs/C.md says how to use it"
 }
 
 install_files() {
@@ -58,6 +84,8 @@ install_files() {
 uninstall_files() {
     local file
     rm -f "$TO/bin/trireme" "$TO/bin/trireme-simulator" "$TO/lib/sysusers.d/trireme.conf"
+    rm -f "$TO/lib/$SONAME" "$TO/lib/libtrireme.so" "$TO/include/trireme.h" "$TO/lib/pkgconfig/trireme.pc"
+    refresh_loader
     for file in "${UNITS[@]}"; do rm -f "$TO/lib/systemd/system/$file"; done
     while read -r file; do rm -f "$SHARE/$file"; done < <(shared)
     # A file that somebody has added stays, and so does its folder.
@@ -71,12 +99,20 @@ case ${1:-} in
         [ -x "${2:-}" ] || die "the binary \"${2:-}\" is missing: make static builds it"
         simulator=$(dirname "$2")/trireme-simulator
         [ -x "$simulator" ] || die "the binary \"$simulator\" is missing: make static builds it"
+        library=$(dirname "$2")/libtrireme.so
+        [ -f "$library" ] || die "the library \"$library\" is missing: make static builds it"
         check install
+        install_library "$library"
         install_files "$2" "$simulator"
+        ;;
+    library)
+        [ -f "${2:-}" ] || die "the library \"${2:-}\" is missing: make install-library builds it"
+        check install
+        install_library "$2"
         ;;
     uninstall)
         check uninstall
         uninstall_files
         ;;
-    *) die "\"${1:-}\" is no command; check, install or uninstall is needed" ;;
+    *) die "\"${1:-}\" is no command; check, install, library or uninstall is needed" ;;
 esac
