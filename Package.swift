@@ -26,6 +26,8 @@ let package = Package(
         .executable(name: "trireme", targets: ["TriremeCLI"]),
         .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
+        // Tools/link-library makes libtrireme.so of this product's objects.
+        .library(name: "TriremeInterface", type: .static, targets: ["TriremeInterface"]),
     ],
     traits: [
         .trait(name: "Metrics", description: "TriremeMetrics, which hands a replica's counters to swift-metrics."),
@@ -153,6 +155,13 @@ let package = Package(
                 "TriremeRuntime", "TriremeServerCommands", "TriremeService", "TriremeTerminal", "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
             ], swiftSettings: settings),
+        .target(name: "CTriremeInterface"),
+        .target(
+            name: "TriremeInterface",
+            dependencies: [
+                "CTrireme", "CTriremeInterface", "Trireme", "TriremeExecution", "TriremeRuntime", "TriremeTerminal",
+                .product(name: "Logging", package: "swift-log"),
+            ], swiftSettings: settings),
 
         // Tools that test and measure it: `trireme bench`, `simulate`, `explore` and `tune` call them.
         .target(name: "CAllocations", path: "Tools/CAllocations"),
@@ -189,6 +198,9 @@ let package = Package(
                 "TriremeSimulator", "TriremeTerminal",
                 program("ArgumentParser", "swift-argument-parser"),
             ], path: "Tools/TriremeSimulatorCLI", swiftSettings: settings),
+        .target(
+            name: "TriremeInterfaceBench", dependencies: ["Trireme", "TriremeExecution", "TriremeInterface"],
+            path: "Tools/TriremeInterfaceBench", swiftSettings: settings),
         .target(name: "TriremeTuning", path: "Tools/TriremeTuning", swiftSettings: settings),
 
         // Tests, and what only they use.

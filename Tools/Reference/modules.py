@@ -5,8 +5,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 MANIFEST = (ROOT / "Package.swift").read_text()
-# A product only because the benchmarks are a package of their own.
-NOT_FOR_SERVICES = {"TriremeHotPaths"}
+# Products only because the benchmarks are a package of their own, and because the C library is linked from one.
+NOT_FOR_SERVICES = {"TriremeHotPaths", "TriremeInterface"}
 
 
 def products() -> list[str]:

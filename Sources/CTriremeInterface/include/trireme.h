@@ -5,6 +5,7 @@
  *          are not written. A larger struct is accepted if the fields that this library does not know are 0.
  *          In an array, the first element's `size` is the distance between elements. Structs without `size` never change.
  * Memory.  You own what you pass, and the library copies it before the call returns. Only `user` is kept.
+ *          A command, a reply, an event and one trireme_write have 1 GiB at most.
  *          The library owns what it passes to a callback, until the callback returns. Exceptions are noted.
  * Threads. Each section names its threads. A callback must not unwind, and must not call functions of a replica or a client.
  *          The library installs no signal handler. A child process must not use it after fork().
@@ -164,7 +165,7 @@ typedef struct trireme_options {
 int trireme_open(const trireme_options *options, trireme_replica **replica, trireme_error *error);
 /* Hands the order over, lets commands in flight finish for patience_ms at most, and ends the replica. */
 int trireme_stop(trireme_replica *replica, uint32_t patience_ms, trireme_error *error);
-/* Ends the replica at once if it runs, and frees it. Its clients stay valid, and get TRIREME_STOPPED. NULL is ignored. */
+/* Ends the replica if it runs, waits for its callbacks, and frees it. Its clients stay valid, and get TRIREME_STOPPED. NULL is ignored. */
 void trireme_replica_free(trireme_replica *replica);
 
 /* Serves remote clients at "host:port", with the cluster file's TLS and users. Port 0 takes a free one. `advertised` is the
@@ -272,6 +273,9 @@ int trireme_attach(trireme_replica *replica, const trireme_attach_options *optio
 /* A client over TCP. It retries in a session of its own, so each command executes once. It has no thread, and works within your calls.
  * This call waits for a replica for timeout_ms. With 0 it returns at once, and trireme_poll connects. You own *client. */
 int trireme_connect(const trireme_connect_options *options, int32_t timeout_ms, trireme_client **client, trireme_error *error);
+/* Waits until a replica has accepted the client. After TRIREME_UNAVAILABLE it goes on trying, so you may ask again, also with the
+ * timeout 0. Any other error is final. An attached client is always connected. */
+int trireme_wait_connected(trireme_client *client, int32_t timeout_ms, trireme_error *error);
 /* Ends subscriptions, waits for outstanding requests for timeout_ms, and closes a remote client's session. New requests are refused.
  * trireme_poll then gives every tag that has not come back yet. */
 int trireme_close(trireme_client *client, int32_t timeout_ms, trireme_error *error);
@@ -321,7 +325,8 @@ typedef struct trireme_subscription {
     trireme_position position; /* For TRIREME_FROM_AFTER. */
 } trireme_subscription;
 
-/* The tag comes back with any number of entries, and then with one outcome. After trireme_unsubscribe that is an empty reply. */
+/* The tag comes back with any number of entries, and then with one outcome. After trireme_unsubscribe that is an empty reply.
+ * trireme_unsubscribe ignores a tag that no running subscription has. */
 int trireme_subscribe(trireme_client *client, const trireme_subscription *subscription, trireme_error *error);
 int trireme_unsubscribe(trireme_client *client, uint64_t tag, trireme_error *error);
 
@@ -355,7 +360,7 @@ typedef struct trireme_completion {
 int trireme_session_of(const trireme_completion *reply, trireme_session *session, trireme_error *error);
 
 /* Fills up to `capacity` completions, and sets *count. Set completions[0].size first. It waits until there is a completion,
- * until timeout_ms is over, or until trireme_wake. A closed client does not wait. */
+ * until timeout_ms is over, or until trireme_wake. After TRIREME_OVERLOADED, new room ends the wait too. A closed client does not wait. */
 int trireme_poll(trireme_client *client, trireme_completion *completions, size_t capacity, int32_t timeout_ms, size_t *count, trireme_error *error);
 /* A file descriptor for epoll. When it is readable, poll with the timeout 0 until you get fewer than `capacity` completions.
  * It may be readable without a completion. The client owns it: do not read or close it. */

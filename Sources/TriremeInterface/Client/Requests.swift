@@ -1,0 +1,60 @@
+// Checked copies of the requests that C passes.
+import CTriremeInterface
+import Trireme
+
+/// Turns the deadlines of one call into Swift's. Equal ones stay equal, so that their commands share an envelope.
+struct Deadlines {
+    private var last: (microseconds: UInt64, deadline: Deadline)?
+
+    @inline(__always)
+    mutating func of(_ command: trireme_command) throws(TriremeError) -> Deadline? {
+        try check(flags: command.flags, known: TRIREME_DEADLINE_IS_TIME, of: "a command")
+        guard command.deadline_us != 0 else { return nil }
+        guard command.flags == 0 else { return .at(command.deadline_us) }
+        if last?.microseconds != command.deadline_us {
+            last = (command.deadline_us, .after(.microseconds(Int64(clamping: command.deadline_us))))
+        }
+        return last?.deadline
+    }
+}
+
+extension trireme_command {
+    /// Of the command that comes so many after this one.
+    @inline(__always)
+    func id(plus offset: Int = 0) -> CommandID? {
+        guard session.number != 0 else { return nil }
+        return CommandID(session: session.id, number: number &+ UInt64(offset), oldestUnanswered: oldest_unanswered)
+    }
+}
+
+extension ReadStrength {
+    @inline(__always)
+    init(_ query: trireme_query) throws(TriremeError) {
+        switch Int(query.strength) {
+        case TRIREME_LINEARIZABLE: self = .linearizable
+        case TRIREME_AT_LEAST: self = .atLeast(query.position.ofCommand)
+        case TRIREME_LOCAL: self = .local
+        default:
+            throw .argument(
+                "a query's strength is \(query.strength); TRIREME_LINEARIZABLE, TRIREME_AT_LEAST or TRIREME_LOCAL is needed"
+            )
+        }
+    }
+}
+
+struct Subscription: Sendable {
+    enum Start: Sendable {
+        /// `nil`: before the first entry.
+        case after(FeedPosition?)
+        case oldestKept, newest
+    }
+    let kind: FeedKind
+    let start: Start
+    let tag: UInt64
+
+    init(_ request: trireme_subscription) throws(TriremeError) {
+        (kind, tag) = (try FeedKind(number: request.feed), request.tag)
+        start = try choice(
+            request.from, "from", among: [.after(nil), .after(request.position.inFeed), .oldestKept, .newest])
+    }
+}

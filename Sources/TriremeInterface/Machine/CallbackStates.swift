@@ -1,0 +1,91 @@
+// The states that a trireme_machine has created, one for each partition, and the routing between them.
+import CTriremeInterface
+import Trireme
+import TriremeExecution
+
+final class CallbackStates: PartitionRouting {
+    private let callbacks: trireme_machine
+    private let user: UnsafeMutableRawPointer?
+    @exclusivity(unchecked) private var states: [UnsafeMutableRawPointer?] = []
+    /// For commands of all partitions, which one thread executes while the others wait.
+    @exclusivity(unchecked) private var caller: BatchCaller = BatchCaller()
+
+    init(_ callbacks: trireme_machine, user: UnsafeMutableRawPointer?, partitions: Int) throws(TriremeError) {
+        try Self.check(callbacks, partitions: partitions)
+        self.callbacks = callbacks
+        self.user = user
+        for partition in 0..<partitions {
+            guard let state = callbacks.create(user, UInt32(partition)) else {
+                destroy()
+                throw TriremeError(
+                    .stateMachine, "create has returned NULL for partition \(partition); a state is needed")
+            }
+            states.append(state)
+        }
+    }
+    /// No thread may use the states any more.
+    func destroy() { for state in exchange(&states, with: []) { callbacks.destroy?(state) } }
+
+    var machines: StateMachines {
+        let machines = states.compactMap { $0 }.map { CallbackMachine(callbacks, state: $0) }
+        return callbacks.route == nil
+            ? StateMachines(machines[0]) : StateMachines(machines.map { AnyStateMachine.make($0) }, routing: self)
+    }
+
+    private static func check(_ callbacks: trireme_machine, partitions: Int) throws(TriremeError) {
+        let rules: [(name: String, isMissing: Bool, reason: String)] = [
+            ("create", callbacks.create == nil, ""), ("apply", callbacks.apply == nil, ""),
+            ("snapshot", callbacks.snapshot == nil, ""), ("digest", callbacks.digest == nil, ""),
+            ("restore", callbacks.restore == nil && callbacks.restore_piece == nil, " without restore_piece"),
+            ("fire", callbacks.fire == nil && callbacks.next_timer != nil, " with next_timer"),
+            ("next_timer", callbacks.next_timer == nil && callbacks.fire != nil, " with fire"),
+            ("route", callbacks.route == nil && partitions > 1, " for the cluster file's \(partitions) partitions"),
+        ]
+        if let rule = rules.first(where: \.isMissing) {
+            throw .argument("the machine's callback \(rule.name) is NULL; it is required\(rule.reason)")
+        }
+    }
+
+    /// Several threads call it at once, so its memory is on the stack.
+    func route(
+        _ batch: borrowing CommandBatch, areQueries: Bool, among count: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        let most = 64
+        return withUnsafeTemporaryAllocation(of: trireme_bytes.self, capacity: most) { commands in
+            withUnsafeTemporaryAllocation(of: UInt64.self, capacity: most) { keys in
+                var (routed, rest) = (0, batch.commands)
+                while true {
+                    var found = 0
+                    while found < most, routed + found < batch.count, let command = rest.next() {
+                        (commands[found], keys[found]) = (trireme_bytes(command), 0)
+                        found += 1
+                    }
+                    guard found > 0 else { return routed }
+                    callbacks.route(user, commands.baseAddress, UInt32(found), areQueries ? 1 : 0, keys.baseAddress)
+                    for key in keys[..<found] {
+                        routes[routed] =
+                            key == .max ? .max : UInt8(partitionPlace(Int(truncatingIfNeeded: key), of: count))
+                        routed += 1
+                    }
+                }
+            }
+        }
+    }
+
+    func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        guard let apply = callbacks.apply_all else { return }
+        caller.call(.commands, batch, replies: &replies) { apply(states, UInt32(states.count), $0, $1) }
+    }
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        guard let query = callbacks.query_all else {
+            return NoStateMachine().answer(queries: queries, replies: &replies)
+        }
+        states.withUnsafeBufferPointer { states in
+            states.withMemoryRebound(to: UnsafeRawPointer?.self) { states in
+                caller.call(.queries, queries, replies: &replies) {
+                    query(states.baseAddress, UInt32(states.count), $0, $1)
+                }
+            }
+        }
+    }
+}
