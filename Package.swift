@@ -13,13 +13,18 @@ func program(_ name: String, _ package: String) -> Target.Dependency {
     .product(name: name, package: package, condition: .when(traits: ["Programs"]))
 }
 
-/// The only library code that links a cryptographic library. Without the trait, nothing of it is fetched or built.
+/// The library code that links a cryptographic library. Without the trait, nothing of it is fetched or built.
 let encryption = Target.Dependency.target(name: "TriremeEncryption", condition: .when(traits: ["Encryption"]))
+let tls = Target.Dependency.target(name: "TriremeTLS", condition: .when(traits: ["Encryption"]))
+let nioSSL = Target.Dependency.product(
+    name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"]))
 
 let package = Package(
     name: "trireme",
     products: [
         .library(name: "Trireme", targets: ["Trireme"]),
+        .library(name: "TriremeClient", targets: ["TriremeClient"]),
+        .library(name: "TriremeServer", targets: ["TriremeServer"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
         .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
         .library(name: "TriremeTesting", targets: ["TriremeTesting"]),
@@ -33,7 +38,8 @@ let package = Package(
         .trait(name: "Metrics", description: "TriremeMetrics, which hands a replica's counters to swift-metrics."),
         .trait(name: "Admin", description: "TriremeAdmin, which serves a replica's live page and /metrics over HTTP."),
         .trait(
-            name: "Encryption", description: "Encrypts the datagrams between members, and backups, with a key file."),
+            name: "Encryption",
+            description: "Encrypts the datagrams between members and backups, and gives clients TLS and users."),
         .trait(name: "Compression", description: "Compresses batches with the system's LZ4 (liblz4.so.1)."),
         .trait(
             name: "Programs", description: "The command trireme, the benchmarks, the simulator and all tests.",
@@ -61,17 +67,40 @@ let package = Package(
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(
             name: "CTriremeEncryption",
-            dependencies: [.product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"]))]
+            dependencies: [nioSSL]
         ),
         .target(
             name: "TriremeEncryption",
             dependencies: ["CTriremeEncryption", "TriremeConfiguration", "TriremeTransport"],
             swiftSettings: settings),
+        .target(name: "CTriremeTLS", dependencies: [nioSSL]),
+        .target(
+            name: "TriremeTLS", dependencies: ["CTriremeTLS", "TriremeConfiguration", nioSSL], swiftSettings: settings),
+        .target(
+            name: "TriremeRequests",
+            dependencies: ["TriremeConfiguration", "TriremeStateMachine", "TriremeTyped", "TriremeWire"],
+            swiftSettings: settings),
+        .target(name: "CTriremeSockets"),
+        .target(
+            name: "TriremeProtocol", dependencies: ["CTriremeSockets", "TriremeConfiguration", "TriremeRequests", tls],
+            swiftSettings: settings),
+        .target(
+            name: "TriremeClient",
+            dependencies: [
+                "CTriremeSockets", "TriremeConfiguration", "TriremeProtocol", "TriremeRequests", "TriremeStateMachine",
+                "TriremeTyped", "TriremeWire", tls,
+            ], swiftSettings: settings),
+        .target(
+            name: "TriremeServer",
+            dependencies: [
+                "CTriremeSockets", "Trireme", "TriremeProtocol", "TriremeRuntime",
+                .target(name: "TriremeAccess", condition: .when(traits: ["Encryption"])),
+            ], swiftSettings: settings),
         .target(
             name: "TriremeAccess",
             dependencies: [
-                "TriremeConfiguration", "TriremeEncryption",
-                .product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"])),
+                "TriremeConfiguration", "TriremeEncryption", "TriremeTLS",
+                nioSSL,
             ], swiftSettings: settings),
         .target(
             name: "TriremeRuntime",
@@ -92,8 +121,8 @@ let package = Package(
             name: "Trireme",
             dependencies: [
                 "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
-                "TriremeRuntime",
-                "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire", encryption,
+                "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+                "TriremeTyped", "TriremeWire", encryption,
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(name: "TriremeAdminTraitCheck", path: "Sources/TraitChecks/Admin"),
@@ -110,7 +139,7 @@ let package = Package(
                 "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports", "TriremeRuntime",
                 "TriremeTerminal",
                 .target(name: "TriremeAccess", condition: .when(traits: ["Encryption"])),
-                .product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"])),
+                nioSSL,
             ]
                 + ["NIOCore", "NIOHTTP1", "NIOPosix"].map {
                     .product(name: $0, package: "swift-nio", condition: .when(traits: ["Admin"]))

@@ -2,15 +2,10 @@
 import TriremeRuntime
 
 extension Client {
+    /// Whether `onReplies` also reports each free buffer. Either the next submission finds one that came meanwhile, or it is reported.
+    package func subscribe(toBuffers: Bool) { base.port.subscribe(toBuffers: toBuffers) }
     /// What became of a command or a read.
-    public enum Outcome {
-        /// It was executed. The reply's memory is valid only during the call.
-        case reply(UnsafeRawBufferPointer)
-        /// It was not executed and will not be. The error says why. With a session this speaks of one copy; only `expired` speaks of all.
-        case refused(TriremeError)
-        /// It may have been executed, and there is no reply. With `replyDropped` it was.
-        case unknown(TriremeError)
-    }
+    public typealias Outcome = RawOutcome
 
     /// Submits one command, and sleeps while the replica has no room. Its tag comes back exactly once: in this call, in a later one, or in
     /// ``collect(limit:waitingAtMost:_:)``.

@@ -118,10 +118,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
 
     func check(_ bytes: Int, each length: Int) throws(TriremeError) {
         guard length > 0, bytes % length == 0 else {
-            throw TriremeError(
-                .invalidArgument,
-                "\(bytes) bytes were submitted as commands of \(length) bytes each; whole commands of at least 1 byte are needed"
-            )
+            throw .notWhole(bytes: bytes, each: length)
         }
         try check(length)
     }
@@ -255,13 +252,4 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Whether the replica has ended: ``outstanding`` commands then have an unknown outcome, once a last
     /// ``poll(limit:unknown:refused:_:)`` found nothing more.
     public var isStopped: Bool { port.isClosed }
-}
-
-extension Duration {
-    /// At least 0, and at most some 146 years, so that it can be added to a clock.
-    var wholeNanoseconds: UInt64 {
-        let (seconds, attoseconds) = components
-        guard seconds >= 0, attoseconds >= 0 else { return 0 }
-        return UInt64(min(seconds, 1 << 32)) * 1_000_000_000 + UInt64(attoseconds / 1_000_000_000)
-    }
 }

@@ -277,6 +277,13 @@ extension ReplicaHost {
     /// Tells the other members where this replica serves its live page, instead of what its configuration says.
     package func announce(adminAddress: HostPort) { reactor.addresses.announce(adminAddress: "\(adminAddress)") }
 
+    /// Tells the other members where remote clients reach this replica.
+    package func announce(clientAddress: String) { reactor.addresses.announce(clientAddress: clientAddress) }
+    /// What a member has told of its address for remote clients.
+    package func clientAddress(of member: Int, in report: ReplicaReport) -> String? {
+        reactor.addresses.introduction(of: member, at: report.members[member].address).clientAddress
+    }
+
     /// The name that a member has given for itself.
     package func hostName(of member: Int) -> String? {
         board.report.members.dropFirst(member).first.flatMap {

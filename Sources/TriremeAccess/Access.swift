@@ -3,6 +3,7 @@ import Glibc
 import NIOSSL
 import Synchronization
 import TriremeConfiguration
+@_exported import TriremeTLS
 
 /// One for each process. RESP and the admin address share it.
 package final class Access: Sendable {

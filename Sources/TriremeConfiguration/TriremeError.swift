@@ -8,7 +8,8 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
     public struct Code: Hashable, Sendable, CustomStringConvertible {
         /// The code's name as Swift spells it, such as `overloaded`.
         public let description: String
-        private init(_ name: String) { description = name }
+        /// For a code that a replica has named. It may be newer than this program.
+        package init(_ name: String) { description = name }
 
         /// The configuration breaks a rule, or a setting is unknown or has a wrong type.
         public static let invalidConfiguration = Code("invalidConfiguration")
@@ -61,6 +62,10 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let numberRetired = Code("numberRetired")
         /// Entries that follow a position of a feed are no longer kept. The cause is a `TrimmedFeed`, which names the position to go on from.
         public static let trimmed = Code("trimmed")
+        /// A replica has refused a remote client's name or secret, or one of the two has refused the other's certificate.
+        public static let unauthenticated = Code("unauthenticated")
+        /// The remote client's user lacks the permission.
+        public static let notPermitted = Code("notPermitted")
         /// A mistake in Trireme itself.
         public static let `internal` = Code("internal")
     }

@@ -101,3 +101,29 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
         while outstanding > 0 { collect(waitingAtMost: .seconds(1), body) }
     }
 }
+
+extension ServiceCoder {
+    /// For a client, which no longer has the command.
+    @usableFromInline func outcome(withoutReply outcome: Client.Outcome) -> ServiceClient<Service>.Outcome {
+        switch outcome {
+        case .reply(let bytes): self.outcome(ofUndecoded: bytes)
+        case .refused(let error): .refused(error)
+        case .unknown(let error): .unknown(error)
+        }
+    }
+    private func outcome(ofUndecoded reply: UnsafeRawBufferPointer) -> ServiceClient<Service>.Outcome {
+        guard !reply.isEmpty else {
+            return .refused(
+                TriremeError(
+                    .invalidArgument,
+                    "the service has refused the command: its version is not in force, it does not decode, or execute(_:across:) gave no reply"
+                ))
+        }
+        do {
+            return .reply(try wires.reply.decode(Array(reply)))
+        } catch {
+            return .unknown(Self.unreadableReply(error))
+        }
+    }
+
+}

@@ -1,4 +1,4 @@
-// What RESP and the admin address log about the clients that they refuse.
+// What RESP, the admin address and the listener for remote clients log about the clients that they refuse.
 import CTrireme
 import Synchronization
 
@@ -18,6 +18,11 @@ package final class RefusalLog: Sendable {
         case tooManyBytes = "a connection was closed, since it sent too much before it authenticated"
         case crowded = "a connection was closed to make room, since too many have not authenticated"
         case full = "a request was refused, since too many authenticated connections are open"
+        case malformed = "a connection was closed, since it does not follow the client protocol"
+        case unread = "a connection was closed, since all clients together have left too many replies unread"
+        case unfinished = "a connection was closed, since it stopped within a large message"
+        case noDescriptor =
+            "no connection is accepted, since the process has no free descriptor: raise the limit of open files"
         case http = "a connection was closed, since it carries an HTTP request"
     }
 

@@ -1,4 +1,4 @@
-// The connections of RESP or of the admin address that have not authenticated, and which of them gives way.
+// The connections of one port that have not authenticated, and which of them gives way.
 
 /// The address with the most connections loses its oldest. To refuse the newest would let idle connections lock everybody out, and to
 /// close the oldest of all would let one busy address do so.

@@ -50,9 +50,4 @@ extension TriremeError {
             .wrongCluster,
             "the session is of cluster \(session.cluster), and this is cluster \(here): open a new session here")
     }
-    static func earlierCopyUnknown(_ cause: TriremeError) -> TriremeError {
-        TriremeError(
-            .outcomeUnknown,
-            "an earlier copy of the command may have been executed, and the retry has failed: \(cause)", cause: cause)
-    }
 }

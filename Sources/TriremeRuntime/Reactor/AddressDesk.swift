@@ -7,18 +7,21 @@ import TriremeTransport
 public struct Introduction: Equatable, Sendable {
     public var hostName: String?
     public var adminAddress: String?
+    /// Where remote clients reach it.
+    public var clientAddress: String?
 
     public init(hostName: String? = nil, adminAddress: String? = nil) {
         self.hostName = hostName
         self.adminAddress = adminAddress
     }
-    /// Two words, either of which may be empty. The reader checks them.
+    /// Three words, any of which may be empty. The reader checks them.
     init(_ bytes: [UInt8]) {
         let words = bytes.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
             .map { $0.isEmpty ? nil : String(decoding: $0, as: UTF8.self) }
         self.init(hostName: words[0], adminAddress: words.count > 1 ? words[1] : nil)
+        if words.count > 2 { clientAddress = words[2] }
     }
-    var bytes: [UInt8] { Array("\(hostName ?? "") \(adminAddress ?? "")".utf8) }
+    var bytes: [UInt8] { Array("\(hostName ?? "") \(adminAddress ?? "") \(clientAddress ?? "")".utf8) }
 }
 
 public final class AddressDesk: Sendable {
@@ -31,18 +34,22 @@ public final class AddressDesk: Sendable {
         var own: [UInt8]?
     }
     private static let everyNanoseconds: UInt64 = 1_000_000_000
-    private let hostName: String?
     private let state: Mutex<State>
 
     init(_ own: Introduction) {
-        hostName = own.hostName
         state = Mutex(State(own: own == Introduction() ? nil : own.bytes))
     }
 
     /// From now on this member tells the others that admin address.
-    public func announce(adminAddress: String) {
-        let own = Introduction(hostName: hostName, adminAddress: adminAddress).bytes
-        state.withLock { $0.own = own }
+    public func announce(adminAddress: String) { changeOwn { $0.adminAddress = adminAddress } }
+    /// From now on this member tells the others that address for remote clients.
+    public func announce(clientAddress: String) { changeOwn { $0.clientAddress = clientAddress } }
+    private func changeOwn(_ change: (inout Introduction) -> Void) {
+        state.withLock { state in
+            var own = Introduction(state.own ?? [])
+            change(&own)
+            (state.own, state.tellAt) = (own.bytes, 0)
+        }
     }
 
     /// What the machine at `address` has said.

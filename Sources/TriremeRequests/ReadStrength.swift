@@ -1,13 +1,12 @@
 // How fresh the state has to be that a read sees.
-import TriremeRuntime
 
 /// What a read is guaranteed to see. No strength ever shows a command that is not decided.
 public struct ReadStrength: Hashable, Sendable {
-    enum Kind: Hashable, Sendable {
+    package enum Kind: Hashable, Sendable {
         case linearizable, atLeast, local
     }
-    let kind: Kind
-    private var position: CommandPosition?
+    package let kind: Kind
+    package private(set) var position: CommandPosition?
 
     /// Every command that was answered, and everything that a read has shown, at any replica before this read began.
     ///
@@ -24,15 +23,4 @@ public struct ReadStrength: Hashable, Sendable {
     /// After a start it waits until the replica has executed its log again. After a loss of data it waits until the replica has caught up.
     public static var local: ReadStrength { ReadStrength(kind: .local) }
 
-    /// A cluster that was founded from a backup numbers its slots again, so another cluster's position means nothing here ◆.
-    package func mode(in cluster: ClusterID) throws(TriremeError) -> ReadMode {
-        guard let position else { return kind == .local ? .local : .linearizable }
-        guard position.cluster == cluster else {
-            throw TriremeError(
-                .wrongCluster,
-                "the read's position belongs to cluster \(position.cluster), and this is cluster \(cluster): drop the position, and read "
-                    + "with .linearizable")
-        }
-        return ReadMode(atLeast: position.slot)
-    }
 }

@@ -1,12 +1,13 @@
 // The time after which a command must not be executed.
-import CTrireme
-import TriremeRuntime
 
 /// A command is executed only if the agreed time of its batch (``CommandBatch/timestamp``) is not after its deadline. Otherwise every replica
 /// skips it, and its client gets ``TriremeError/Code/expired``.
 public struct Deadline: Sendable, Equatable {
-    /// As ``Envelope/deadline``.
-    let word: UInt64
+    /// Microseconds of the agreed time, or with ``localBit`` of this host's monotonic clock.
+    package let word: UInt64
+    package static var localBit: UInt64 { 1 << 63 }
+
+    package init(word: UInt64) { self.word = word }
 
     /// So long from now. The replica turns that into the agreed time, so a wrong wall clock on this host does not matter.
     ///
@@ -14,10 +15,10 @@ public struct Deadline: Sendable, Equatable {
     public static func after(_ duration: Duration) -> Deadline {
         guard duration > .zero else { return .at(0) }
         return Deadline(
-            word: Envelope.localDeadlineBit | (trm_monotonic_nanoseconds() + duration.wholeNanoseconds) / 1_000)
+            word: localBit | (monotonicNanoseconds() + duration.wholeNanoseconds) / 1_000)
     }
     /// At an agreed time, in microseconds since 1970 (``Replica/agreedTime``).
     public static func at(_ timestamp: UInt64) -> Deadline {
-        Deadline(word: min(max(1, timestamp), Envelope.localDeadlineBit - 1))
+        Deadline(word: min(max(1, timestamp), localBit - 1))
     }
 }

@@ -1,5 +1,5 @@
 // Where an event or a command stands in its feed, as a consumer may store it and show it to any replica.
-import TriremeExecution
+import TriremeConfiguration
 
 /// An entry's place in a feed. It is the same at every replica, and no two entries of a feed share one.
 ///
@@ -50,13 +50,11 @@ public struct FeedPosition: Hashable, Comparable, Sendable, LosslessStringConver
 
     /// The order of the feed, also across a backup. Between positions of unrelated clusters it has no meaning.
     public static func < (a: FeedPosition, b: FeedPosition) -> Bool {
-        (a.place, a.cluster.high, a.cluster.low) < (b.place, b.cluster.high, b.cluster.low)
+        (a.slot, a.index, a.number, a.cluster.high, a.cluster.low) < (
+            b.slot, b.index, b.number, b.cluster.high, b.cluster.low
+        )
     }
 
-    package init(_ place: FeedPlace, in facts: FeedFacts) {
-        self.init(cluster: facts.cluster(of: place.slot), slot: place.slot, index: place.index, number: place.number)
-    }
-    package var place: FeedPlace { FeedPlace(slot: slot, index: index, number: number) }
 }
 
 /// One event, or one command that was executed. All of it is the same at every replica.
@@ -84,16 +82,10 @@ public struct FeedEntry<Value> {
 extension FeedEntry: Sendable where Value: Sendable {}
 extension FeedEntry: Equatable where Value: Equatable {}
 
-/// What one replica keeps of a feed at one moment.
-public struct FeedBounds: Hashable, Sendable {
-    /// All entries after this position are kept. The replica may drop some at once, so use ``Feed/fromOldestKept()`` to read them.
-    public let oldest: FeedPosition
-    /// Read after this position to get only what the replica has not executed yet.
-    public let newest: FeedPosition
-}
-
 /// The cause of a ``TriremeError/Code/trimmed``.
 public struct TrimmedFeed: Error, Hashable, Sendable {
     /// The oldest position after which the replica can go on. Entries up to it are gone there.
     public let oldest: FeedPosition
+
+    package init(oldest: FeedPosition) { self.oldest = oldest }
 }

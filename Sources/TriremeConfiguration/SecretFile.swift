@@ -1,6 +1,5 @@
 // A small text file that other users of the host must not read. No message quotes its contents.
 import Glibc
-import TriremeConfiguration
 
 package struct SecretFile: Sendable {
     package static let bytesMaximum: Int = 1 << 20

@@ -1,4 +1,7 @@
 // From the bytes that a client gets to a value, or to the reason why there is none.
+import TriremeConfiguration
+import TriremeTyped
+import TriremeWire
 
 @usableFromInline package struct ServiceCoder<Service: ReplicatedService>: Sendable {
     @usableFromInline package let wires: ServiceWires<Service>
@@ -33,27 +36,28 @@
         )
     }
 
-    /// For a client, which no longer has the command.
-    @usableFromInline func outcome(withoutReply outcome: Client.Outcome) -> ServiceClient<Service>.Outcome {
-        switch outcome {
-        case .reply(let bytes): self.outcome(ofUndecoded: bytes)
-        case .refused(let error): .refused(error)
-        case .unknown(let error): .unknown(error)
-        }
-    }
-    private func outcome(ofUndecoded reply: UnsafeRawBufferPointer) -> ServiceClient<Service>.Outcome {
-        guard !reply.isEmpty else {
-            return .refused(
-                TriremeError(
-                    .invalidArgument,
-                    "the service has refused the command: its version is not in force, it does not decode, or execute(_:across:) gave no reply"
-                ))
+    package func event(_ bytes: UnsafeRawBufferPointer, at position: FeedPosition) throws(TriremeError) -> Service.Event
+    {
+        if let event = wires.event.value(from: bytes) { return event }
+        guard !bytes.isEmpty else {
+            throw TriremeError(
+                .trimmed,
+                "the event at \(position) is lost, since it nests too deep to be encoded: go on after that position",
+                cause: TrimmedFeed(oldest: position))
         }
         do {
-            return .reply(try wires.reply.decode(Array(reply)))
+            return try wires.event.decode(Array(bytes))
         } catch {
-            return .unknown(Self.unreadableReply(error))
+            throw TriremeError(
+                .unsupportedVersion,
+                "the event at \(position) is no \(Service.Event.self) of this program (\(error)): keep the cases that earlier "
+                    + "versions have emitted, or read it from `raw`", cause: error)
         }
+    }
+
+    /// `nil` for an entry of the feed that the service never saw.
+    package func command(_ bytes: UnsafeRawBufferPointer, inForce: Int) -> Service.Command? {
+        wires.command.value(from: bytes).flatMap { Service.version(of: $0) <= inForce ? $0 : nil }
     }
 
     private func refusal(of bytes: [UInt8]) -> TriremeError {
@@ -76,7 +80,7 @@
         )
     }
 
-    private static func unreadableReply(_ error: WireError) -> TriremeError {
+    package static func unreadableReply(_ error: WireError) -> TriremeError {
         TriremeError(.outcomeUnknown, "the command was executed, and its reply does not decode: \(error)", cause: error)
     }
 }

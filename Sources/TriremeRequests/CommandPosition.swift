@@ -1,4 +1,5 @@
 // Where a command stands in the agreed order, as a client may keep it and show it to any replica.
+import TriremeConfiguration
 import TriremeStateMachine
 
 /// A command's place in the order of one cluster. It is the same at every replica, and no two commands share one.

@@ -2,7 +2,6 @@
 import Glibc
 import NIOSSL
 import TriremeConfiguration
-import TriremeEncryption
 
 package enum TLSFiles {
     private static let warningDays: Int = 14
@@ -44,7 +43,7 @@ package enum TLSFiles {
         }
     }
 
-    static func context(
+    package static func context(
         _ settings: TLSConfiguration, certificate: String, privateKey: String
     ) throws(TriremeError) -> NIOSSLContext {
         var settings = settings
@@ -114,12 +113,12 @@ package enum TLSFiles {
     }
 
     /// When all certificates of a chain are valid.
-    static func validity(of chain: [NIOSSLCertificate]) -> (start: time_t, end: time_t) {
+    package static func validity(of chain: [NIOSSLCertificate]) -> (start: time_t, end: time_t) {
         (chain.map(\.notValidBefore).max() ?? .min, chain.map(\.notValidAfter).min() ?? .max)
     }
 
     /// Refuses to replace a valid chain by one that is not valid now.
-    static func checkRenewal(
+    package static func checkRenewal(
         of old: [NIOSSLCertificate], by new: [NIOSSLCertificate], in path: String, now: time_t
     ) throws(TriremeError) {
         let (old, new) = (validity(of: old), validity(of: new))
@@ -158,7 +157,7 @@ package enum TLSFiles {
         return end < now + warningDays * 86_400 ? "\(subject) expires on \(date(end)): \(renew)" : nil
     }
 
-    static func date(_ time: time_t) -> String {
+    package static func date(_ time: time_t) -> String {
         var (time, parts) = (time, tm())
         gmtime_r(&time, &parts)
         var text = [UInt8](repeating: 0, count: 40)

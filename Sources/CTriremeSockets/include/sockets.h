@@ -1,0 +1,18 @@
+// The system calls of remote clients and their listener that Swift's Glibc lacks.
+#ifndef TRM_SOCKETS_H
+#define TRM_SOCKETS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+
+/// Accepts a connection that does not block, and gives its peer in host order. Returns the descriptor, or -1 with errno.
+int trm_socket_accept(int listener, uint32_t *address, uint16_t *port);
+/// Sleeps until `bell` is readable, or `socket` is readable or, if asked for, writable. `socket` may be -1.
+void trm_socket_wait(int socket, bool wants_to_write, int bell, uint64_t nanoseconds);
+/// Names the calling thread, and blocks the signals that a program's own threads should get.
+void trm_socket_thread_begin(const char *name);
+
+#endif

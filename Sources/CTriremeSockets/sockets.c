@@ -1,0 +1,34 @@
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+#include "sockets.h"
+
+#include <netinet/in.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <sys/socket.h>
+
+int trm_socket_accept(int listener, uint32_t *address, uint16_t *port) {
+    struct sockaddr_in peer = {0};
+    socklen_t length = sizeof peer;
+    int descriptor = accept4(listener, (struct sockaddr *)&peer, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    *address = ntohl(peer.sin_addr.s_addr);
+    *port = ntohs(peer.sin_port);
+    return descriptor;
+}
+
+void trm_socket_wait(int socket, bool wants_to_write, int bell, uint64_t nanoseconds) {
+    struct pollfd both[2] = {{socket, POLLIN | (wants_to_write ? POLLOUT : 0), 0}, {bell, POLLIN, 0}};
+    struct timespec limit = {(time_t)(nanoseconds / 1000000000), (long)(nanoseconds % 1000000000)};
+    ppoll(both, 2, &limit, NULL);
+}
+
+void trm_socket_thread_begin(const char *name) {
+    sigset_t blocked;
+    sigfillset(&blocked);
+    const int faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGABRT};
+    for (unsigned place = 0; place < sizeof faults / sizeof *faults; place++) sigdelset(&blocked, faults[place]);
+    pthread_sigmask(SIG_BLOCK, &blocked, NULL);
+    pthread_setname_np(pthread_self(), name);
+}

@@ -1,0 +1,147 @@
+// BoringSSL as swift-nio-ssl builds it. Its Swift interface needs an event loop, and a remote client runs on its caller's thread.
+#include "tls.h"
+
+#include <CNIOBoringSSL_bio.h>
+#include <CNIOBoringSSL_err.h>
+#include <CNIOBoringSSL_evp.h>
+#include <CNIOBoringSSL_ssl.h>
+#include <CNIOBoringSSL_x509.h>
+#include <arpa/inet.h>
+#include <stdlib.h>
+
+struct trm_tls_context {
+    SSL_CTX *settings;
+};
+
+struct trm_tls {
+    SSL *connection;
+    const char *failure;
+};
+
+/// These calls fail only without memory. To go on would skip a check.
+static void must(bool succeeded) {
+    if (!succeeded) abort();
+}
+
+/// Leaves no error on the thread for a later call to find.
+static bool settle(bool succeeded) {
+    ERR_clear_error();
+    return succeeded;
+}
+
+static X509 *certificate(const void *der, size_t bytes) {
+    const uint8_t *next = der;
+    return d2i_X509(NULL, &next, (long)bytes);
+}
+
+trm_tls_context *trm_tls_context_new(void) {
+    trm_tls_context *context = calloc(1, sizeof *context);
+    if (!context) abort();
+    context->settings = SSL_CTX_new(TLS_method());
+    must(context->settings && SSL_CTX_set_min_proto_version(context->settings, TLS1_3_VERSION));
+    // A resumed session would skip the check of a certificate.
+    SSL_CTX_set_options(context->settings, SSL_OP_NO_TICKET);
+    SSL_CTX_set_num_tickets(context->settings, 0);
+    SSL_CTX_set_mode(context->settings, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    return context;
+}
+
+void trm_tls_context_free(trm_tls_context *context) {
+    SSL_CTX_free(context->settings);
+    free(context);
+}
+
+bool trm_tls_context_add_certificate(trm_tls_context *context, const void *der, size_t bytes) {
+    X509 *added = certificate(der, bytes);
+    if (!added) return settle(false);
+    bool is_added = SSL_CTX_get0_certificate(context->settings) ? SSL_CTX_add1_chain_cert(context->settings, added)
+                                                                : SSL_CTX_use_certificate(context->settings, added);
+    X509_free(added);
+    return settle(is_added);
+}
+
+bool trm_tls_context_set_key(trm_tls_context *context, const void *der, size_t bytes) {
+    const uint8_t *next = der;
+    EVP_PKEY *key = d2i_AutoPrivateKey(NULL, &next, (long)bytes);
+    bool is_set = key && SSL_CTX_use_PrivateKey(context->settings, key) && SSL_CTX_check_private_key(context->settings);
+    EVP_PKEY_free(key);
+    return settle(is_set);
+}
+
+static void verify_peers(trm_tls_context *context) {
+    SSL_CTX_set_verify(context->settings, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+}
+
+bool trm_tls_context_trust(trm_tls_context *context, const void *der, size_t bytes) {
+    verify_peers(context);
+    X509 *authority = certificate(der, bytes);
+    bool is_added = authority && X509_STORE_add_cert(SSL_CTX_get_cert_store(context->settings), authority);
+    X509_free(authority);
+    return settle(is_added);
+}
+
+bool trm_tls_context_trust_file(trm_tls_context *context, const char *path) {
+    verify_peers(context);
+    return settle(SSL_CTX_load_verify_locations(context->settings, path, NULL));
+}
+
+trm_tls *trm_tls_new(trm_tls_context *context, const char *server) {
+    trm_tls *tls = calloc(1, sizeof *tls);
+    if (!tls) abort();
+    tls->failure = "no reason";
+    tls->connection = SSL_new(context->settings);
+    BIO *in = BIO_new(BIO_s_mem()), *out = BIO_new(BIO_s_mem());
+    must(tls->connection && in && out);
+    SSL_set_bio(tls->connection, in, out);
+    if (!server) {
+        SSL_set_accept_state(tls->connection);
+        return tls;
+    }
+    SSL_set_connect_state(tls->connection);
+    SSL_set_verify(tls->connection, SSL_VERIFY_PEER, NULL);
+    struct in_addr address;
+    if (inet_pton(AF_INET, server, &address) == 1) {
+        must(X509_VERIFY_PARAM_set1_ip(SSL_get0_param(tls->connection), (const uint8_t *)&address, sizeof address));
+    } else {
+        must(SSL_set1_host(tls->connection, server) && SSL_set_tlsext_host_name(tls->connection, server));
+    }
+    return tls;
+}
+
+void trm_tls_free(trm_tls *tls) {
+    SSL_free(tls->connection);
+    free(tls);
+}
+
+void trm_tls_received(trm_tls *tls, const void *encrypted, size_t bytes) {
+    must(BIO_write_all(SSL_get_rbio(tls->connection), encrypted, bytes));
+}
+
+size_t trm_tls_encrypted_bytes(const trm_tls *tls) { return BIO_pending(SSL_get_wbio(tls->connection)); }
+
+size_t trm_tls_take_encrypted(trm_tls *tls, void *to, size_t capacity) {
+    int bytes = BIO_read(SSL_get_wbio(tls->connection), to, (int)capacity);
+    return bytes > 0 ? (size_t)bytes : 0;
+}
+
+static int outcome(trm_tls *tls, int result) {
+    if (result > 0) return result;
+    int error = SSL_get_error(tls->connection, result);
+    if (error == SSL_ERROR_WANT_READ) return 0;
+    if (error == SSL_ERROR_ZERO_RETURN) return TRM_TLS_CLOSED;
+    uint32_t first = ERR_peek_error();
+    const char *reason = ERR_GET_REASON(first) == SSL_R_CERTIFICATE_VERIFY_FAILED
+                             ? X509_verify_cert_error_string(SSL_get_verify_result(tls->connection))
+                             : ERR_reason_error_string(first);
+    if (reason) tls->failure = reason;
+    ERR_clear_error();
+    return TRM_TLS_FAILED;
+}
+
+int trm_tls_read(trm_tls *tls, void *to, int capacity) { return outcome(tls, SSL_read(tls->connection, to, capacity)); }
+
+int trm_tls_write(trm_tls *tls, const void *from, int bytes) {
+    return outcome(tls, SSL_write(tls->connection, from, bytes));
+}
+
+const char *trm_tls_failure(const trm_tls *tls) { return tls->failure; }

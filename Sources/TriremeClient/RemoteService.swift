@@ -1,0 +1,70 @@
+// A typed service on other hosts: values instead of bytes.
+
+/// Sends a `ReplicatedService` its commands and queries, and follows its events. It works as a ``RemoteCluster`` does.
+///
+/// ```swift
+/// let ledger = try await RemoteService<Ledger>(RemoteSettings(addresses: ["10.0.0.1:7500"]))
+/// let balance = try await ledger.submit(.deposit(account: 7, amount: 100))
+/// ```
+public struct RemoteService<Service: ReplicatedService>: Sendable {
+    /// The same client in the raw layer.
+    public let raw: RemoteCluster
+    private let coder: ServiceCoder<Service>
+
+    /// Returns once a replica has let the client in.
+    ///
+    /// - Throws: as ``RemoteCluster/init(_:)``, and `invalidArgument` when one of the service's types has no encoding.
+    public init(_ settings: RemoteSettings) async throws(TriremeError) {
+        coder = try ServiceCoder()
+        raw = try await RemoteCluster(settings)
+    }
+
+    /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
+    @discardableResult public func submit(
+        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Reply {
+        try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
+    }
+    /// As ``submit(_:deadline:timeout:)``, and with the position at which the command was executed.
+    public func submitWithPosition(
+        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
+        let bytes = coder.wires.command.encode(command)
+        let (reply, position) = try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout)
+        return (try coder.reply(reply, to: bytes), position)
+    }
+
+    /// Asks the state at one replica. A query that throws had no effect.
+    public func query(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Answer {
+        try await queryWithPosition(query, strength, timeout: timeout).answer
+    }
+    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered. The events after it are those that the answer lacks.
+    public func queryWithPosition(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
+        let bytes = coder.wires.query.encode(query)
+        let (answer, position) = try await raw.readWithPosition(bytes, strength, timeout: timeout)
+        return (try coder.answer(answer, to: bytes), position)
+    }
+
+    /// The events after a position, and then each new one. It throws `unsupportedVersion` for an event that this program cannot decode.
+    public func events(after position: FeedPosition?) -> RemoteFeed<Service.Event> {
+        RemoteFeed(cluster: raw, kind: .events, start: .after(position)) { [coder] (entry) throws(TriremeError) in
+            let bytes = entry.value
+            return try bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
+                try coder.event(bytes, at: entry.position)
+            }
+        }
+    }
+    /// The commands that the service has executed after a position, and then each new one. Those that this program cannot decode are left out.
+    public func commands(after position: FeedPosition?) -> RemoteFeed<Service.Command> {
+        RemoteFeed(cluster: raw, kind: .commands, start: .after(position)) { [coder] entry in
+            entry.value.withUnsafeBytes { coder.command($0, inForce: entry.version) }
+        }
+    }
+
+    /// Ends the session and the connection.
+    public func close(timeout: Duration = .seconds(1)) async { await raw.close(timeout: timeout) }
+}

@@ -1,0 +1,67 @@
+// The entries of one subscription, between the client's thread and the consumer's task.
+import Synchronization
+
+/// When it is full, the subscription ends, and begins again after the last entry once the consumer has taken them. So a slow consumer
+/// holds up no reply.
+final class FeedBuffer: Sendable {
+    typealias Entry = FeedEntry<[UInt8]>
+    enum News {
+        /// With a start, the subscription has to begin again there.
+        case entries([Entry], FeedStart?)
+        case failure(TriremeError)
+        case cancelled
+    }
+    private struct State {
+        var entries: [Entry] = []
+        var bytes: Int = 0
+        var error: TriremeError?
+        var waiter: CheckedContinuation<Void, Never>?
+    }
+
+    private static let bytesMaximum: Int = 8 << 20
+    private let state: Mutex<State> = Mutex(State())
+
+    /// Returns whether there is room for more. ``announce()`` tells the consumer.
+    func append(_ entry: FeedEntry<UnsafeRawBufferPointer>) -> Bool {
+        let copy = Entry(
+            position: entry.position, timestamp: entry.timestamp, session: entry.session, version: entry.version,
+            value: Array(entry.value))
+        return state.withLock { state in
+            state.entries.append(copy)
+            state.bytes += copy.value.count + MemoryLayout<Entry>.stride
+            return state.bytes < Self.bytesMaximum
+        }
+    }
+    func announce() { state.withLock { $0.waiter.take() }?.resume() }
+
+    func fail(_ error: TriremeError) {
+        state.withLock { $0.error = error }
+        announce()
+    }
+
+    func next(isolation: isolated (any Actor)?) async -> News {
+        while !Task.isCancelled {
+            if let news = take() { return news }
+            await withTaskCancellationHandler {
+                await withCheckedContinuation { waiter in
+                    let hasNews = state.withLock { state in
+                        state.waiter = waiter
+                        return !state.entries.isEmpty || state.error != nil
+                    }
+                    if hasNews || Task.isCancelled { announce() }
+                }
+            } onCancel: {
+                announce()
+            }
+        }
+        return .cancelled
+    }
+
+    private func take() -> News? {
+        state.withLock { state in
+            guard let last = state.entries.last else { return state.error.map(News.failure) }
+            let wasFull = exchange(&state.bytes, with: 0) >= Self.bytesMaximum
+            return .entries(exchange(&state.entries, with: []), wasFull ? .after(last.position) : nil)
+        }
+    }
+}

@@ -1,0 +1,65 @@
+// How one thread wakes another that waits for sockets.
+import CTriremeSockets
+import Glibc
+import Synchronization
+import TriremeConfiguration
+
+/// An eventfd that is written once, however often it is rung before its listener answers.
+package final class Bell: Sendable {
+    package let descriptor: Int32
+    private let isRung: Atomic<Bool> = Atomic(false)
+
+    package init() throws(TriremeError) {
+        descriptor = try checked(eventfd(0, Int32(EFD_NONBLOCK | EFD_CLOEXEC)))
+    }
+    deinit { close(descriptor) }
+
+    /// Any thread.
+    package func ring() {
+        if !isRung.exchange(true, ordering: .acquiringAndReleasing) { eventfd_write(descriptor, 1) }
+    }
+
+    /// Returns whether it was rung. The listener looks for its news after this.
+    package func answer() -> Bool {
+        var count: eventfd_t = 0
+        // A ring whose write has not come yet is answered with the next call.
+        guard isRung.load(ordering: .acquiring), eventfd_read(descriptor, &count) == 0 else { return false }
+        return isRung.exchange(false, ordering: .acquiringAndReleasing)
+    }
+}
+
+/// The result of a call that makes a descriptor.
+package func checked(_ descriptor: Int32) throws(TriremeError) -> Int32 {
+    guard descriptor < 0 else { return descriptor }
+    throw TriremeError(
+        .unsupportedMachine,
+        "no file descriptor could be made (\(String(cString: strerror(errno)))): raise the limit of open files (ulimit -n)"
+    )
+}
+
+/// Runs `body` on a new thread that nobody joins.
+package func detachThread(named name: String, _ body: @escaping @Sendable () -> Void) throws(TriremeError) {
+    final class Job {
+        let run: () -> Void
+        init(_ run: @escaping () -> Void) { self.run = run }
+    }
+    let job = Unmanaged.passRetained(
+        Job {
+            trm_socket_thread_begin(name)
+            body()
+        })
+    var thread = pthread_t()
+    let result = pthread_create(
+        &thread, nil,
+        { job in
+            Unmanaged<Job>.fromOpaque(job!).takeRetainedValue().run()
+            return nil
+        }, job.toOpaque())
+    guard result == 0 else {
+        job.release()
+        throw TriremeError(
+            .unsupportedMachine,
+            "the thread \(name) could not be started (errno \(result)): raise the limit of processes (ulimit -u)")
+    }
+    pthread_detach(thread)
+}

@@ -1,0 +1,101 @@
+// What a client sends (docs/CLIENT_PROTOCOL.md).
+import TriremeConfiguration
+import TriremeRequests
+
+/// What the commands of one message share. Their numbers count up.
+package struct CommandHeader: Equatable {
+    /// 0: none.
+    package var session: UInt64
+    package var number: UInt64
+    package var oldestUnanswered: UInt64
+    /// 0: none. With `Deadline.localBit` it is a time of the replica's monotonic clock.
+    package var deadline: UInt64
+
+    package init(session: UInt64, number: UInt64, oldestUnanswered: UInt64, deadline: UInt64) {
+        (self.session, self.number) = (session, number)
+        (self.oldestUnanswered, self.deadline) = (oldestUnanswered, deadline)
+    }
+}
+
+package enum ClientMessage {
+    case hello(user: [UInt8], secret: [UInt8])
+    case commands(CommandHeader, Items)
+    case reads(ReadStrength, Items)
+    case openSession(idleMicroseconds: UInt64)
+    case keepAlive(session: UInt64, oldestUnanswered: UInt64)
+    case closeSession(UInt64)
+    case subscribe(id: UInt64, FeedKind, FeedStart)
+    case unsubscribe(id: UInt64)
+
+    package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
+        var fields = FieldReader(body)
+        switch kind {
+        case 1: self = .hello(user: Array(try fields.sized()), secret: Array(try fields.sized()))
+        case 2:
+            let header = CommandHeader(
+                session: try fields.u64(), number: try fields.u64(), oldestUnanswered: try fields.u64(),
+                deadline: try fields.u64())
+            self = .commands(header, try fields.items())
+        case 3: self = .reads(try Self.strength(&fields), try fields.items())
+        case 4: self = .openSession(idleMicroseconds: try fields.u64())
+        case 5: self = .keepAlive(session: try fields.u64(), oldestUnanswered: try fields.u64())
+        case 6: self = .closeSession(try fields.u64())
+        case 7:
+            self = .subscribe(
+                id: try fields.u64(), try fields.choice(of: [.events, .commands], "the feed"),
+                FeedStart(try fields.choice(of: FeedStart.Kind.allCases, "the start"), position: try fields.position()))
+        case 8: self = .unsubscribe(id: try fields.u64())
+        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 8")
+        }
+        try fields.finish()
+    }
+
+    private static func strength(_ fields: inout FieldReader) throws(Malformed) -> ReadStrength {
+        let (number, at) = (try fields.u32(), try fields.position())
+        switch RequestQueue(rawValue: number) {
+        case .linearizable: return .linearizable
+        case .atLeast: return .atLeast(CommandPosition(cluster: at.cluster, slot: at.slot, index: at.index))
+        case .local: return .local
+        default: throw Malformed("the strength is \(number), and must be 0 to 2")
+        }
+    }
+
+    package func write(to out: StreamBuffer) {
+        switch self {
+        case .hello(let user, let secret):
+            out.message(1) { for field in [user, secret] { field.withUnsafeBytes { out.append(sized: $0) } } }
+        case .commands(let header, let items):
+            out.message(2) {
+                out.append(header.session)
+                out.append(header.number)
+                out.append(header.oldestUnanswered)
+                out.append(header.deadline)
+                out.append(items)
+            }
+        case .reads(let strength, let items):
+            out.message(3) {
+                out.append(RequestQueue(strength).rawValue)
+                out.append(
+                    strength.position.map {
+                        FeedPosition(cluster: $0.cluster, slot: $0.slot, index: $0.index, number: 0)
+                    })
+                out.append(items)
+            }
+        case .openSession(let idle): out.message(4) { out.append(idle) }
+        case .keepAlive(let session, let oldest):
+            out.message(5) {
+                out.append(session)
+                out.append(oldest)
+            }
+        case .closeSession(let session): out.message(6) { out.append(session) }
+        case .subscribe(let id, let feed, let start):
+            out.message(7) {
+                out.append(id)
+                out.append(UInt32(feed == .events ? 0 : 1))
+                out.append(start.kind.rawValue)
+                out.append(start.position)
+            }
+        case .unsubscribe(let id): out.message(8) { out.append(id) }
+        }
+    }
+}

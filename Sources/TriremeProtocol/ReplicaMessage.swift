@@ -1,0 +1,135 @@
+// What a replica sends (docs/CLIENT_PROTOCOL.md).
+import TriremeConfiguration
+import TriremeRequests
+
+package struct MemberAddress: Equatable, Sendable {
+    package let id: UInt32
+    /// HOST:PORT; empty while the replica does not know it.
+    package let address: String
+
+    package init(id: UInt32, address: String) { (self.id, self.address) = (id, address) }
+}
+
+package enum ReplicaMessage {
+    case welcome(ClusterID, isReady: Bool, clock: UInt64, [MemberAddress])
+    /// - Parameter clock: microseconds of the replica's monotonic clock.
+    case status(isReady: Bool, clock: UInt64)
+    case members([MemberAddress])
+    /// The indexes of commands count up from the first one's. Reads share one.
+    case replies(RequestQueue, slot: UInt64, index: UInt32, Items)
+    case failure(RequestQueue, mayBeExecuted: Bool, TriremeError)
+    case subscribed(id: UInt64, after: FeedPosition)
+    case entry(id: UInt64, FeedEntry<UnsafeRawBufferPointer>)
+    case subscriptionEnded(id: UInt64, TriremeError)
+    case goodbye(TriremeError)
+
+    static let repliesKind: UInt32 = 19
+
+    package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
+        var fields = FieldReader(body)
+        switch kind {
+        case 16:
+            self = .welcome(
+                try fields.cluster(), isReady: try fields.u32() != 0, clock: try fields.u64(), try Self.members(&fields)
+            )
+        case 17: self = .status(isReady: try fields.u32() != 0, clock: try fields.u64())
+        case 18: self = .members(try Self.members(&fields))
+        case Self.repliesKind:
+            self = .replies(
+                try Self.queue(&fields), slot: try fields.u64(), index: try fields.u32(), try fields.items())
+        case 20: self = .failure(try Self.queue(&fields), mayBeExecuted: try fields.u32() != 0, try fields.error())
+        case 21: self = .subscribed(id: try fields.u64(), after: try fields.position())
+        case 22:
+            let (id, position, time, session) = (
+                try fields.u64(), try fields.position(), try fields.u64(), try fields.u64()
+            )
+            let entry = FeedEntry(
+                position: position, timestamp: time, session: session == 0 ? nil : session,
+                version: Int(try fields.u32()),
+                value: try fields.sized())
+            self = .entry(id: id, entry)
+        case 23:
+            var (id, error, oldest) = (try fields.u64(), try fields.error(), try fields.position())
+            if error.code == .trimmed { error.cause = TrimmedFeed(oldest: oldest) }
+            self = .subscriptionEnded(id: id, error)
+        case 24: self = .goodbye(try fields.error())
+        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 24")
+        }
+        try fields.finish()
+    }
+
+    private static func queue(_ fields: inout FieldReader) throws(Malformed) -> RequestQueue {
+        let number = try fields.u32()
+        guard let queue = RequestQueue(rawValue: number) else {
+            throw Malformed("the queue is \(number), and must be 0 to 4")
+        }
+        return queue
+    }
+    private static func members(_ fields: inout FieldReader) throws(Malformed) -> [MemberAddress] {
+        let count = try fields.u32()
+        guard count <= 256 else { throw Malformed("a message lists \(count) members, and may list 256") }
+        return try (0..<count).map { (_) throws(Malformed) in
+            MemberAddress(id: try fields.u32(), address: try fields.text())
+        }
+    }
+
+    package func write(to out: StreamBuffer) {
+        switch self {
+        case .welcome(let cluster, let isReady, let clock, let members):
+            out.message(16) {
+                out.append(cluster)
+                out.append(UInt32(isReady ? 1 : 0))
+                out.append(clock)
+                Self.write(members, to: out)
+            }
+        case .status(let isReady, let clock):
+            out.message(17) {
+                out.append(UInt32(isReady ? 1 : 0))
+                out.append(clock)
+            }
+        case .members(let members): out.message(18) { Self.write(members, to: out) }
+        case .replies(let queue, let slot, let index, let items):
+            out.message(Self.repliesKind) {
+                out.append(queue.rawValue)
+                out.append(slot)
+                out.append(index)
+                out.append(items)
+            }
+        case .failure(let queue, let mayBeExecuted, let error):
+            out.message(20) {
+                out.append(queue.rawValue)
+                out.append(UInt32(mayBeExecuted ? 1 : 0))
+                out.append(error)
+            }
+        case .subscribed(let id, let position):
+            out.message(21) {
+                out.append(id)
+                out.append(position)
+            }
+        case .entry(let id, let entry):
+            out.message(22) {
+                out.append(id)
+                out.append(entry.position)
+                out.append(entry.timestamp)
+                out.append(entry.session ?? 0)
+                out.append(UInt32(clamping: entry.version))
+                out.append(sized: entry.value)
+            }
+        case .subscriptionEnded(let id, let error):
+            out.message(23) {
+                out.append(id)
+                out.append(error)
+                out.append((error.cause as? TrimmedFeed)?.oldest)
+            }
+        case .goodbye(let error): out.message(24) { out.append(error) }
+        }
+    }
+
+    private static func write(_ members: [MemberAddress], to out: StreamBuffer) {
+        out.append(UInt32(members.count))
+        for member in members {
+            out.append(member.id)
+            out.append(member.address)
+        }
+    }
+}
