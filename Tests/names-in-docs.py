@@ -8,15 +8,16 @@ A name in backticks has to be declared in the code, and `Type.member` has to be 
 words within strings declare nothing. Settings and JSON keys are found as strings that consist of one name. A name of other
 software belongs in FOREIGN.
 """
-import collections, functools, json, pathlib, re, subprocess, sys
+import ast, collections, functools, json, pathlib, re, subprocess, sys
 from typing import Any, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-# Names of Swift and its library, of systemd, and of Linux and its programs, which this tree does not declare.
+# Names of Swift and its library, of systemd, of Python, and of Linux and its programs, which this tree does not declare.
 FOREIGN = set("""
     Bool Dictionary Double Hasher Sendable Set String hashValue public
     Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Never Optional Range Substring UInt UInt32 UInt64 Void indirect nil
     CPUAffinity LimitNOFILE
+    TypeError ValueError datetime str
     defer dmesg docker eth0 eth1 irqbalance podman smartctl tc uuidgen
 """.split())
 
@@ -79,6 +80,8 @@ class Declarations:
         for path in tracked("*.c", "*.h"):
             # Every identifier counts: C declares what it uses, if only in a header of the system.
             self.names.update(re.findall(r"\w+", re.sub(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', " ", read(path), flags=re.S)))
+        for path in tracked("Clients/Python/*.py"):
+            self.add_python(ast.parse(read(path)), "")
         for path in tracked("*.rules.yml"):
             self.names.update(re.findall(r"- alert: (\w+)", read(path)))
         # Another test keeps this page equal to the list of counters.
@@ -122,6 +125,18 @@ class Declarations:
                 listing[depth] = before in ("var", "let", "case")
             elif before in (",", "\n") and listing.get(depth) and token[0].islower():
                 self.declare(token, scope)
+
+    def add_python(self, parent: ast.AST, scope: str) -> None:
+        for node in ast.iter_child_nodes(parent):
+            if isinstance(node, (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)):
+                self.declare(node.name, scope)
+            elif isinstance(node, ast.arg):
+                self.names.add(node.arg)
+            elif isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
+                self.declare(node.attr, scope)
+            elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store) and node.col_offset <= 4:
+                self.declare(node.id, scope)
+            self.add_python(node, node.name if isinstance(node, ast.ClassDef) else scope)
 
     def declare(self, name: str, scope: str) -> None:
         self.names.add(name)

@@ -1,0 +1,186 @@
+"""The client for blocking code. A thread of its own runs the driver, and callers wait on queues that Ctrl-C interrupts."""
+from __future__ import annotations
+
+import math
+import os
+import queue
+import threading
+import time
+import weakref
+from collections.abc import Callable, Iterable
+
+from ._driver import Driver, closed
+from ._errors import Code, Error
+from ._library import check_process
+from ._positions import CommandPosition
+from ._requests import Bytes, Deadline, Request
+from ._settings import Settings, seconds
+from ._streams import BUFFER_BYTES, Beginning, Stream
+from ._values import Entry, Feed, Reply, Strength
+
+# The longest wait in the library. A closed subscription is noticed within it.
+_TICK_MS = 50
+# How long closing waits for the cluster to confirm the end of the session.
+_FAREWELL_SECONDS = 0.5
+
+
+class _Worker:
+    """The thread. It does not refer to its `Client`, so a client that nobody uses is collected."""
+
+    def __init__(self, settings: str | Settings) -> None:
+        self.driver = Driver(settings)
+        self.process = os.getpid()
+        self.connected: queue.SimpleQueue[Error | None] = queue.SimpleQueue()
+        self._close_by = math.inf
+        self._has_ended = False
+        self._thread = threading.Thread(target=self._run, name="trireme", daemon=True)
+        self._thread.start()
+
+    def post(self, work: Callable[[], object]) -> None:
+        check_process(self.process)
+        self.driver.inbox.append(work)
+        if self._has_ended:
+            self.driver.run_inbox()
+        else:
+            self.driver.handle.wake()
+
+    def close(self, timeout: float) -> None:
+        if os.getpid() != self.process:
+            return  # The session is the parent's.
+        self._close_by = min(self._close_by, time.monotonic() + timeout)
+        self.post(self.driver.begin_closing)
+        if threading.current_thread() is not self._thread:
+            self._thread.join()
+
+    def _run(self) -> None:
+        try:
+            if self._connect():
+                while self._close_by == math.inf or (time.monotonic() < self._close_by and not self.driver.is_idle):
+                    self.driver.step(_TICK_MS)
+        finally:
+            try:
+                self.driver.run_inbox()
+                self.driver.finish(_FAREWELL_SECONDS if self.driver.is_idle else 0)
+            finally:
+                self._has_ended = True
+                self.driver.run_inbox()
+                self.connected.put(closed())
+
+    def _connect(self) -> bool:
+        end = time.monotonic() + self.driver.connect_timeout
+        while (error := self.driver.handle.why_unconnected()) and error.code == Code.UNAVAILABLE and time.monotonic() < min(end, self._close_by):
+            self.driver.step(1)
+        self.connected.put(error)
+        return error is None
+
+
+class Client:
+    """A connection to a cluster. Any number of threads may share it, and their requests share batches.
+
+    Making one waits until a replica has accepted it. It retries in a session of its own, so each command executes once.
+    """
+
+    def __init__(self, settings: str | Settings) -> None:
+        self._worker = _Worker(settings)
+        # This also runs when the interpreter exits, while the thread is still alive.
+        weakref.finalize(self, self._worker.close, 0)
+        try:
+            if error := self._worker.connected.get():
+                raise error
+        except BaseException:
+            self._worker.close(0)
+            raise
+
+    def submit(self, command: Bytes, *, deadline: Deadline = None, timeout: float | None = None) -> Reply:
+        """Executes a command once. It is not executed after `deadline`. `timeout` only ends the waiting."""
+        return self._wait(Request.of_commands([command], deadline, timeout)).reply()
+
+    def submit_many(self, commands: Iterable[Bytes], *, deadline: Deadline = None, timeout: float | None = None) -> list[Reply]:
+        """Executes each command once, and returns the replies in the commands' order. Raises `BatchError` if one has no reply."""
+        return self._wait(Request.of_commands(commands, deadline, timeout)).replies()
+
+    def read(self, query: Bytes = b"", strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, timeout: float | None = None) -> Reply:
+        """Asks a replica's state machine. A read writes nothing to the log."""
+        return self._wait(Request.of_read(query, strength, timeout)).reply()
+
+    def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> Subscription:
+        """Follows a feed, without gaps or duplicates. At most `buffer_bytes` and one entry wait for the consumer."""
+        return Subscription(self, start, feed, buffer_bytes)
+
+    def close(self, timeout: float = 5.0) -> None:
+        """Ends the subscriptions, waits up to `timeout` for other threads' requests, and closes the session. It may be called again."""
+        self._worker.close(seconds("timeout", timeout))
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def _wait(self, request: Request) -> Request:
+        if not request.payloads:
+            return request
+        worker = self._worker
+        done: queue.SimpleQueue[None] = queue.SimpleQueue()
+        request.notify = lambda: done.put(None)
+        try:
+            worker.post(lambda: worker.driver.add_request(request))
+            done.get(timeout=request.timeout)
+        except queue.Empty:
+            # Only the driver knows what it has sent.
+            worker.post(lambda: request.give_up(f"the timeout of {request.timeout:g} s ended"))
+            done.get()
+        except BaseException:
+            if os.getpid() == worker.process:
+                worker.post(lambda: request.give_up("the caller was interrupted"))
+            raise
+        return request
+
+
+class Subscription:
+    """An iterator over a feed's entries, for one thread at a time. Any thread may close it, which ends the iteration."""
+
+    def __init__(self, client: Client, start: Beginning, feed: Feed, buffer_bytes: int) -> None:
+        changes: queue.SimpleQueue[None] = queue.SimpleQueue()
+
+        def notify() -> None:
+            if changes.empty():
+                changes.put(None)
+
+        self._client = client
+        self._changes = changes
+        self._stream = stream = Stream(start, feed, buffer_bytes, notify)
+        weakref.finalize(self, stream.close).atexit = False
+        driver = client._worker.driver
+        client._worker.post(lambda: driver.add_stream(stream))
+
+    def get(self, timeout: float | None = None) -> Entry | None:
+        """The next entry, or None when `timeout` is over or the subscription is closed."""
+        end = None if timeout is None else time.monotonic() + seconds("timeout", timeout)
+        worker = self._client._worker
+        check_process(worker.process)
+        while not self._stream.is_closed:
+            if entry := self._stream.take(worker.driver.handle.wake):
+                return entry
+            try:
+                self._changes.get(timeout=None if end is None else max(0, end - time.monotonic()))
+            except queue.Empty:
+                break
+        return None
+
+    def close(self) -> None:
+        self._stream.close()
+
+    def __iter__(self) -> Subscription:
+        return self
+
+    def __next__(self) -> Entry:
+        if entry := self.get():
+            return entry
+        raise StopIteration
+
+    def __enter__(self) -> Subscription:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()

@@ -1,0 +1,235 @@
+"""What both clients share: it passes waiting requests to the library in batches, and hands completions to their requests and streams.
+
+One thread or one event loop calls it. Other threads only append to `inbox`, so an exception in a caller cannot leave it half done.
+"""
+from __future__ import annotations
+
+import collections
+import ctypes
+import math
+import time
+from collections.abc import Callable
+
+from . import _library
+from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed
+from ._handle import POLL_CAPACITY, Handle
+from ._library import COMMAND, QUERY
+from ._positions import NO_POSITION, feed_position
+from ._requests import Request
+from ._settings import Settings, seconds
+from ._streams import Stream
+from ._values import Entry, Reply
+
+# One call of the library gets so many bytes of commands, and one command more.
+_CALL_BYTES = 1 << 20
+_HALF = 2**32 - 1
+
+
+def closed() -> Refused:
+    return Refused(Code.STOPPED, "the client is closed: make a new one")
+
+
+class Driver:
+    def __init__(self, settings: str | Settings) -> None:
+        if isinstance(settings, str):
+            settings = Settings(settings)
+        elif not isinstance(settings, Settings):
+            raise TypeError(f'the settings are a {type(settings).__name__}; pass "host:port", or trireme.Settings(addresses)')
+        self.connect_timeout = seconds("connect_timeout", settings.connect_timeout)
+        self.handle = Handle(settings)
+        self.inbox: collections.deque[Callable[[], object]] = collections.deque()
+        self._room = settings.outstanding
+        # Requests that have unsent payloads, in the order of the calls.
+        self._backlog: collections.deque[Request] = collections.deque()
+        # By number. A request that was given up stays until all its tags are back, so each also has their count.
+        self._requests: dict[int, Request] = {}
+        self._tags_out: dict[int, int] = {}
+        self._subscribed: dict[int, Stream] = {}
+        self._streams: list[Stream] = []
+        # The batch that the library may have taken, until its requests say so.
+        self._passing: list[tuple[Request, int]] = []
+        self._last_number = 0
+        self._is_closing = False
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether every request has its outcome."""
+        return not self.inbox and not self._backlog and not any(request.missing for request in self._requests.values())
+
+    def add_request(self, request: Request) -> None:
+        if self._is_closing:
+            request.refuse_unsent(closed())
+        else:
+            self._backlog.append(request)
+
+    def add_stream(self, stream: Stream) -> None:
+        if self._is_closing:
+            stream.fail(closed())
+        else:
+            self._streams.append(stream)
+
+    def step(self, timeout_ms: int) -> bool:
+        """Sends what waits, and takes one batch of completions. Returns whether another step should follow at once."""
+        self.run_inbox()
+        self._tend_streams()
+        while self._backlog and self._send():
+            pass
+        count = self._receive(timeout_ms)
+        return count == POLL_CAPACITY or (count > 0 and bool(self._backlog))
+
+    def run_inbox(self) -> None:
+        for _ in range(len(self.inbox)):
+            try:
+                work = self.inbox.popleft()
+            except IndexError:  # After `finish`, callers run it too.
+                return
+            work()
+
+    def begin_closing(self) -> None:
+        """Ends the subscriptions, and refuses new requests. Those that it has go on."""
+        self._is_closing = True
+        for stream in self._streams:
+            self._unsubscribe(stream)
+            stream.fail(closed())
+        self._streams.clear()
+
+    def finish(self, timeout: float, reason: str = "the client was closed") -> None:
+        """Closes the session, gives up every request that is left, and frees the library's client."""
+        try:
+            self.begin_closing()
+            self.handle.close(timeout)
+            for request, end in self._passing:
+                request.unsent = max(request.unsent, end)
+            while not self._passing and self._receive(0):
+                pass
+        finally:
+            for request in [*self._requests.values(), *self._backlog]:
+                request.give_up(reason)
+            self._requests.clear()
+            self._backlog.clear()
+            self.handle.free()
+
+    def _new_number(self) -> int:
+        while True:
+            self._last_number = self._last_number % _HALF + 1
+            if self._last_number not in self._requests and self._last_number << 32 not in self._subscribed:
+                return self._last_number
+
+    def _tend_streams(self) -> None:
+        for stream in list(self._streams):
+            if stream.is_closed or stream.error:
+                self._unsubscribe(stream)
+                self._streams.remove(stream)
+            elif stream.tag is None and stream.has_room():
+                tag = self._new_number() << 32
+                refusal = self.handle.subscribe(stream.packed(tag))
+                if refusal is None:
+                    stream.tag, self._subscribed[tag] = tag, stream
+                elif refusal.code != Code.OVERLOADED or not self._expects_room():
+                    stream.fail(refusal)
+
+    def _expects_room(self) -> bool:
+        """Whether a request or an ended subscription will give its tag back."""
+        return bool(self._requests) or any(stream.tag != tag for tag, stream in self._subscribed.items())
+
+    def _unsubscribe(self, stream: Stream) -> None:
+        if stream.tag is not None:
+            self.handle.unsubscribe(stream.tag)
+            stream.tag = None
+
+    def _next_batch(self, now: float) -> list[tuple[Request, int]]:
+        """The oldest requests of one kind that fit into a call, and the index at which each one's part ends."""
+        batch: list[tuple[Request, int]] = []
+        room, room_bytes = self._room, _CALL_BYTES
+        for request in self._backlog:
+            if not request.is_wanted():
+                request.give_up("the task was cancelled")
+            elif request.expiry is not None and request.expiry <= now and request.unsent < len(request.payloads):
+                request.refuse_unsent(Refused(Code.EXPIRED, "the deadline passed before the command was sent, so it was not executed"))
+            if request.unsent == len(request.payloads):
+                continue
+            if room <= 0 or room_bytes <= 0 or (batch and bool(request.read) != bool(batch[0][0].read)):
+                break
+            end, last = request.unsent, min(len(request.payloads), request.unsent + room)
+            while end < last and room_bytes > 0:
+                room_bytes -= len(request.payloads[end])
+                end += 1
+            room -= end - request.unsent
+            batch.append((request, end))
+        return batch
+
+    def _send(self) -> bool:
+        """Makes one call of the library. Returns whether it may take more."""
+        now = time.monotonic()
+        batch = self._next_batch(now)
+        refusal = None
+        if batch:
+            data = b"".join([payload for request, end in batch for payload in request.payloads[request.unsent:end]])
+            self._passing = batch
+            taken, refusal = self.handle.send(self._structs(batch, data, now), are_reads=bool(batch[0][0].read))
+            self._room -= taken
+            for request, end in batch:
+                count = min(taken, end - request.unsent)
+                taken -= count
+                request.unsent += count
+                if count:
+                    self._requests[request.number] = request
+                    self._tags_out[request.number] = self._tags_out.get(request.number, 0) + count
+                if request.unsent < end:
+                    if refusal and refusal.code != Code.OVERLOADED:
+                        request.unsent += 1
+                        request.settle(request.unsent - 1, refusal)
+                    break
+            self._passing = []
+        while self._backlog and self._backlog[0].unsent == len(self._backlog[0].payloads):
+            self._backlog.popleft()
+        return bool(batch) and not (refusal and refusal.code == Code.OVERLOADED)
+
+    def _structs(self, batch: list[tuple[Request, int]], data: bytes, now: float) -> list[bytes]:
+        """A trireme_command or a trireme_query for each payload. They point into `data`."""
+        structs: list[bytes] = []
+        address = ctypes.c_size_t.from_buffer(ctypes.c_char_p(data)).value
+        pack, size = COMMAND.pack, COMMAND.size
+        for request, end in batch:
+            if self._requests.get(request.number) is not request:
+                request.number = self._new_number()
+            flags = _library.DEADLINE_IS_TIME if request.deadline_us else 0
+            deadline_us = request.deadline_us if request.expiry is None else math.ceil((request.expiry - now) * 1e6)
+            for tag, payload in enumerate(request.payloads[request.unsent:end], request.number << 32 | request.unsent):
+                if request.read:
+                    structs.append(QUERY.pack(QUERY.size, request.read[0], address, len(payload), tag, request.read[1]))
+                else:
+                    structs.append(pack(size, flags, address, len(payload), tag, deadline_us))
+                address += len(payload)
+        return structs
+
+    def _receive(self, timeout_ms: int) -> int:
+        count, completions = self.handle.poll(timeout_ms)
+        for kind, tag, address, length, position, code, version, time_us, session in completions:
+            value = ctypes.string_at(address, length)
+            number = tag >> 32
+            if request := self._requests.get(number):
+                self._room += 1
+                self._tags_out[number] -= 1
+                if not self._tags_out[number]:
+                    del self._requests[number], self._tags_out[number]
+                if request.missing:
+                    request.settle(tag & _HALF, Reply(value, position) if kind == _library.REPLY else _error(kind, code, value, position))
+            elif stream := self._subscribed.get(tag):
+                if kind != _library.ENTRY:
+                    del self._subscribed[tag]
+                if stream.tag != tag:
+                    continue  # It was in flight when the buffer filled up. An entry comes again under the next tag.
+                if kind != _library.ENTRY:
+                    stream.tag = None
+                    stream.fail(closed() if kind == _library.REPLY else _error(kind, code, value, position))
+                elif stream.add(Entry(value, position, time_us, session or None, version), position):
+                    self._unsubscribe(stream)
+        return count
+
+
+def _error(kind: int, code: int, sentence: bytes, position: bytes) -> Error:
+    message = sentence.decode(errors="replace")
+    if code == Code.TRIMMED and position != NO_POSITION:
+        return Trimmed(Code.TRIMMED, message, feed_position(position))
+    return (Refused if kind == _library.REFUSED else OutcomeUnknown)(Code(code), message)

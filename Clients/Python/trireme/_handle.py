@@ -1,0 +1,128 @@
+"""One trireme_client. Only this file calls the library. One thread at a time uses it; `wake` may come from any."""
+from __future__ import annotations
+
+import ctypes
+import math
+import os
+import threading
+from collections.abc import Iterator
+from typing import cast
+
+from . import _library
+from ._errors import Code, Error, Refused
+from ._library import COMPLETION, CError, ConnectOptions
+from ._settings import TLS, Settings, seconds
+
+# The fields of COMPLETION.
+Completion = tuple[int, int, int, int, bytes, int, int, int, int]
+POLL_CAPACITY = 1024
+
+
+def _text(name: str, value: str | os.PathLike[str] | None) -> bytes | None:
+    if value is None:
+        return None
+    if not isinstance(value, (str, os.PathLike)):
+        raise TypeError(f"{name} is a {type(value).__name__}; it must be a str")
+    encoded = os.fsencode(value)
+    if b"\0" in encoded:
+        raise ValueError(f"{name} contains a NUL character; remove it")
+    return encoded
+
+
+def _milliseconds(name: str, value: float | None) -> int:
+    if value is None:
+        return 0
+    if not 0 < seconds(name, value) <= 30 * 86_400:
+        raise ValueError(f"{name} is {value}; it must be more than 0 seconds and 30 days at most, or None for the default")
+    return math.ceil(value * 1000)
+
+
+def _options(settings: Settings) -> ConnectOptions:
+    addresses = [settings.addresses] if isinstance(settings.addresses, str) else list(settings.addresses)
+    if not all(isinstance(address, str) for address in addresses):
+        raise TypeError(f'the addresses are {settings.addresses!r}; each must be a str like "host:7500"')
+    if not isinstance(settings.tls, (TLS, type(None))):
+        raise TypeError(f"tls is a {type(settings.tls).__name__}; it must be a trireme.TLS, or None")
+    if not 0 < settings.outstanding < 2**31:
+        raise ValueError(f"outstanding is {settings.outstanding}; it must be at least 1, and below 2^31")
+    tls = settings.tls or TLS()
+    return ConnectOptions(
+        size=ctypes.sizeof(ConnectOptions),
+        outstanding=settings.outstanding,
+        addresses=_text("an address", ",".join(addresses)),
+        user=_text("user", settings.user),
+        secret=_text("secret", settings.secret),
+        tls_authority=_text("authority", tls.authority),
+        tls_certificate=_text("certificate", tls.certificate),
+        tls_private_key=_text("private_key", tls.private_key),
+        flags=(_library.TLS if settings.tls else 0) | (0 if settings.renews_session else _library.ONE_SESSION),
+        session_idle_ms=_milliseconds("session_idle", settings.session_idle),
+        silence_timeout_ms=_milliseconds("silence_timeout", settings.silence_timeout),
+        timeout_ms=_milliseconds("progress_timeout", settings.progress_timeout))
+
+
+class Handle:
+    """Making one does not wait for a replica."""
+
+    def __init__(self, settings: Settings) -> None:
+        options = _options(settings)
+        self._c = _library.load()
+        self._error = CError(size=ctypes.sizeof(CError))
+        self._error_pointer = ctypes.byref(self._error)
+        self._count = ctypes.c_size_t()
+        self._completions = ctypes.create_string_buffer(COMPLETION.size * POLL_CAPACITY)
+        ctypes.c_uint32.from_buffer(self._completions).value = COMPLETION.size
+        # Keeps `wake` and `free` apart. A finalizer or a signal handler may take it again on the same thread.
+        self._freeing = threading.RLock()
+        self._client = ctypes.c_void_p()
+        self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self._client), self._error_pointer))
+
+    def _refusal(self, code: int) -> Refused | None:
+        return Refused(Code(code), self._error.message.decode(errors="replace")) if code else None
+
+    def _check(self, code: int) -> None:
+        if code:
+            raise Error(Code(code), self._error.message.decode(errors="replace"))
+
+    def why_unconnected(self) -> Refused | None:
+        """None once a replica has accepted the client. The code is UNAVAILABLE while the client still tries."""
+        return self._refusal(self._c.trireme_wait_connected(self._client, 0, self._error_pointer))
+
+    def descriptor(self) -> int:
+        descriptor = ctypes.c_int()
+        self._check(self._c.trireme_descriptor(self._client, ctypes.byref(descriptor), self._error_pointer))
+        return descriptor.value
+
+    def send(self, structs: list[bytes], are_reads: bool) -> tuple[int, Refused | None]:
+        """Returns how many commands or queries the library has taken, and why it has not taken the next one."""
+        call = self._c.trireme_read if are_reads else self._c.trireme_submit
+        self._count.value = 0
+        code = call(self._client, b"".join(structs), len(structs), ctypes.byref(self._count), self._error_pointer)
+        return self._count.value, self._refusal(code)
+
+    def subscribe(self, subscription: bytes) -> Refused | None:
+        return self._refusal(self._c.trireme_subscribe(self._client, subscription, self._error_pointer))
+
+    def unsubscribe(self, tag: int) -> None:
+        # It fails only for a subscription that has ended already.
+        self._c.trireme_unsubscribe(self._client, tag, None)
+
+    def poll(self, timeout_ms: int) -> tuple[int, Iterator[Completion]]:
+        """The count and the completions. Their addresses are valid until the next poll."""
+        self._check(
+            self._c.trireme_poll(self._client, self._completions, POLL_CAPACITY, timeout_ms, ctypes.byref(self._count), self._error_pointer))
+        count = self._count.value
+        return count, cast(Iterator[Completion], COMPLETION.iter_unpack(memoryview(self._completions)[:count * COMPLETION.size]))
+
+    def wake(self) -> None:
+        with self._freeing:
+            if self._client:
+                self._c.trireme_wake(self._client, None)
+
+    def close(self, timeout: float) -> None:
+        self._check(self._c.trireme_close(self._client, math.ceil(timeout * 1000), self._error_pointer))
+
+    def free(self) -> None:
+        with self._freeing:
+            client, self._client = self._client, ctypes.c_void_p()
+        self._c.trireme_client_free(client)

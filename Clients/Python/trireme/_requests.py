@@ -1,0 +1,106 @@
+"""One call's commands or query, from the check of its arguments to its result. The driver owns a request until it calls `notify`."""
+from __future__ import annotations
+
+import datetime
+import time
+from collections.abc import Callable, Iterable
+from typing import cast
+
+from . import _library
+from ._errors import BatchError, Code, Error, OutcomeUnknown, Refused
+from ._positions import NO_POSITION, CommandPosition, pack
+from ._settings import seconds
+from ._values import Reply, Strength
+
+Bytes = bytes | bytearray | memoryview
+Deadline = float | datetime.datetime | None
+_EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+
+
+def _frozen(value: Bytes) -> bytes:
+    """Copies a mutable buffer, since its owner may change it while the request waits."""
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return bytes(value)
+    raise TypeError(f"a command or query is a {type(value).__name__}; it must be bytes: encode it first")
+
+
+class Request:
+    def __init__(self, payloads: list[bytes], timeout: float | None) -> None:
+        self.payloads = payloads
+        self.timeout = None if timeout is None else seconds("timeout", timeout)
+        self.outcomes: list[Reply | Error | None] = [None] * len(payloads)
+        self.missing = len(payloads)
+        # The payloads from this index on have not been passed to the library.
+        self.unsent = 0
+        # The upper half of its tags. The lower half is a payload's index.
+        self.number = 0
+        self.has_failed = False
+        self.notify: Callable[[], object] = lambda: None
+        # A cancelled task learns of it only when it runs again, and the driver may come first.
+        self.is_wanted: Callable[[], bool] = lambda: True
+        # Of commands: a deadline by time.monotonic(), or one in agreed time.
+        self.expiry: float | None = None
+        self.deadline_us = 0
+        # Of a read: its strength and position.
+        self.read: tuple[int, bytes] | None = None
+
+    @classmethod
+    def of_commands(cls, commands: Iterable[Bytes], deadline: Deadline, timeout: float | None) -> Request:
+        if isinstance(commands, (str, bytes, bytearray, memoryview)):
+            raise TypeError(f"the commands are one {type(commands).__name__}; pass a list of bytes, or call submit")
+        request = cls([command if type(command) is bytes else _frozen(command) for command in commands], timeout)
+        if isinstance(deadline, datetime.datetime):
+            if deadline.utcoffset() is None:
+                raise ValueError(f"the deadline {deadline} has no time zone; give it one, or pass a number of seconds")
+            request.deadline_us = max(1, (deadline - _EPOCH) // datetime.timedelta(microseconds=1))
+        elif deadline is not None:
+            request.expiry = time.monotonic() + seconds("deadline", deadline)
+        return request
+
+    @classmethod
+    def of_read(cls, query: Bytes, strength: Strength | CommandPosition, timeout: float | None) -> Request:
+        request = cls([_frozen(query)], timeout)
+        if isinstance(strength, CommandPosition):
+            request.read = (_library.AT_LEAST, pack(strength))
+        elif isinstance(strength, Strength):
+            request.read = (strength.value, NO_POSITION)
+        else:
+            raise TypeError(f"the strength is a {type(strength).__name__}; it must be a trireme.Strength or a trireme.CommandPosition")
+        return request
+
+    def settle(self, index: int, outcome: Reply | Error) -> None:
+        self.outcomes[index] = outcome
+        self.missing -= 1
+        if type(outcome) is not Reply:
+            self.has_failed = True
+        if not self.missing:
+            self.notify()
+
+    def refuse_unsent(self, error: Refused) -> None:
+        first, self.unsent = self.unsent, len(self.payloads)
+        for index in range(first, self.unsent):
+            self.settle(index, error)
+
+    def give_up(self, reason: str) -> None:
+        """Settles all that has no outcome yet. What has not been sent never will be."""
+        if self.read:
+            in_flight: Error = Refused(Code.UNAVAILABLE, f"{reason} before the read was answered: try again")
+        else:
+            in_flight = OutcomeUnknown(Code.OUTCOME_UNKNOWN, f"{reason} while the command was in flight, so it may be executed or not")
+        for index in range(self.unsent):
+            if self.outcomes[index] is None:
+                self.settle(index, in_flight)
+        self.refuse_unsent(Refused(Code.NOT_SUBMITTED, f"{reason} before the request was sent, so it was not executed"))
+
+    def reply(self) -> Reply:
+        outcome = self.outcomes[0]
+        if isinstance(outcome, Error):
+            raise outcome
+        return cast(Reply, outcome)
+
+    def replies(self) -> list[Reply]:
+        if not self.has_failed:
+            return cast(list[Reply], self.outcomes)
+        errors = [outcome for outcome in self.outcomes if isinstance(outcome, Error)]
+        message = f"{len(errors)} of {len(self.outcomes)} commands have no reply; the first: {errors[0]}"
+        raise BatchError(errors[0].code, message, cast(list[Reply | Error], self.outcomes))
