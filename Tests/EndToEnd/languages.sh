@@ -1,0 +1,162 @@
+#!/usr/bin/env bash
+# Services in C and Rust, and clients in Python, all built outside the checkout against the installed library.
+#   Tests/EndToEnd/languages.sh [PART]...   c, rust, sanitizer, clients, access, switched-off; by default all
+# INSTALLED=PREFIX tests the library there, instead of installing one. NO_NAMESPACES=1 switches a host off with SIGSTOP, as without root.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+HERE=$(cd "$(dirname "$0")" && pwd)
+[ $# != 0 ] || set -- c rust sanitizer clients access switched-off
+BASE_PORT=$((20000 + RANDOM % 10000))
+PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
+cd "$WORK"
+umask 077
+
+LIBRARY=${INSTALLED:-$WORK/prefix}
+[ -n "${INSTALLED:-}" ] || make -C "$ROOT" install-library PREFIX="$LIBRARY" >install.log 2>&1 || die "languages: the library was not installed"
+export PKG_CONFIG_PATH=$LIBRARY/lib/pkgconfig LD_LIBRARY_PATH=$LIBRARY/lib PYTHONDONTWRITEBYTECODE=1
+cp -r "$ROOT/Examples/C" "$ROOT/Examples/Rust" .
+read -ra FLAGS < <(pkg-config --cflags --libs trireme)
+# Debian's wheels of setuptools let pip build without a network.
+PIP=(python/bin/pip install --quiet --disable-pip-version-check)
+! compgen -G '/usr/share/python-wheels/wheel-*.whl' >/dev/null || PIP+=(--no-index --find-links /usr/share/python-wheels)
+{ python3 -m venv python && "${PIP[@]}" "$ROOT/Clients/Python"; } >pip.log 2>&1 &
+INSTALLING=$!
+CHILDREN+=($!)
+{
+    cc -O2 -Wall -Wextra -Werror C/counter.c "${FLAGS[@]}" -o c \
+        && cc -g -fsanitize=address,undefined -fno-sanitize-recover=all C/counter.c "${FLAGS[@]}" -o sanitizer \
+        && (cd Rust && cargo build --quiet --offline --locked --target-dir target) && cp Rust/target/debug/counter rust
+} >build.log 2>&1 || die "languages: an example does not build"
+wait "$INSTALLING" || die "languages: pip does not install the Python package"
+compgen -G 'python/lib/*/site-packages/trireme/py.typed' >/dev/null || die "languages: the installed package has no py.typed"
+PYTHON=(timeout 180 "$WORK/python/bin/python")
+
+# Each replica's address for members and for clients, and the command that runs a program on its host or on the client's.
+MEMBERS=() ADDRESSES=() ON=() ON_CLIENT=()
+# cluster NAME INTERFACE SETTINGS MEMBER...: makes DIR, with a cluster file.
+cluster() {
+    local id list=""
+    DIR=$WORK/$1.cluster MEMBERS=("${@:4}") ADDRESSES=() PIDS=()
+    BASE_PORT=$((BASE_PORT + 3)) GROUP=$((GROUP + 10))
+    for id in "${!MEMBERS[@]}"; do
+        list+="${list:+, }{\"id\": $id, \"address\": \"${MEMBERS[id]}\"}"
+        ADDRESSES[id]=${MEMBERS[id]}:$((BASE_PORT + id))
+    done
+    mkdir "$DIR"
+    echo "{\"clusterID\": \"$ID\", \"interface\": \"$2\", \"group\": {\"address\": \"239.77.11.62\", \"port\": $GROUP},
+        \"log\": {\"segmentMebibytes\": 8, \"segments\": 8}, \"members\": [$list]$3}" >"$DIR/cluster.json"
+}
+# start BINARY ID [OPTION]
+start() {
+    local log=${DIR%.cluster}-$2.log on
+    read -ra on <<<"${ON[$2]:-}"
+    : >"$log"
+    "${on[@]}" "$WORK/$1" "$DIR/cluster.json" "$2" "$DIR/$2" "${ADDRESSES[$2]}" "${@:3}" >"$log" 2>&1 &
+    PIDS[$2]=$!
+    CHILDREN+=($!)
+    eventually 60 grep -q "^replica $2 listens" "$log" || die "languages: replica $2 of $1 does not listen"
+}
+start_all() {
+    local id
+    for id in "${!MEMBERS[@]}"; do start "$1" "$id" --format; done
+}
+# The sanitizer reports leaks through the exit status.
+stop_all() {
+    local pid
+    kill -TERM "${PIDS[@]}"
+    for pid in "${PIDS[@]}"; do wait "$pid" || die "languages: a replica in $DIR ended with the status $?"; done
+}
+# fail_over CLIENT FAULT: the function FAULT prints the command that breaks a replica. Sets VICTIM.
+fail_over() {
+    local id faults=()
+    for id in 0 1 2; do eventually 60 ready $id || die "languages: replica $id in $DIR is not ready"; done
+    for id in 0 1 2; do faults+=("${ADDRESSES[id]}" "$("$2" $id)"); done
+    VICTIM=$("${ON_CLIENT[@]}" "${PYTHON[@]}" "$ROOT/Tests/Python/failover.py" "$1" "${faults[@]}" 2>python.log) \
+        || die "languages: the $1 client did not survive the fault $2 in $DIR"
+}
+# one_replica NAME BINARY SETTINGS: runs Tests/Python/test_NAME.py against it.
+one_replica() {
+    cluster "$1" lo ", \"allowSingleCopy\": true$3" 127.0.0.1
+    start_all "$2"
+    ADDRESS=${ADDRESSES[0]} REPLICA=${PIDS[0]} CLUSTER=$ID PYTHONPATH=$ROOT/Tests/Python "${PYTHON[@]}" -m unittest "test_$1" 2>unittest.txt \
+        || die "languages: $(cat unittest.txt)"
+    stop_all
+}
+
+killed() { echo "kill -KILL ${PIDS[$1]}"; }
+# kill_under BINARY CLIENT...
+kill_under() {
+    local client
+    cluster "$1" lo "" 127.0.0.1 127.0.0.1 127.0.0.1
+    start_all "$1"
+    for client in "${@:2}"; do
+        # Bash reports a killed child on its standard error.
+        { fail_over "$client" killed 2>&3; wait "${PIDS[VICTIM]}" || true; } 3>&2 2>/dev/null
+        eventually 60 flock -n "$DIR/$VICTIM/lock" true || die "languages: replica $VICTIM still writes a minute after it was killed"
+        start "$1" "$VICTIM"
+    done
+    stop_all
+}
+
+access() {
+    local name key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
+    for name in ca other; do openssl req -x509 "${key[@]}" -subj "/CN=$name" -keyout $name.key -out $name.pem 2>/dev/null; done
+    for name in server:ca client:ca foreign:other; do
+        openssl req "${key[@]}" -subj "/CN=${name%:*}" -addext subjectAltName=IP:127.0.0.1 -keyout "${name%:*}.key" 2>/dev/null \
+            | openssl x509 -req -copy_extensions copy -CA "${name#*:}.pem" -CAkey "${name#*:}.key" -days 90 -out "${name%:*}.pem" 2>/dev/null
+    done
+    "$TRIREME" user add users app --permission write >app.secret
+    "$TRIREME" user add users viewer --permission read >viewer.secret
+    one_replica access c ', "usersFile": "../users",
+        "tls": {"certificate": "../server.pem", "privateKey": "../server.key", "clientAuthority": "../ca.pem"}'
+}
+
+# Neither fault closes a connection, so the client has to notice the silence.
+unplugged() { echo "ip -n ${PREFIX}s link set p$(($1 + 1)) down"; }
+frozen() { echo "kill -STOP ${PIDS[$1]}"; }
+switched_off() {
+    local id client fault=frozen
+    if [ "$(id -u)" = 0 ] && command -v ip >/dev/null && [ -z "${NO_NAMESPACES:-}" ]; then
+        fault=unplugged
+        source "$HERE/hosts.sh"
+        hosts 4
+        for id in 0 1 2; do ON[id]="ip netns exec ${PREFIX}n$((id + 1))"; done
+        ON_CLIENT=(ip netns exec "${PREFIX}n4")
+        cluster switched-off eth0 "" 10.77.0.1 10.77.0.2 10.77.0.3
+    else
+        cluster switched-off lo "" 127.0.0.1 127.0.0.1 127.0.0.1
+    fi
+    start_all rust
+    for client in blocking asyncio; do
+        fail_over $client $fault
+        if [ $fault = frozen ]; then kill -CONT "${PIDS[VICTIM]}"; else ip -n "${PREFIX}s" link set "p$((VICTIM + 1))" up; fi
+    done
+    stop_all
+    ON=() ON_CLIENT=()
+    say "languages: both clients went on when their replica was $fault"
+}
+# A stopped replica takes no SIGTERM.
+end_children_of() { kill -CONT "$1" 2>/dev/null || true; }
+
+for part; do
+    case $part in
+        c | rust)
+            kill_under "$part" blocking asyncio
+            say "languages: the $part example lost a replica under each Python client, and every command executed once"
+            ;;
+        sanitizer)
+            kill_under sanitizer blocking
+            say "languages: the c example did the same under the address sanitizer"
+            ;;
+        clients)
+            one_replica clients rust ', "feeds": {"eventBytes": 1048576, "commandBytes": 1048576}'
+            say "languages: Python's clients: $(grep '^Ran' unittest.txt)"
+            ;;
+        access)
+            access
+            say "languages: TLS and users: $(grep '^Ran' unittest.txt)"
+            ;;
+        switched-off) switched_off ;;
+        *) die "languages: there is no part \"$part\"; the head of this script lists them" ;;
+    esac
+done
