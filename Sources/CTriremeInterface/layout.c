@@ -13,7 +13,7 @@ AT(trireme_batch, stride, 60);
 AT(trireme_moment, time_us, 16);
 AT(trireme_piece, length, 24);
 AT(trireme_machine, restore_piece, 136);
-AT(trireme_options, failed, 64);
+AT(trireme_options, session_kept_mebibytes, 112);
 AT(trireme_status, reason, 72);
 AT(trireme_member, round_trip_ns, 40);
 AT(trireme_change, force, 32);

@@ -159,6 +159,9 @@ typedef struct trireme_options {
     /* Any thread may call these two, one at a time, until trireme_replica_free returns. Without `log`, lines go to stderr. */
     void (*log)(void *user, uint32_t level, const char *line);
     void (*failed)(void *user, const trireme_error *why); /* The replica has ended by itself. Called once at most. */
+    /* The limits of docs/EVENTS.md and docs/SESSIONS.md. 0 means the default. */
+    uint64_t event_bytes, command_bytes, hold_bytes;
+    uint64_t maximum_sessions, session_reply_bytes, session_kept_mebibytes;
 } trireme_options;
 
 /* Recovers from the directory, and starts the replica's threads. It does not wait for a quorum. You own *replica. */
@@ -347,7 +350,7 @@ typedef struct trireme_completion {
     uint32_t kind;
     uint64_t tag;
     /* The reply, the entry, or an error's sentence with a NUL after it. Never NULL, and of any alignment.
-     * The client owns it, until the next trireme_poll, trireme_close or trireme_client_free. */
+     * The client owns it, until the next trireme_poll, trireme_wait_connected, trireme_close or trireme_client_free. */
     const void *data;
     size_t length;
     trireme_position position; /* Of a reply or an entry. With TRIREME_TRIMMED: the position after which entries are kept. */

@@ -22,7 +22,12 @@ private let phrases: [(swift: String, c: String)] = [
     ("Replica.addMember", "trireme_change_members"), ("Replica.setRole", "trireme_change_members"),
     ("Replica.members", "trireme_get_members"), ("Replica.configurationInForce", "trireme_get_configuration"),
     ("Replica.hold", "trireme_set_hold"), ("atMostBytes", "bound_bytes"), ("oldestUnanswered", "oldest_unanswered"),
-    (", or take the numbers from SessionNumbers", ""), ("the task was cancelled;", "the time was up;"),
+    (", or take the numbers from SessionNumbers", ""), ("silenceTimeout", "silence_timeout_ms"),
+    ("renewsSession is off", "TRIREME_ONE_SESSION is set"),
+    ("tls.certificate and tls.privateKey belong", "tls_certificate and tls_private_key belong"),
+    ("Configuration.feeds.eventBytes", "event_bytes"), ("Configuration.feeds.commandBytes", "command_bytes"),
+    ("Configuration.feeds.holdBytes", "hold_bytes"), ("Configuration.sessions.maximum", "maximum_sessions"),
+    ("Configuration.sessions.replyBytes or keptMebibytes", "session_reply_bytes or session_kept_mebibytes"),
 ]
 
 func wordedForC(_ text: String) -> String { phrases.reduce(text) { $0.replacing($1.swift, with: $1.c) } }

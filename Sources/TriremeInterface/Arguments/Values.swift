@@ -59,7 +59,8 @@ public func parsePosition(
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let string = try required(text(string), "text")
-        guard let parsed = FeedPosition(string) else {
+        // Swift and Python print a command's position without a number.
+        guard let parsed = FeedPosition(string) ?? FeedPosition("\(string):\(UInt32.max)") else {
             throw .argument(
                 "\(String(string.prefix(100)).debugDescription) is no position; a text from trireme_position_format is needed"
             )

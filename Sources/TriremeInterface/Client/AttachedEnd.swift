@@ -28,6 +28,7 @@ final class AttachedEnd: ClientEnd {
     var descriptor: Int32 { bell.descriptor }
     var outstanding: Int { client.outstanding + feeds.outstanding }
     var session: trireme_session { trireme_session(cluster: trireme_cluster(client.cluster), number: 0) }
+    func waitUntilConnected(timeout: Duration?) {}
 
     // MARK: Requests
 

@@ -68,8 +68,8 @@ final class AttachedFeeds: Sendable {
         func feed(after position: FeedPosition?) -> Feed<[UInt8]> {
             subscription.kind == .events ? replica.events(after: position) : replica.commands(after: position)
         }
-        return switch subscription.start {
-        case .after(let position): feed(after: position)
+        return switch subscription.start.kind {
+        case .first, .after: feed(after: subscription.start.position)
         case .oldestKept: feed(after: nil).fromOldestKept()
         case .newest:
             replica.feedBounds(of: subscription.kind).map { feed(after: $0.newest) }

@@ -111,6 +111,13 @@ public func getClientStatus(_ pointer: UnsafeRawPointer?, _ target: UnsafeMutabl
     }
 }
 
+@_cdecl("trireme_wait_connected")
+public func waitUntilConnected(_ pointer: UnsafeRawPointer?, _ timeout: Int32, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        try ClientHandle.open(at: pointer).waitUntilConnected(timeout: duration(milliseconds: timeout))
+    }
+}
+
 @_cdecl("trireme_close")
 public func closeClient(_ pointer: UnsafeRawPointer?, _ timeout: Int32, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in

@@ -4,6 +4,7 @@ import Trireme
 
 /// What an attached and a remote client both do. A method that takes requests counts them in `taken`, also when it throws.
 protocol ClientEnd: AnyObject {
+    func waitUntilConnected(timeout: Duration?) throws(TriremeError)
     func submit(_ commands: SizedArray<trireme_command>, taken: inout Int) throws(TriremeError)
     /// Takes at least one of the commands that follow the first `skipped` ones. Returns how many.
     func submit(_ rest: UnsafeRawBufferPointer, like first: trireme_command, skipped: Int, deadline: Deadline?)
@@ -19,7 +20,7 @@ protocol ClientEnd: AnyObject {
     func close(timeout: Duration?) -> [KeptCompletion]
     /// Any thread.
     func wake()
-    var descriptor: Int32 { get }
+    var descriptor: Int32 { get throws(TriremeError) }
     var outstanding: Int { get }
     var session: trireme_session { get }
 }

@@ -43,18 +43,13 @@ extension ReadStrength {
 }
 
 struct Subscription: Sendable {
-    enum Start: Sendable {
-        /// `nil`: before the first entry.
-        case after(FeedPosition?)
-        case oldestKept, newest
-    }
     let kind: FeedKind
-    let start: Start
+    let start: FeedStart
     let tag: UInt64
 
     init(_ request: trireme_subscription) throws(TriremeError) {
         (kind, tag) = (try FeedKind(number: request.feed), request.tag)
-        start = try choice(
-            request.from, "from", among: [.after(nil), .after(request.position.inFeed), .oldestKept, .newest])
+        let after = FeedStart.after(request.position.inFeed)
+        start = try choice(request.from, "from", among: [.first, after, .oldestKept, .newest])
     }
 }

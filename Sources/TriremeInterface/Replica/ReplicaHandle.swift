@@ -7,6 +7,7 @@ import TriremeExecution
 
 final class ReplicaHandle: @unchecked Sendable {
     let replica: Replica
+    let listening: Listening = Listening()
     private let notices: Notices
     private let states: CallbackStates?
 
@@ -39,7 +40,20 @@ final class ReplicaHandle: @unchecked Sendable {
         (self.notices, self.states) = (notices, states)
     }
 
+    /// The options have the settings that a cluster file lacks.
     private static func configuration(_ options: trireme_options) throws(TriremeError) -> Configuration {
+        var configuration = try clusterFile(options)
+        let settings: [(value: UInt64, path: WritableKeyPath<Configuration, Int>)] = [
+            (options.event_bytes, \.feeds.eventBytes), (options.command_bytes, \.feeds.commandBytes),
+            (options.hold_bytes, \.feeds.holdBytes), (options.maximum_sessions, \.sessions.maximum),
+            (options.session_reply_bytes, \.sessions.replyBytes),
+            (options.session_kept_mebibytes, \.sessions.keptMebibytes),
+        ]
+        for (value, path) in settings where value != 0 { configuration[keyPath: path] = Int(clamping: value) }
+        try configuration.validate()
+        return configuration
+    }
+    private static func clusterFile(_ options: trireme_options) throws(TriremeError) -> Configuration {
         switch (text(options.cluster_file), text(options.cluster_json)) {
         case (let path?, nil): return try Configuration(file: path)
         case (nil, let json?): return try ClusterFile.parse(json.utf8)
@@ -70,6 +84,7 @@ final class ReplicaHandle: @unchecked Sendable {
     /// No callback is called after it.
     fileprivate func end() {
         replica.stop()
+        listening.stop()
         // An earlier stop may have given up on a callback that still uses its state.
         while replica.host.isLeftBehind { usleep(10_000) }
         replica.stop()
