@@ -13,6 +13,7 @@
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
+#   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
@@ -21,7 +22,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick bench-typed bench-exchange bench-encryption bench-instructions bench-block-requests bench-compression
+  bench-yardstick bench-c bench-typed bench-exchange bench-encryption bench-instructions bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/run $(ARGS)
 
@@ -66,6 +67,9 @@ bench-cores: build
 
 bench-typed: build
 	$(BINARY) bench-typed $(ARGS)
+
+bench-c: setup
+	Benchmarks/c/run $(ARGS)
 
 bench-exchange: setup
 	swift run -c release --package-path Examples/Exchange exchange-bench $(SECONDS)

@@ -1,0 +1,162 @@
+// A counter in C beside the same one in Swift (Tools/TriremeInterfaceBench), in interleaved runs.
+// Each run has three replicas in memory in this process, and the same client with commands of 64 bytes.
+//   counter DIRECTORY ROUNDS SECONDS
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <trireme.h>
+#include <unistd.h>
+
+int trireme_open_swift_counter(const trireme_options *options, trireme_replica **replica, trireme_error *error);
+
+enum { SWIFT, BY_INDEX, PACKED, VARIANTS };
+enum { MEMBERS = 3, AT_ONCE = 512, MOST_ROUNDS = 1000 };
+static const char *const names[VARIANTS] = {"Swift", "C, trireme_reply", "C, trireme_reply_packed"};
+static trireme_error error = {.size = sizeof error};
+
+static void check(int result) {
+    if (result == TRIREME_OK) return;
+    fprintf(stderr, "bench-c: %s\n", error.message);
+    exit(2);
+}
+
+// ---- The counter ----
+
+static uint64_t amount(trireme_bytes command) {
+    uint64_t value = 0;
+    if (command.length >= sizeof value) memcpy(&value, command.data, sizeof value);
+    return value;
+}
+
+static void apply_by_index(void *state, const trireme_batch *batch, trireme_effects *effects) {
+    uint64_t total = *(uint64_t *)state;
+    const trireme_batch own = *batch;
+    for (uint32_t i = 0; i < own.count; i++) {
+        total += amount(own.commands[i]);
+        uint64_t reply = total;
+        if (own.wants_replies) trireme_reply(effects, i, &reply, sizeof reply, NULL);
+    }
+    *(uint64_t *)state = total;
+}
+
+static void apply_packed(void *state, const trireme_batch *batch, trireme_effects *effects) {
+    uint64_t total = *(uint64_t *)state, replies[256];
+    for (uint32_t first = 0; first < batch->count; first += 256) {
+        uint32_t count = batch->count - first < 256 ? batch->count - first : 256;
+        for (uint32_t i = 0; i < count; i++) replies[i] = total += amount(batch->commands[first + i]);
+        trireme_reply_packed(effects, first, count, replies, sizeof *replies, NULL);
+    }
+    *(uint64_t *)state = total;
+}
+
+static void *create(void *user, uint32_t partition) { return (void)user, (void)partition, calloc(1, sizeof(uint64_t)); }
+static uint64_t digest(const void *state) { return *(const uint64_t *)state; }
+static int snapshot(void *state, uint32_t version, trireme_writer *writer) { return (void)version, trireme_write(writer, state, 8, NULL); }
+static int restore(void *state, uint32_t version, const void *data, size_t length) {
+    (void)version;
+    if (length == 8) memcpy(state, data, 8);
+    return length != 8;
+}
+static void log_line(void *user, uint32_t level, const char *line) {
+    (void)user;
+    if (level == TRIREME_LOG_ERROR) fprintf(stderr, "bench-c: %s\n", line);
+}
+
+// ---- The measurement ----
+
+static double seconds_of(clockid_t clock) {
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
+// Returns how many replies came. Each command adds 1, so each reply has to be above the last one.
+static uint64_t load(trireme_client *client, double seconds) {
+    static uint64_t commands[AT_ONCE][8];
+    static trireme_completion done[AT_ONCE] = {{.size = sizeof *done}};
+    for (int i = 0; i < AT_ONCE; i++) commands[i][0] = 1;
+    const trireme_command first = {.size = sizeof first, .data = commands, .length = sizeof *commands};
+    uint64_t replies = 0, last = 0;
+    for (double end = seconds_of(CLOCK_MONOTONIC) + seconds; seconds_of(CLOCK_MONOTONIC) < end;) {
+        int result = trireme_submit_packed(client, &first, AT_ONCE, NULL, &error);
+        if (result != TRIREME_OVERLOADED) check(result);
+        size_t count;
+        check(trireme_poll(client, done, AT_ONCE, result ? 100 : 0, &count, &error));
+        for (size_t i = 0; i < count; i++) {
+            uint64_t total = done[i].code ? 0 : amount((trireme_bytes){done[i].data, done[i].length});
+            if (total <= last) {
+                fprintf(stderr, "bench-c: %s\n", done[i].code ? (const char *)done[i].data : "a reply is not above the one before it");
+                exit(2);
+            }
+            last = total;
+        }
+        replies += count;
+    }
+    return replies;
+}
+
+typedef struct { double rate, cpu_ns; } figures;
+
+static figures measure(int variant, const char *parent, double seconds) {
+    static unsigned run;
+    char json[512], directory[4096];
+    snprintf(json, sizeof json,
+             "{\"clusterID\": \"%016x%016x\", \"interface\": \"lo\", \"group\": {\"address\": \"239.77.5.9\", \"port\": 24590},"
+             "\"durability\": \"memory\", \"encryption\": \"off\", \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\"},"
+             "{\"id\": 1, \"address\": \"127.0.0.1\"}, {\"id\": 2, \"address\": \"127.0.0.1\"}]}", (unsigned)getpid(), ++run);
+    trireme_machine machine = {.size = sizeof machine, .create = create, .destroy = free, .snapshot = snapshot, .restore = restore,
+                               .digest = digest, .apply = variant == PACKED ? apply_packed : apply_by_index};
+    trireme_replica *replicas[MEMBERS];
+    for (uint32_t id = 0; id < MEMBERS; id++) {
+        snprintf(directory, sizeof directory, "%s/%u-%u", parent, run, id);
+        trireme_options options = {.size = sizeof options, .id = id, .cluster_json = json, .directory = directory,
+                                   .machine = &machine, .flags = TRIREME_FORMAT, .log = log_line};
+        check((variant == SWIFT ? trireme_open_swift_counter : trireme_open)(&options, &replicas[id], &error));
+    }
+    trireme_status status = {.size = sizeof status};
+    for (int tries = 0; tries < 1000 && !status.is_ready; tries++, usleep(10000)) check(trireme_get_status(replicas[0], &status, &error));
+    trireme_client *client;
+    check(trireme_attach(replicas[0], NULL, &client, &error));
+
+    load(client, seconds / 3);
+    double wall = seconds_of(CLOCK_MONOTONIC), cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID), count = (double)load(client, seconds);
+    figures result = {count / (seconds_of(CLOCK_MONOTONIC) - wall), (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu) * 1e9 / count};
+    trireme_client_free(client);
+    for (int id = 0; id < MEMBERS; id++) trireme_replica_free(replicas[id]);
+    return result;
+}
+
+static int ascending(const void *a, const void *b) { return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b); }
+// Sorts the values.
+static double median(double *values, int count) {
+    qsort(values, (size_t)count, sizeof *values, ascending);
+    return (values[(count - 1) / 2] + values[count / 2]) / 2;
+}
+
+int main(int argc, char **argv) {
+    int rounds = argc == 4 ? atoi(argv[2]) : 0;
+    double seconds = argc == 4 ? atof(argv[3]) : 0;
+    if (rounds < 1 || rounds > MOST_ROUNDS || !(seconds >= 0.1 && seconds <= 3600)) {
+        fprintf(stderr, "bench-c: the rounds must be 1 to %d, and the seconds 0.1 to 3600\n", MOST_ROUNDS);
+        return 2;
+    }
+    static double rates[VARIANTS][MOST_ROUNDS], cpus[VARIANTS][MOST_ROUNDS], ratios[VARIANTS][MOST_ROUNDS];
+    for (int round = 0; round < rounds; round++) {
+        // Each round begins with another variant.
+        for (int turn = 0; turn < VARIANTS; turn++) {
+            int variant = (round + turn) % VARIANTS;
+            figures result = measure(variant, argv[1], seconds);
+            rates[variant][round] = result.rate;
+            cpus[variant][round] = result.cpu_ns;
+        }
+        for (int variant = 0; variant < VARIANTS; variant++) ratios[variant][round] = rates[variant][round] / rates[SWIFT][round];
+    }
+    printf("%-24s %12s %18s   %s\n", "state machine", "commands/s", "CPU ns a command", "times Swift (least to most)");
+    for (int variant = 0; variant < VARIANTS; variant++) {
+        double ratio = median(ratios[variant], rounds);
+        printf("%-24s %12.0f %18.1f   %.3f (%.2f to %.2f)\n", names[variant], median(rates[variant], rounds), median(cpus[variant], rounds), ratio,
+               ratios[variant][0], ratios[variant][rounds - 1]);
+    }
+    return 0;
+}
