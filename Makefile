@@ -195,6 +195,8 @@ lint: test-setup
 	! grep -nE '\| *grep -[A-Za-z]*q' $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/CTrireme/include -I Sources/CTrireme Sources/CTrireme Tests/CTriremeTests
+	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
+	  -I Sources/CTriremeInterface/include Sources/CTriremeInterface Examples/C Tests/CInterface Benchmarks/c
 
 # The API reference, in .build/reference. It says how to view it.
 docs: test-setup

@@ -166,8 +166,8 @@ typedef struct trireme_options {
 
 /* Recovers from the directory, and starts the replica's threads. It does not wait for a quorum. You own *replica. */
 int trireme_open(const trireme_options *options, trireme_replica **replica, trireme_error *error);
-/* Hands the order over, lets commands in flight finish for patience_ms at most, and ends the replica. */
-int trireme_stop(trireme_replica *replica, uint32_t patience_ms, trireme_error *error);
+/* Hands the order over, lets commands in flight finish for timeout_ms at most, and ends the replica. */
+int trireme_stop(trireme_replica *replica, uint32_t timeout_ms, trireme_error *error);
 /* Ends the replica if it runs, waits for its callbacks, and frees it. Its clients stay valid, and get TRIREME_STOPPED. NULL is ignored. */
 void trireme_replica_free(trireme_replica *replica);
 

@@ -118,10 +118,10 @@ public func openReplica(
 }
 
 @_cdecl("trireme_stop")
-public func stopReplica(_ pointer: UnsafeRawPointer?, _ patience: UInt32, _ error: ErrorPointer) -> Int32 {
+public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let replica = try ReplicaHandle.at(pointer).replica
-        try blocking { await replica.stop(within: .milliseconds(patience)) }
+        try blocking { await replica.stop(within: .milliseconds(timeout)) }
     }
 }
 

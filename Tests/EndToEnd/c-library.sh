@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# The C library as a user gets it: installed under a prefix, and tested by Tests/CInterface, which is built outside the checkout.
+#   [BUILD=debug] c-library.sh [NAME]     NAME: one test of Tests/CInterface/main.c
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+PREFIX=$WORK/prefix
+LIBRARY=$PREFIX/lib/libtrireme.so
+make -C "$ROOT" install-library PREFIX="$PREFIX" DESTDIR= BUILD="${BUILD:-release}" >"$WORK/install.log" 2>&1 || die "the C library cannot be installed"
+rm "$WORK/install.log"
+export PKG_CONFIG_PATH=$PREFIX/lib/pkgconfig
+
+needed=$(ldd "$LIBRARY" | awk '{ print $1 }' | grep -vE '^(linux-vdso|/lib(64)?/ld-linux.*|lib(c|m|gcc_s|stdc\+\+|numa))\.so' || true)
+[ -z "$needed" ] || die "the C library needs libraries that docs/C.md does not name: $needed"
+grep -q 'SONAME.*\[libtrireme\.so\.1\]' <(readelf -d "$LIBRARY") || die "the C library's soname is not libtrireme.so.1"
+declared=$(sed -nE 's/^(int |void |const char \*)(trireme_[a-z_]+)\(.*/\2/p' "$PREFIX/include/trireme.h" | sort)
+diff <(echo "$declared") <(nm -D --defined-only "$LIBRARY" | awk '{ print $3 }' | sort) \
+    || die "the C library exports other names than trireme.h declares"
+for name in $declared; do
+    grep -qw "$name" "$ROOT"/Tests/CInterface/*.c || die "no test in Tests/CInterface calls $name"
+done
+
+read -ra flags <<<"$(pkg-config --cflags --libs trireme)"
+cp -r "$ROOT/Tests/CInterface" "$WORK/source"
+cd "$WORK/source"
+clang -x c++ -std=c++11 -Wall -Wextra -Wpedantic -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C++"
+gcc -std=c99 -Wall -Wextra -Wpedantic -Wpadded -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C99"
+gcc -std=gnu11 -g -Wall -Wextra -Werror -pthread ./*.c "${flags[@]}" -o tests || die "the tests of trireme.h do not build"
+LD_LIBRARY_PATH=$PREFIX/lib timeout 300 ./tests "$WORK" "$@" >"$WORK/tests.log" 2>"$WORK/stderr.log" || die "a test of trireme.h has failed, or took 300 s"
+[ ! -s "$WORK/stderr.log" ] || die "the C library wrote to stderr, although it had a log callback"
+
+make -C "$ROOT" uninstall PREFIX="$PREFIX" DESTDIR= >/dev/null
+[ -z "$(find "$PREFIX" ! -type d)" ] || die "make uninstall has left $(find "$PREFIX" ! -type d)"
+say "the C library installs, exports $(wc -l <<<"$declared") functions, and passes its tests"
