@@ -80,7 +80,7 @@ class Declarations:
         for path in tracked("*.c", "*.h"):
             # Every identifier counts: C declares what it uses, if only in a header of the system.
             self.names.update(re.findall(r"\w+", re.sub(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', " ", read(path), flags=re.S)))
-        for path in tracked("Clients/Python/*.py"):
+        for path in tracked("Clients/Python/trireme/*.py"):
             self.add_python(ast.parse(read(path)), "")
         for path in tracked("*.rules.yml"):
             self.names.update(re.findall(r"- alert: (\w+)", read(path)))

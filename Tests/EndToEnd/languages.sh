@@ -16,10 +16,10 @@ LIBRARY=${INSTALLED:-$WORK/prefix}
 export PKG_CONFIG_PATH=$LIBRARY/lib/pkgconfig LD_LIBRARY_PATH=$LIBRARY/lib PYTHONDONTWRITEBYTECODE=1
 cp -r "$ROOT/Examples/C" "$ROOT/Examples/Rust" .
 read -ra FLAGS < <(pkg-config --cflags --libs trireme)
-# Debian's wheels of setuptools let pip build without a network.
-PIP=(python/bin/pip install --quiet --disable-pip-version-check)
-! compgen -G '/usr/share/python-wheels/wheel-*.whl' >/dev/null || PIP+=(--no-index --find-links /usr/share/python-wheels)
-{ python3 -m venv python && "${PIP[@]}" "$ROOT/Clients/Python"; } >pip.log 2>&1 &
+# A pip of the environment's own would take seconds to install.
+{
+    python3 -m venv --without-pip python && python3 -m pip --python python/bin/python install --quiet --no-index "$ROOT/Clients/Python"
+} >pip.log 2>&1 &
 INSTALLING=$!
 CHILDREN+=($!)
 {
@@ -46,6 +46,7 @@ cluster() {
     echo "{\"clusterID\": \"$ID\", \"interface\": \"$2\", \"group\": {\"address\": \"239.77.11.62\", \"port\": $GROUP},
         \"log\": {\"segmentMebibytes\": 8, \"segments\": 8}, \"members\": [$list]$3}" >"$DIR/cluster.json"
 }
+has_begun() { grep -q '^replica . listens' "$1" || ! kill -0 "$2" 2>/dev/null; }
 # start BINARY ID [OPTION]
 start() {
     local log=${DIR%.cluster}-$2.log on
@@ -54,7 +55,7 @@ start() {
     "${on[@]}" "$WORK/$1" "$DIR/cluster.json" "$2" "$DIR/$2" "${ADDRESSES[$2]}" "${@:3}" >"$log" 2>&1 &
     PIDS[$2]=$!
     CHILDREN+=($!)
-    eventually 60 grep -q "^replica $2 listens" "$log" || die "languages: replica $2 of $1 does not listen"
+    eventually 60 has_begun "$log" $! && grep -q '^replica . listens' "$log" || die "languages: replica $2 of $1 does not listen"
 }
 start_all() {
     local id
@@ -86,12 +87,14 @@ one_replica() {
 killed() { echo "kill -KILL ${PIDS[$1]}"; }
 # kill_under BINARY CLIENT...
 kill_under() {
-    local client
+    local client status
     cluster "$1" lo "" 127.0.0.1 127.0.0.1 127.0.0.1
     start_all "$1"
     for client in "${@:2}"; do
+        status=0
         # Bash reports a killed child on its standard error.
-        { fail_over "$client" killed 2>&3; wait "${PIDS[VICTIM]}" || true; } 3>&2 2>/dev/null
+        { fail_over "$client" killed 2>&3; wait "${PIDS[VICTIM]}" || status=$?; } 3>&2 2>/dev/null
+        [ "$status" = 137 ] || die "languages: replica $VICTIM in $DIR had ended by itself"
         eventually 60 flock -n "$DIR/$VICTIM/lock" true || die "languages: replica $VICTIM still writes a minute after it was killed"
         start "$1" "$VICTIM"
     done
@@ -149,7 +152,7 @@ for part; do
             say "languages: the c example did the same under the address sanitizer"
             ;;
         clients)
-            one_replica clients rust ', "feeds": {"eventBytes": 1048576, "commandBytes": 1048576}'
+            one_replica clients rust ""
             say "languages: Python's clients: $(grep '^Ran' unittest.txt)"
             ;;
         access)

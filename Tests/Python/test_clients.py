@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import datetime
 import gc
+import importlib.metadata
 import os
 import pathlib
 import pickle
@@ -19,7 +20,7 @@ from collections.abc import Iterator
 
 import trireme
 from counter import add, event, total
-from trireme import Code, CommandPosition, FeedPosition, Settings, Start, Strength, _handle, _library
+from trireme import Code, CommandPosition, Feed, FeedPosition, Settings, Start, Strength, _handle, _library
 
 ADDRESS = os.environ["ADDRESS"]
 # One request in flight, so the next one waits in the client.
@@ -99,7 +100,7 @@ class BlockingTests(Case):
         with self.fails(trireme.Refused, Code.WRONG_CLUSTER):
             self.client.read(b"", CommandPosition("f" * 32, 1, 0))
 
-    def test_positions_and_codes_are_the_librarys(self) -> None:
+    def test_positions_codes_and_version_are_the_librarys(self) -> None:
         library = _library.load()
         reply = self.client.submit(add(1))
         entry = next(self.client.subscribe(self.before.position))
@@ -111,6 +112,8 @@ class BlockingTests(Case):
         self.assertEqual(str(entry.position), f"{reply.position}:0")
         self.assertEqual(CommandPosition.parse(str(reply.position)), reply.position)
         self.assertEqual(FeedPosition.parse(str(entry.position)), entry.position)
+        library.trireme_version.restype = ctypes.c_char_p
+        self.assertEqual(library.trireme_version().decode(), importlib.metadata.version("trireme"))
         self.assertEqual(reply.position.cluster, os.environ["CLUSTER"])
         start_of_slot = CommandPosition(reply.position.cluster, reply.position.slot, 2**32 - 2)
         self.assertLess(start_of_slot, reply.position)
@@ -171,15 +174,15 @@ class BlockingTests(Case):
         self.assertIsNone(slow.get(timeout=0.01))
 
     def test_a_consumer_that_is_too_late_learns_of_the_gap(self) -> None:
-        self.client.submit_many([add(1)] * 40_000)
+        self.client.submit_many([bytes(10_000)] * 300)
         with self.assertRaises(trireme.Trimmed) as caught:
-            next(self.client.subscribe(Start.FIRST))
-        after_the_gap = next(self.client.subscribe(caught.exception.oldest))
-        self.assertEqual(after_the_gap.position, next(self.client.subscribe(Start.OLDEST_KEPT)).position)
+            next(self.client.subscribe(self.before.position, feed=Feed.COMMANDS))
+        after_the_gap = next(self.client.subscribe(caught.exception.oldest, feed=Feed.COMMANDS))
+        self.assertEqual(after_the_gap.position, next(self.client.subscribe(Start.OLDEST_KEPT, feed=Feed.COMMANDS)).position)
 
     def test_the_newest_commands(self) -> None:
         self.client.submit(b"earlier")
-        commands = self.client.subscribe(Start.NEWEST, feed=trireme.Feed.COMMANDS)
+        commands = self.client.subscribe(Start.NEWEST, feed=Feed.COMMANDS)
         while not (entry := commands.get(timeout=0.05)):
             self.client.submit(b"later")
         self.assertEqual(entry.value, b"later")

@@ -24,11 +24,17 @@ class _Pump:
         self.loop = asyncio.get_running_loop()
         self.driver = Driver(settings)
         self.has_ended = False
+        # None once a replica has accepted the client.
+        self.why_unconnected = self.driver.handle.why_unconnected(0)
         self._process = os.getpid()
         self._is_scheduled = False
         self._stepped = asyncio.Event()
         self._descriptor = self.driver.handle.descriptor()
         self.loop.add_reader(self._descriptor, self._step)
+
+    @property
+    def is_connecting(self) -> bool:
+        return self.why_unconnected is not None and self.why_unconnected.code == Code.UNAVAILABLE
 
     def check_caller(self) -> None:
         check_process(self._process)
@@ -71,7 +77,9 @@ class _Pump:
         if self.has_ended:
             return
         try:
-            has_more = self.driver.step(0)
+            if self.is_connecting:
+                self.why_unconnected = self.driver.handle.why_unconnected(0)
+            has_more = self.why_unconnected is None and self.driver.step(0)
         except BaseException:
             # Ctrl-C may have cut the step short. Going on could send a command twice, or skip an entry.
             self.finish()
@@ -98,17 +106,10 @@ class AsyncClient:
             raise Error(Code.INVALID_ARGUMENT, "the client has connected before: make a new one")
         self._pump = pump = _Pump(self._settings)
         weakref.finalize(self, pump.abandon)
-        error: Error | None = None
-
-        def is_settled() -> bool:
-            nonlocal error
-            error = pump.driver.handle.why_unconnected()
-            return error is None or error.code != Code.UNAVAILABLE
-
         try:
-            await pump.until(is_settled, pump.driver.connect_timeout)
-            if error:
-                raise error
+            await pump.until(lambda: not pump.is_connecting, pump.driver.connect_timeout)
+            if pump.why_unconnected:
+                raise pump.why_unconnected
         except BaseException:
             self._pump = None
             pump.finish()

@@ -68,10 +68,11 @@ class _Worker:
 
     def _connect(self) -> bool:
         end = time.monotonic() + self.driver.connect_timeout
-        while (error := self.driver.handle.why_unconnected()) and error.code == Code.UNAVAILABLE and time.monotonic() < min(end, self._close_by):
-            self.driver.step(1)
-        self.connected.put(error)
-        return error is None
+        while True:
+            error = self.driver.handle.why_unconnected(_TICK_MS)
+            if not error or error.code != Code.UNAVAILABLE or time.monotonic() >= end or self._close_by != math.inf:
+                self.connected.put(error)
+                return error is None
 
 
 class Client:

@@ -122,15 +122,10 @@ class Driver:
                 self._streams.remove(stream)
             elif stream.tag is None and stream.has_room():
                 tag = self._new_number() << 32
-                refusal = self.handle.subscribe(stream.packed(tag))
-                if refusal is None:
-                    stream.tag, self._subscribed[tag] = tag, stream
-                elif refusal.code != Code.OVERLOADED or not self._expects_room():
+                if refusal := self.handle.subscribe(stream.packed(tag)):
                     stream.fail(refusal)
-
-    def _expects_room(self) -> bool:
-        """Whether a request or an ended subscription will give its tag back."""
-        return bool(self._requests) or any(stream.tag != tag for tag, stream in self._subscribed.items())
+                else:
+                    stream.tag, self._subscribed[tag] = tag, stream
 
     def _unsubscribe(self, stream: Stream) -> None:
         if stream.tag is not None:

@@ -43,8 +43,8 @@ def _options(settings: Settings) -> ConnectOptions:
         raise TypeError(f'the addresses are {settings.addresses!r}; each must be a str like "host:7500"')
     if not isinstance(settings.tls, (TLS, type(None))):
         raise TypeError(f"tls is a {type(settings.tls).__name__}; it must be a trireme.TLS, or None")
-    if not 0 < settings.outstanding < 2**31:
-        raise ValueError(f"outstanding is {settings.outstanding}; it must be at least 1, and below 2^31")
+    if not 0 < settings.outstanding <= 65_536:
+        raise ValueError(f"outstanding is {settings.outstanding}; it must be 1 to 65536")
     tls = settings.tls or TLS()
     return ConnectOptions(
         size=ctypes.sizeof(ConnectOptions),
@@ -84,9 +84,9 @@ class Handle:
         if code:
             raise Error(Code(code), self._error.message.decode(errors="replace"))
 
-    def why_unconnected(self) -> Refused | None:
+    def why_unconnected(self, timeout_ms: int) -> Refused | None:
         """None once a replica has accepted the client. The code is UNAVAILABLE while the client still tries."""
-        return self._refusal(self._c.trireme_wait_connected(self._client, 0, self._error_pointer))
+        return self._refusal(self._c.trireme_wait_connected(self._client, timeout_ms, self._error_pointer))
 
     def descriptor(self) -> int:
         descriptor = ctypes.c_int()

@@ -91,7 +91,8 @@ fn serve(arguments: &[String]) -> Result<(), String> {
 
     let machine =
         Machine { size: size_of::<Machine>(), newest_version: 1, create, destroy, apply, snapshot, restore, digest, query };
-    let options = Options { flags, failed: Some(failed), ..Options::new(&file, id, &directory, &machine) };
+    let options =
+        Options { flags, failed: Some(failed), command_bytes: 1 << 20, ..Options::new(&file, id, &directory, &machine) };
     let (mut replica, mut port) = (null_mut(), 0);
     checked(|error| unsafe { trireme_open(&options, &mut replica, error) })?;
     let result = checked(|error| unsafe { trireme_listen(replica, address.as_ptr(), null(), &mut port, error) }).and_then(|()| {

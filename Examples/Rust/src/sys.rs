@@ -93,6 +93,8 @@ pub struct Options {
     pub reserved: u32,
     pub log: Option<extern "C" fn(user: *mut c_void, level: u32, line: *const c_char)>,
     pub failed: Option<extern "C" fn(user: *mut c_void, why: *const Error)>,
+    pub event_bytes: u64,
+    pub command_bytes: u64,
 }
 
 impl Options {
@@ -110,6 +112,8 @@ impl Options {
             reserved: 0,
             log: None,
             failed: None,
+            event_bytes: 0,
+            command_bytes: 0,
         }
     }
 }
