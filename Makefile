@@ -177,7 +177,7 @@ embedding-test: test-setup
 	Tests/Embedding/run
 
 # The files of Tuning under the tools that read them; sets nothing.
-tuning-test: simulator test-setup
+tuning-test: simulator library test-setup
 	Tests/Tuning/check.sh
 
 # Formatting and plain mistakes, in every language of the tree.

@@ -18,7 +18,7 @@ FOREIGN = set("""
     Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Never Optional Range Substring UInt UInt32 UInt64 Void indirect nil
     CPUAffinity LimitNOFILE
     TypeError ValueError datetime str
-    defer dmesg docker eth0 eth1 irqbalance podman smartctl tc uuidgen
+    defer dmesg docker eth0 eth1 irqbalance ldconfig libnuma1 podman smartctl tc uuidgen
 """.split())
 
 SYMBOL = re.compile(r"\.?([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:\(.*\))?")

@@ -13,13 +13,15 @@ STATIC_OPTIONS := -c release --static-swift-stdlib --scratch-path $(STATIC_BUILD
 INSTALL := PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' Tuning/install.sh
 BUILD ?= release
 
-.PHONY: install install-library static uninstall install-check install-test
+.PHONY: install library install-library static uninstall install-check install-test
 install: install-check $(STATIC_BINARY)
 	@$(INSTALL) install $(STATIC_BINARY)
 
-install-library: install-check setup
+library: setup
 	Tools/swift build -c $(BUILD) --product TriremeInterface
 	Tools/link-library .build/$(BUILD) .build/$(BUILD)/libtrireme.so
+
+install-library: install-check library
 	@$(INSTALL) library .build/$(BUILD)/libtrireme.so
 
 static: $(STATIC_BINARY)

@@ -2,7 +2,7 @@
 # The files of Tuning under the tools that will read them: tuned, sysctl, systemd-tmpfiles, systemd-sysusers, systemd-analyze; what
 # `make install` puts where, and that `make uninstall` takes away just that;
 # the unit's promises under a real replica: what it tells the service manager, and which system calls it makes; and an
-# interrupted `tune measure`. Changes no setting of this machine. Needs the binary (make build). Run by `make tuning-test`.
+# interrupted `tune measure`. Changes no setting of this machine. Needs the binaries and the C library. Run by `make tuning-test`.
 set -euo pipefail
 SUITE=tuning
 source "$(dirname "$0")/../EndToEnd/lib.sh"
@@ -100,9 +100,11 @@ installing() {
     "$to/opt/trireme/bin/trireme" tune check --help | grep -F "$to/opt/trireme/share/trireme/profiles" >/dev/null \
         || die "install: the binary does not know where its profiles are"
     "$to/opt/trireme/bin/trireme" simulate --seeds 1 >/dev/null || die "install: the installed trireme does not simulate"
+    [ -f "$to/opt/trireme/lib/libtrireme.so" ] && [ -f "$to/opt/trireme/include/trireme.h" ] || die "install: the C library or its header is missing"
+    grep -qx 'prefix=/opt/trireme' "$to/opt/trireme/lib/pkgconfig/trireme.pc" || die "install: the pkg-config file does not name the PREFIX"
     touch "$to/opt/trireme/share/trireme/profiles/own.json"
     "$TUNING/install.sh" uninstall >"$WORK/install.log" || die "uninstall: $(tail -1 "$WORK/install.log")"
-    left=$(cd "$to/opt/trireme" && find . -type f -o -path './share/trireme/*' -type d)
+    left=$(cd "$to/opt/trireme" && find . ! -type d -o -path './share/trireme/*' -type d)
     [ "$left" = "$(printf './share/trireme/profiles\n./share/trireme/profiles/own.json')" ] || die "uninstall left: $left"
     export PREFIX='/opt/my trireme'
     ! "$TUNING/install.sh" install "$TRIREME" 2>"$WORK/install.log" || die "install accepts a PREFIX that no unit can name"

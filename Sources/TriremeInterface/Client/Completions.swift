@@ -3,7 +3,7 @@ import CTriremeInterface
 import Trireme
 
 extension trireme_completion {
-    /// A reply or an entry points at its bytes where they are. An error has no sentence yet.
+    /// A reply and an entry point at their bytes where they are. An error gets its sentence from ``Completions``.
     @inline(__always)
     init(reply: UnsafeRawBufferPointer, tag: UInt64, position: CommandPosition?) {
         self.init(
@@ -27,20 +27,17 @@ extension trireme_completion {
 /// A completion that owns its bytes, until a poll takes it.
 struct KeptCompletion: @unchecked Sendable {
     let completion: trireme_completion
-    let bytes: [UInt8]
+    var bytes: [UInt8] = []
+    var error: TriremeError?
 
     init(_ outcome: Client.Outcome, tag: UInt64, position: CommandPosition? = nil) {
         switch outcome {
         case .reply(let reply):
             (completion, bytes) = (trireme_completion(reply: reply, tag: tag, position: position), Array(reply))
-        case .refused(let error):
-            (completion, bytes) = (
-                trireme_completion(error, kind: TRIREME_REFUSED, tag: tag), Array(error.sentence.utf8)
-            )
-        case .unknown(let error):
-            (completion, bytes) = (
-                trireme_completion(error, kind: TRIREME_UNKNOWN, tag: tag), Array(error.sentence.utf8)
-            )
+        case .refused(let cause):
+            (completion, error) = (trireme_completion(cause, kind: TRIREME_REFUSED, tag: tag), cause)
+        case .unknown(let cause):
+            (completion, error) = (trireme_completion(cause, kind: TRIREME_UNKNOWN, tag: tag), cause)
         }
     }
     init<Value>(_ entry: FeedEntry<Value>, _ bytes: [UInt8], tag: UInt64) {
@@ -95,6 +92,7 @@ struct Completions: ~Copyable {
     }
     mutating func append(_ kept: KeptCompletion) {
         var completion = kept.completion
+        if let error = kept.error { return append(error, kind: Int(completion.kind), tag: completion.tag) }
         let bytes = kept.bytes.withUnsafeBytes { copy($0) }
         (completion.data, completion.length) = (bytes.baseAddress, bytes.count)
         append(completion)
