@@ -77,7 +77,7 @@ fail_over() {
 }
 # one_replica NAME BINARY SETTINGS: runs Tests/Python/test_NAME.py against it.
 one_replica() {
-    cluster "$1" lo ", \"allowSingleCopy\": true$3" 127.0.0.1
+    cluster "$1" lo ", \"allowSingleCopy\": true, \"durability\": \"memory\"$3" 127.0.0.1
     start_all "$2"
     ADDRESS=${ADDRESSES[0]} REPLICA=${PIDS[0]} CLUSTER=$ID PYTHONPATH=$ROOT/Tests/Python "${PYTHON[@]}" -m unittest "test_$1" 2>unittest.txt \
         || die "languages: $(cat unittest.txt)"

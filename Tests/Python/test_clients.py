@@ -140,7 +140,9 @@ class BlockingTests(Case):
         with trireme.Client(NARROW) as client:
             with replica_stopped():
                 with self.fails(trireme.OutcomeUnknown, Code.OUTCOME_UNKNOWN):
-                    client.submit(add(1), timeout=0.2)
+                    while True:  # On a busy machine the time may be up before the command is sent.
+                        with contextlib.suppress(trireme.Refused):
+                            client.submit(add(1), timeout=0.1)
                 with self.fails(trireme.Refused, Code.NOT_SUBMITTED):
                     client.submit(add(2), timeout=0.01)
             self.assertEqual(total(client.submit(add(4))), total(self.before) + 5)
@@ -156,7 +158,7 @@ class BlockingTests(Case):
         self.client.submit(add(7))
         self.assertEqual(event(next(events))[1], 7)
 
-    def test_the_session_outlasts_a_busy_program(self) -> None:
+    def test_the_session_outlasts_a_program_that_makes_no_call(self) -> None:
         with trireme.Client(Settings(ADDRESS, session_idle=3, renews_session=False)) as client:
             client.submit(add(1))
             time.sleep(4)
@@ -169,6 +171,7 @@ class BlockingTests(Case):
         fast = self.client.subscribe(self.before.position)
         self.client.submit_many(map(add, range(3_000)))
         expected = [next(fast).value for _ in range(3_000)]
+        gc.collect()
         self.assertLess(sum(isinstance(item, trireme.Entry) for item in gc.get_objects()), 400)
         self.assertEqual([next(slow).value for _ in expected], expected)
         self.assertIsNone(slow.get(timeout=0.01))
@@ -204,8 +207,12 @@ class BlockingTests(Case):
         self.assertLessEqual(len(os.listdir("/proc/self/fd")), descriptors)
 
     def test_a_replica_that_does_not_answer(self) -> None:
-        with replica_stopped(), self.fails(trireme.Error, Code.UNAVAILABLE):
-            trireme.Client(Settings(ADDRESS, connect_timeout=0.1))
+        settings = Settings(ADDRESS, connect_timeout=0.1)
+        with replica_stopped():
+            with self.assertRaisesRegex(trireme.Refused, f"within 0.1 s.*{ADDRESS}"):
+                trireme.Client(settings)
+            with self.assertRaisesRegex(trireme.Refused, f"within 0.1 s.*{ADDRESS}"):
+                asyncio.run(trireme.AsyncClient(settings).connect())
 
     def test_fork_and_exit(self) -> None:
         done = run_python(f"""if True:

@@ -107,7 +107,7 @@ class AsyncClient:
         self._pump = pump = _Pump(self._settings)
         weakref.finalize(self, pump.abandon)
         try:
-            await pump.until(lambda: not pump.is_connecting, pump.driver.connect_timeout)
+            await pump.until(lambda: not pump.is_connecting, pump.driver.handle.connect_timeout)
             if pump.why_unconnected:
                 raise pump.why_unconnected
         except BaseException:

@@ -67,7 +67,7 @@ class _Worker:
                 self.connected.put(closed())
 
     def _connect(self) -> bool:
-        end = time.monotonic() + self.driver.connect_timeout
+        end = time.monotonic() + self.driver.handle.connect_timeout
         while True:
             error = self.driver.handle.why_unconnected(_TICK_MS)
             if not error or error.code != Code.UNAVAILABLE or time.monotonic() >= end or self._close_by != math.inf:

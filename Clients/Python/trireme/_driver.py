@@ -16,7 +16,7 @@ from ._handle import POLL_CAPACITY, Handle
 from ._library import COMMAND, QUERY
 from ._positions import NO_POSITION, feed_position
 from ._requests import Request
-from ._settings import Settings, seconds
+from ._settings import Settings
 from ._streams import Stream
 from ._values import Entry, Reply
 
@@ -35,7 +35,6 @@ class Driver:
             settings = Settings(settings)
         elif not isinstance(settings, Settings):
             raise TypeError(f'the settings are a {type(settings).__name__}; pass "host:port", or trireme.Settings(addresses)')
-        self.connect_timeout = seconds("connect_timeout", settings.connect_timeout)
         self.handle = Handle(settings)
         self.inbox: collections.deque[Callable[[], object]] = collections.deque()
         self._room = settings.outstanding

@@ -66,6 +66,7 @@ class Handle:
 
     def __init__(self, settings: Settings) -> None:
         options = _options(settings)
+        self.connect_timeout = seconds("connect_timeout", settings.connect_timeout)
         self._c = _library.load()
         self._error = CError(size=ctypes.sizeof(CError))
         self._error_pointer = ctypes.byref(self._error)
@@ -86,7 +87,9 @@ class Handle:
 
     def why_unconnected(self, timeout_ms: int) -> Refused | None:
         """None once a replica has accepted the client. The code is UNAVAILABLE while the client still tries."""
-        return self._refusal(self._c.trireme_wait_connected(self._client, timeout_ms, self._error_pointer))
+        refusal = self._refusal(self._c.trireme_wait_connected(self._client, timeout_ms, self._error_pointer))
+        # The library names this call's wait, which is only a part of the caller's.
+        return refusal and Refused(refusal.code, refusal.message.replace(f"within {timeout_ms} ms", f"within {self.connect_timeout:g} s", 1))
 
     def descriptor(self) -> int:
         descriptor = ctypes.c_int()
