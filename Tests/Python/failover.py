@@ -2,7 +2,8 @@
 
     failover.py blocking|asyncio ADDRESS FAULT [ADDRESS FAULT]...
 
-The client gets the first address only. FAULT is the command that breaks the replica at ADDRESS. Prints that replica's number.
+FAULT is the command that breaks the replica at ADDRESS. Prints that replica's number.
+The blocking client gets the first address only, and has to learn the others.
 """
 import asyncio
 import concurrent.futures
@@ -26,7 +27,7 @@ CALLERS = (1, 1, 1, 20, 200)
 # The late subscription fills this several times.
 SMALL_BUFFER = 256 << 10
 FAULTS = dict(zip(sys.argv[2::2], sys.argv[3::2]))
-SETTINGS = trireme.Settings(sys.argv[2], connect_timeout=60, progress_timeout=60)
+SETTINGS = trireme.Settings(sys.argv[2] if sys.argv[1] == "blocking" else list(FAULTS), connect_timeout=60, progress_timeout=60)
 
 
 def replicas_in_use() -> list[str]:
