@@ -25,7 +25,7 @@ ENCRYPTED_SEEDS ?= 100
 COMPRESSED_SEEDS ?= 100
 CHANGING_SEEDS ?= 100
 # Scripts with type annotations: every new one belongs here.
-TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
+TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += $(wildcard Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
@@ -196,7 +196,8 @@ lint: test-setup
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/CTrireme/include -I Sources/CTrireme Sources/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
-	  -I Sources/CTriremeInterface/include Sources/CTriremeInterface Examples/C Tests/CInterface Benchmarks/c
+	  -I Sources/CTriremeInterface/include Sources/CTriremeInterface Examples/C Tests/CInterface Benchmarks/c \
+	  Sources/CTriremeSockets Sources/CTriremeTLS Benchmarks/compare/tcp-round-trip.c
 
 # The API reference, in .build/reference. It says how to view it.
 docs: test-setup

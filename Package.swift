@@ -198,7 +198,8 @@ let package = Package(
         .target(
             name: "TriremeBench",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeEncryption", "TriremeExecution",
+                "CTrireme", "Trireme", "TriremeClient", "TriremeServer", "TriremeCLISupport", "TriremeCore",
+                "TriremeEncryption", "TriremeExecution",
                 "TriremeReports",
                 "TriremeRuntime", "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning",
                 program("Histogram", "hdrhistogram-swift"),
@@ -247,6 +248,8 @@ let package = Package(
             name: "TriremeWireTests", dependencies: ["CAllocations", "TriremeStateMachine", "TriremeWire"],
             swiftSettings: unoptimized),
         .testTarget(
+            name: "TriremeClientTests", dependencies: ["TriremeClient", "TriremeProtocol"], swiftSettings: unoptimized),
+        .testTarget(
             name: "TriremeStorageTests",
             dependencies: ["CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"],
             swiftSettings: unoptimized),
@@ -270,7 +273,9 @@ let package = Package(
         .testTarget(
             name: "TriremeTests",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
+                "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeProtocol", "TriremeServer",
+                "TriremeCore",
+                "TriremeExecution", "TriremeMetrics", "TriremeReports",
                 "TriremeAdmin", "TriremeRuntime",
                 "TriremeStorage",
                 .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
@@ -281,7 +286,7 @@ let package = Package(
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeService",
                 "TriremeBench", "TriremeEncryption", "TriremeStorage",
-                "TriremeTransport", "TriremeAccess", "TriremeAdmin",
+                "TriremeTransport", "TriremeAccess", "TriremeAdmin", "TriremeClient", "TriremeProtocol",
                 program("NIOCore", "swift-nio"),
                 program("NIOEmbedded", "swift-nio"),
                 program("NIOSSL", "swift-nio-ssl"),
@@ -336,7 +341,8 @@ if Context.environment["TRIREME_FUZZ"] != nil {
             name: "fuzz",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCore", "TriremeService", "TriremeStorage", "TriremeTransport",
-                "TriremeAdmin", "TriremeBench", "TriremeEncryption", "TriremeRuntime",
+                "TriremeAdmin", "TriremeBench", "TriremeClient", "TriremeEncryption", "TriremeProtocol",
+                "TriremeRuntime",
                 "TriremeAccess", program("NIOSSL", "swift-nio-ssl"),
                 program("NIOCore", "swift-nio"),
                 program("NIOEmbedded", "swift-nio"),

@@ -15,6 +15,7 @@
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
 #   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
+#   make bench-remote [ARGS="…"]    CPU time and latency of a client over TCP beside one in a thread
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
@@ -22,7 +23,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick bench-c bench-typed bench-exchange bench-encryption bench-instructions bench-block-requests bench-compression
+  bench-yardstick bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/run $(ARGS)
 
@@ -37,6 +38,9 @@ bench-failover: build
 
 bench-encryption: build
 	Benchmarks/compare/encryption $(ARGS)
+
+bench-remote: build
+	Benchmarks/compare/remote $(ARGS)
 
 bench-instructions: build
 	Benchmarks/compare/instructions $(ARGS)

@@ -5,7 +5,7 @@ import Synchronization
 import TriremeConfiguration
 @_exported import TriremeTLS
 
-/// One for each process. RESP and the admin address share it.
+/// RESP and the admin address share one. A listener for remote clients has its own.
 package final class Access: Sendable {
     package enum Verdict: Sendable, Equatable {
         case admitted(User)

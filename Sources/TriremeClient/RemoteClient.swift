@@ -21,6 +21,8 @@ public final class RemoteClient: @unchecked Sendable {
     private let bell: Bell
     private let isWoken: Atomic<Bool> = Atomic(false)
     private var isCollecting: Bool = false
+ /// The last ``connect(timeout:)`` has ended without a verdict.
+ private var isConnecting: Bool = false
 
     /// Checks the settings and reads their files. The client connects once it is polled.
     ///
@@ -53,14 +55,16 @@ public final class RemoteClient: @unchecked Sendable {
         guard try connects(within: timeout) else { throw timedOut(after: timeout) }
     }
     func connects(within timeout: Duration) throws(TriremeError) -> Bool {
-        try admit()
-        guard outstanding == 0, !isCollecting else {
+ // An event loop may have collected since the last call.
+ if !exchange(&isConnecting, with: true) || conversation.isClosed { try admit() }
+ guard outstanding == 0, !isCollecting else {
             throw TriremeError(
                 .invalidArgument,
                 "connect was called while \(outstanding) tags are outstanding: call it first, or only collect")
         }
         run(atMost: timeout) { connector.replica != nil || connector.refusal != nil }
-        if let refusal = connector.refusal { throw refusal }
+        isConnecting = connector.replica == nil && connector.refusal == nil
+ if let refusal = connector.refusal { throw refusal }
         return connector.replica != nil
     }
     func timedOut(after timeout: Duration) -> TriremeError { connector.timedOut(after: timeout) }
@@ -76,7 +80,7 @@ public final class RemoteClient: @unchecked Sendable {
     }
     /// The same for a command in memory of one's own.
     public func submit(_ command: UnsafeRawBufferPointer, deadline: Deadline? = nil, tag: UInt64) throws(TriremeError) {
-        _ = try add(command, count: 1, to: .commands, Backlog.Terms(deadline: deadline?.word ?? 0), tag: tag)
+        _ = try add(command, count: 1, RequestTerms(deadline: deadline), tag: tag)
     }
 
     /// Copies commands of one length that lie one after another. Their tags count up.
@@ -88,7 +92,7 @@ public final class RemoteClient: @unchecked Sendable {
         guard length > 0, commands.count % length == 0 else { throw .notWhole(bytes: commands.count, each: length) }
         guard !commands.isEmpty else { return 0 }
         return try add(
-            commands, count: commands.count / length, to: .commands, Backlog.Terms(deadline: deadline?.word ?? 0),
+            commands, count: commands.count / length, RequestTerms(deadline: deadline),
             tag: tag)
     }
 
@@ -102,12 +106,12 @@ public final class RemoteClient: @unchecked Sendable {
     public func submitRead(_ query: UnsafeRawBufferPointer, _ strength: ReadStrength = .linearizable, tag: UInt64)
         throws(TriremeError)
     {
-        _ = try add(query, count: 1, to: RequestQueue(strength), Backlog.Terms(strength: strength), tag: tag)
+        _ = try add(query, count: 1, RequestTerms(strength: strength), tag: tag)
     }
 
     @inline(__always)
     private func add(
-        _ items: UnsafeRawBufferPointer, count: Int, to queue: RequestQueue, _ terms: Backlog.Terms, tag: UInt64
+        _ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64
     ) throws(TriremeError) -> Int {
         try admit()
         guard items.count <= count * ClientProtocol.commandBytesMaximum else {
@@ -115,7 +119,7 @@ public final class RemoteClient: @unchecked Sendable {
                 .commandTooLarge,
                 "a request of \(items.count / count) bytes was submitted; no cluster takes more than 64 MiB: split it")
         }
-        return try conversation.add(items, count: count, to: queue, terms, tag: tag)
+        return try conversation.add(items, count: count, terms, tag: tag)
     }
 
     /// Follows the events or the executed commands, without a gap or a duplicate, also across replicas. A client has 64 subscriptions at most.

@@ -1,7 +1,7 @@
 // How clients and operators get in: TLS and users.
 
 extension Configuration {
-    /// The PEM files for TLS 1.3 at the RESP port and the admin address. They need the package's trait `Encryption`.
+    /// The PEM files for TLS 1.3 at the RESP port, the admin address and a listener for clients. They need the package's trait `Encryption`.
     public struct TLS: Sendable, Equatable {
         /// The path of this member's certificate. Those of intermediate authorities follow it in the file.
         public var certificate: String

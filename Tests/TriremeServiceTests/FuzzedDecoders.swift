@@ -21,6 +21,8 @@ enum FuzzedDecoder: String, CaseIterable {
     case respLogin = "resp-login"
     case admin
     case compressedBatch = "compressed-batch"
+    case clientMessages = "client-messages"
+    case replicaMessages = "replica-messages"
 
     /// Where to begin: what is taken apart far enough for its parts to be changed.
     var examples: [[UInt8]] {
@@ -41,6 +43,8 @@ enum FuzzedDecoder: String, CaseIterable {
         case .encryptedBackup: [exampleEncryptedBackup]
         case .encryptedDatagram: [exampleEncryptedDatagrams]
         case .compressedBatch: [exampleCompressedBatch]
+        case .clientMessages: [exampleClientMessages]
+        case .replicaMessages: [exampleReplicaMessages]
         case .keyFile: [Array(exampleKeyFile.utf8)]
         case .daemonFrames: [exampleDaemonFrames]
         case .clusterFile:
@@ -56,6 +60,8 @@ enum FuzzedDecoder: String, CaseIterable {
         switch self {
         case .datagram: takeDatagrams(bytes)
         case .compressedBatch: takeCompressedBatch(bytes)
+        case .clientMessages: takeClientMessages(bytes)
+        case .replicaMessages: takeReplicaMessages(bytes)
         case .resp: takeRequests(bytes)
         case .respLogin: takeRequestsWithoutSecret(bytes)
         case .usersFile: _ = try? UsersFile(text: String(decoding: bytes, as: UTF8.self), path: "users")

@@ -19,7 +19,7 @@ import Testing
         ("README.md", "EmbeddingExamples"), ("docs/EMBEDDING.md", "EmbeddingExamples"),
         ("docs/RAW_LAYER.md", "RawLayerExamples"), ("docs/READS.md", "ReadingExamples"),
         ("docs/SESSIONS.md", "SessionExamples"), ("docs/TIMERS.md", "SessionExamples"),
-        ("docs/EVENTS.md", "Feeds/FeedExamples"),
+        ("docs/EVENTS.md", "Feeds/FeedExamples"), ("docs/CLIENTS.md", "Remote/RemoteExamples"),
     ])
     func everyBlockIsCompiled(page: String, file: String) throws {
         let source = try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")

@@ -149,8 +149,9 @@ package struct BenchOptions: Sendable {
             throw CLIError("--tasks needs clients in tasks: leave --clients \(clients.rawValue) out")
         }
         if let tasks, !(1...100_000).contains(tasks) { throw CLIError("--tasks is \(tasks); it must be 1 to 100000") }
-        guard clients != .tasks || unloggedPercent == 0 else {
-            throw CLIError("--clients tasks sends commands only: leave --reads out, or use --clients threads")
+        guard ![.tasks, .remote].contains(clients) || unloggedPercent == 0 else {
+            throw CLIError(
+                "--clients \(clients.rawValue) sends commands only: leave --reads out, or use --clients threads")
         }
     }
 

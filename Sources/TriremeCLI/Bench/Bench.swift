@@ -75,7 +75,7 @@ struct Bench: ParsableCommand {
     var commandCost = 0.0
     @Option(
         help: ArgumentHelp(
-            "Where the clients are: inprocess (default), in the replica's own thread; threads, which use the library's Client; or tasks, which await submit.",
+            "Where the clients are: inprocess (default), in the replica's own thread; threads, which use the library's Client; tasks, which await submit; or remote, threads with a RemoteClient over TCP.",
             valueName: "where"))
     var clients: BenchClients?
     @Option(

@@ -1,17 +1,24 @@
 // The unanswered requests of one queue, kept so that another replica can get them. Pure.
 import TriremeProtocol
 
+/// What the requests of one message share.
+package struct RequestTerms: Equatable {
+    /// As `Deadline.word`; 0: none.
+    let deadline: UInt64
+    /// Of reads.
+    let strength: ReadStrength?
+
+    package init(deadline: Deadline?) { (self.deadline, strength) = (deadline?.word ?? 0, nil) }
+    package init(strength: ReadStrength) { (deadline, self.strength) = (0, strength) }
+
+    var queue: RequestQueue { strength.map(RequestQueue.init) ?? .commands }
+}
+
 /// Outcomes come in the order of the requests, so this is a queue. Requests have numbers that count up from 0.
 final class Backlog {
-    /// What the requests of one message share.
-    struct Terms: Equatable {
-        /// As `Deadline.word`; 0: none.
-        var deadline: UInt64 = 0
-        var strength: ReadStrength?
-    }
     /// The requests of one message.
     private struct Run {
-        let terms: Terms
+        let terms: RequestTerms
         /// As `Items.each`.
         let each: Int
         var count: Int = 0
@@ -49,7 +56,7 @@ final class Backlog {
     // MARK: Requests
 
     /// Adds requests of one length. Their tags count up.
-    func append(_ items: UnsafeRawBufferPointer, count: Int, _ terms: Terms, tag: UInt64) {
+    func append(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64) {
         let length = items.count / count
         var (rest, left) = (items, count)
         while left > 0 {
@@ -69,7 +76,7 @@ final class Backlog {
     }
 
     /// Opens a run for such requests if there is none, and returns how many it takes.
-    private func room(length: Int, count: Int, _ terms: Terms) -> Int {
+    private func room(length: Int, count: Int, _ terms: RequestTerms) -> Int {
         func room(in run: Run) -> Int {
             min(ClientProtocol.itemsMaximum - run.count, (Self.runBytes - run.byteCount) / max(length, 1))
         }
@@ -88,7 +95,7 @@ final class Backlog {
     private func closeRun() { if let run = open.take() { runs.append(run) } }
 
     /// Gives the next message for the present connection.
-    func nextUnsent() -> (terms: Terms, number: UInt64, items: Items)? {
+    func nextUnsent() -> (terms: RequestTerms, number: UInt64, items: Items)? {
         if sent.runs == runs.count { closeRun() }
         guard sent.runs < runs.count else { return nil }
         let (run, number) = (runs[sent.runs], sent.until)
@@ -122,15 +129,15 @@ final class Backlog {
     /// The connection has ended, and may have executed what it got.
     func disconnect() {
         doubtUntil = max(doubtUntil, sent.until)
-        rewind()
-        unwanted = 0
+        rewind(unwanted: 0)
     }
 
-    /// Sends everything again. The connection executes nothing of what it has got.
-    func rewind() {
+    /// The connection has refused the oldest request, and will refuse all that it has got. They are sent again.
+    func rewindAfterRefusal() { rewind(unwanted: inFlight - 1) }
+
+    private func rewind(unwanted: Int) {
         release()
-        unwanted += inFlight
-        sent = (0, 0, oldest)
+        (self.unwanted, sent) = (unwanted, (0, 0, oldest))
     }
 
     /// Gives up all requests. `body` gets each tag, and whether a replica may have got the request.

@@ -2,9 +2,9 @@
 import TriremeProtocol
 
 /// Gives each tag exactly one outcome. `body` may add requests.
-final class Conversation {
-    typealias Outcomes = (UInt64, RawOutcome, CommandPosition?) -> Void
-    typealias Entries = (UInt64, FeedEntry<UnsafeRawBufferPointer>) -> Void
+package final class Conversation {
+    package typealias Outcomes = (UInt64, RawOutcome, CommandPosition?) -> Void
+    package typealias Entries = (UInt64, FeedEntry<UnsafeRawBufferPointer>) -> Void
 
     /// Of requests. A single one may be larger.
     private static let keptBytesMaximum: Int = 64 << 20
@@ -30,22 +30,23 @@ final class Conversation {
     /// Counts outcomes and entries from replicas.
     private(set) var progress: Int = 0
 
-    init(_ settings: RemoteSettings) { (capacity, session) = (settings.outstanding, ClientSession(settings)) }
+    package init(_ settings: RemoteSettings) { (capacity, session) = (settings.outstanding, ClientSession(settings)) }
 
-    var outstanding: Int { unanswered + settled.count + subscriptions.count }
+    package var outstanding: Int { unanswered + settled.count + subscriptions.count }
     var sessionNumber: UInt64? { session.number }
     var isSessionOver: Bool { session.isOver }
     var isClosed: Bool { session.isClosing }
     var hasSettled: Bool { !settled.isEmpty }
-    var hasUnread: Bool { unread != nil }
+    package var hasUnread: Bool { unread != nil }
     var isWaiting: Bool { unanswered > 0 }
 
     // MARK: Requests
 
     /// Takes requests of one length, as many as there is room for. Their tags count up.
-    func add(_ items: UnsafeRawBufferPointer, count: Int, to queue: RequestQueue, _ terms: Backlog.Terms, tag: UInt64)
+    package func add(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64)
         throws(TriremeError) -> Int
     {
+        let queue = terms.queue
         if queue == .commands, session.isOver { throw .sessionExpired }
         let length = items.count / count
         let fitting =
@@ -60,15 +61,16 @@ final class Conversation {
         return taken
     }
 
-    func subscribe(to feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
+    package func subscribe(to feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
         try subscriptions.add(feed, from: start, tag: tag)
     }
-    func unsubscribe(tag: UInt64, as outcome: RawOutcome = .reply(UnsafeRawBufferPointer(start: nil, count: 0))) {
+    package func unsubscribe(tag: UInt64, as outcome: RawOutcome = .reply(UnsafeRawBufferPointer(start: nil, count: 0)))
+    {
         if subscriptions.cancel(tag: tag) { settled.append((tag, outcome)) }
     }
 
     /// Writes what the connection has not got yet. Returns whether more is left.
-    func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
+    package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
         subscriptions.write(to: output)
         for queue in Self.queues where queue != .commands {
             while output.count < Self.outputBytes, let (terms, _, items) = backlogs[queue.index].nextUnsent() {
@@ -88,7 +90,7 @@ final class Conversation {
         return output.count >= Self.outputBytes
     }
 
-    func disconnect(at now: UInt64) {
+    package func disconnect(at now: UInt64) {
         for backlog in backlogs { backlog.disconnect() }
         subscriptions.disconnect()
         session.disconnect(at: now)
@@ -98,7 +100,7 @@ final class Conversation {
     // MARK: Outcomes
 
     /// Hands out what the client has settled itself. Returns how many.
-    func takeSettled(limit: Int, _ body: Outcomes) -> Int {
+    package func takeSettled(limit: Int, _ body: Outcomes) -> Int {
         var count = 0
         while count < limit, let (tag, outcome) = settled.popFirst() {
             body(tag, outcome, nil)
@@ -108,7 +110,8 @@ final class Conversation {
     }
 
     /// Takes a message about requests or subscriptions, and returns how often it has called a closure. ``takeUnread(limit:_:)`` hands replies out.
-    func take(_ message: ReplicaMessage, of cluster: ClusterID, entries: Entries, _ body: Outcomes) throws(Malformed)
+    package func take(_ message: ReplicaMessage, of cluster: ClusterID, entries: Entries, _ body: Outcomes)
+        throws(Malformed)
         -> Int
     {
         progress += 1
@@ -142,7 +145,7 @@ final class Conversation {
     }
 
     /// Hands out the replies of the last message. Returns how many.
-    func takeUnread(limit: Int, _ body: Outcomes) -> Int {
+    package func takeUnread(limit: Int, _ body: Outcomes) -> Int {
         guard case (let queue, var position, var items)? = unread.take() else { return 0 }
         let (backlog, count, step) = (
             backlogs[queue.index], min(limit, items.count), UInt32(queue == .commands ? 1 : 0)
@@ -180,7 +183,7 @@ final class Conversation {
         if commands.isOldestInDoubt, error.code != .expired { return .unknown(.earlierCopyUnknown(error)) }
         guard error.code == .sessionEnded else { return .refused(error) }
         // No copy of this command was executed, and the later ones find the session ended too. So a new session may take them ◆.
-        commands.rewind()
+        commands.rewindAfterRefusal()
         endSession()
         return nil
     }
@@ -206,7 +209,7 @@ final class Conversation {
     /// Adds time to all that waits, and gives up what has waited for longer than `timeout`.
     ///
     /// - Parameter unserved: for how long no ready replica was heard.
-    func wait(_ passed: UInt64, timeout: UInt64, unserved: UInt64, error: () -> TriremeError) {
+    package func wait(_ passed: UInt64, timeout: UInt64, unserved: UInt64, error: () -> TriremeError) {
         for queue in Self.queues {
             waited[queue.index] = backlogs[queue.index].count == 0 ? 0 : waited[queue.index] + passed
             if waited[queue.index] >= timeout { giveUp(queue, error()) }
@@ -214,7 +217,7 @@ final class Conversation {
         if unserved >= timeout { for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error())) } }
     }
 
-    func giveUpAll(_ error: TriremeError) {
+    package func giveUpAll(_ error: TriremeError) {
         for queue in Self.queues { giveUp(queue, error) }
         for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error)) }
     }

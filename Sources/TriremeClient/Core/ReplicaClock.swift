@@ -2,20 +2,22 @@
 
 /// A deadline travels as a time of that clock, so a command that waits in a socket gains no time. The estimate is never late: it is early by
 /// the shortest delay of a message.
-struct ReplicaClock {
+package struct ReplicaClock {
     /// Clocks drift apart by less than 1 in so many.
     private static let drift: UInt64 = 5_000
 
     /// The replica's clock had reached `replica` when this host's showed `local`. Microseconds.
     private var sample: (replica: UInt64, local: UInt64) = (0, .max)
 
-    mutating func note(_ replica: UInt64, now: UInt64) {
+    package init() {}
+
+    package mutating func note(_ replica: UInt64, now: UInt64) {
         let replica = min(replica, Deadline.localBit / 2)
         if replica >= time(at: now / 1_000) { sample = (replica, now / 1_000) }
     }
 
     /// - Parameter deadline: as `Deadline.word`; 0: none.
-    func translate(_ deadline: UInt64) -> UInt64 {
+    package func translate(_ deadline: UInt64) -> UInt64 {
         guard deadline & Deadline.localBit != 0 else { return deadline }
         return Deadline.localBit | time(at: deadline & ~Deadline.localBit)
     }

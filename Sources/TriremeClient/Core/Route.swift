@@ -2,7 +2,7 @@
 import TriremeProtocol
 
 /// It goes round the addresses of the settings and those of the members, and pauses after each round without success.
-struct Route {
+package struct Route {
     private static let pauseNanoseconds: UInt64 = 50_000_000
     private static let pausesMaximum: Int = 10
 
@@ -10,7 +10,7 @@ struct Route {
     /// Orders the members differently in each client, so that the clients of a failed replica spread over the others.
     private let salt: UInt64
     private var members: [UInt32: Endpoint] = [:]
-    private(set) var all: [Endpoint] = []
+    package private(set) var all: [Endpoint] = []
     private var last: Endpoint?
     /// Since a replica has last served the client.
     private var failures: Int = 0
@@ -18,13 +18,13 @@ struct Route {
     private var pausesUntil: UInt64 = 0
     private var wasWelcomed: Bool = false
 
-    init(seeds: [Endpoint], salt: UInt64) {
+    package init(seeds: [Endpoint], salt: UInt64) {
         (self.seeds, self.salt) = (seeds, salt)
         learn([])
     }
 
     /// A replica does not know the address of a member that it has not heard since its start, so the client keeps what it knew.
-    mutating func learn(_ listed: [MemberAddress]) {
+    package mutating func learn(_ listed: [MemberAddress]) {
         let known = members
         members = [:]
         for member in listed { members[member.id] = Endpoint(member.address) ?? known[member.id] }
@@ -35,22 +35,22 @@ struct Route {
     }
 
     /// `nil` during a pause.
-    mutating func next(now: UInt64) -> Endpoint? {
+    package mutating func next(now: UInt64) -> Endpoint? {
         guard now >= pausesUntil else { return nil }
         last = all[(last.flatMap(all.firstIndex).map { $0 + 1 } ?? 0) % all.count]
         return last
     }
 
     /// Whether to pass over a replica that is not ready. After a round without a ready one, any is better than none.
-    var isChoosy: Bool { failures + 1 < all.count }
+    package var isChoosy: Bool { failures + 1 < all.count }
 
-    mutating func noteWelcome() { wasWelcomed = true }
-    mutating func noteService() { if failures > 0 { (failures, errors) = (0, [:]) } }
+    package mutating func noteWelcome() { wasWelcomed = true }
+    package mutating func noteService() { if failures > 0 { (failures, errors) = (0, [:]) } }
 
     /// Notes why the last address has failed. Every code but `unavailable` says that another try would fail too.
     ///
     /// - Returns: the error for all requests, if going on is of no use.
-    mutating func fail(_ error: TriremeError, now: UInt64) -> TriremeError? {
+    package mutating func fail(_ error: TriremeError, now: UInt64) -> TriremeError? {
         if let last { errors[last] = error }
         failures += 1
         guard failures % all.count == 0 else { return nil }
@@ -64,7 +64,7 @@ struct Route {
     }
 
     /// Why each address has failed.
-    var report: String {
+    package var report: String {
         let lines = all.compactMap { address in errors[address].map { "\(address): \($0)" } }
         return lines.isEmpty ? "\(last ?? all[0]) has not answered" : lines.joined(separator: "; ")
     }

@@ -103,7 +103,8 @@ final class Connector {
             if let link {
                 try take(from: link, count: &count, limit: limit, entries: entries, body)
                 if count == 0, !isHeldBack {
-                    try link.receive()
+                    // A socket tells its error once, and a flush may have got it.
+                    do throws(TriremeError) { try link.receive() } catch { throw failure ?? error }
                     hasLooked = true
                     try take(from: link, count: &count, limit: limit, entries: entries, body)
                 }

@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import Trireme
+import TriremeClient
 
 /// Where the clients of a measured replica are.
 package enum BenchClients: String, Codable, Sendable, CaseIterable {
@@ -11,6 +12,25 @@ package enum BenchClients: String, Codable, Sendable, CaseIterable {
     case threads
     /// In many tasks that await a ``Trireme/Replica``: what most Swift services get.
     case tasks
+    /// In a thread with a `RemoteClient`, over TCP: what a gateway on another host gets.
+    case remote
+}
+
+/// What the load needs of a client, in this process or remote.
+private protocol CommandSink: ~Copyable {
+    mutating func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError) -> Int
+    mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError)
+}
+extension Client: CommandSink {}
+extension RemoteClient: CommandSink {
+    fileprivate func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError)
+        -> Int
+    {
+        try submit(commands, each: length, deadline: nil, tag: tag)
+    }
+    fileprivate func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
+        try submit(command, deadline: nil, tag: tag)
+    }
 }
 
 /// Submits generated commands as fast as they are taken, or at even intended times, and measures how long each takes to be answered.
@@ -57,8 +77,7 @@ final class ClientLoad: @unchecked Sendable {
         while page.phase != .stop, !client.isStopped {
             follow(client.outstanding)
             let now = trm_monotonic_nanoseconds()
-            let isSending =
-                (page.phase == .warmUp || page.phase == .measure) && plan.isActive && now >= page.startNanoseconds
+            let isSending = isSending(at: now)
             let hasMore = isSending ? try submit(to: &client, now) : false
             guard takeReplies(of: &client) == 0, !hasMore else { continue }
             if client.outstanding > 0 {
@@ -70,14 +89,40 @@ final class ClientLoad: @unchecked Sendable {
         }
     }
 
+    /// The same loop for a client over TCP.
+    func run(_ host: ReplicaHost, through address: String) throws(TriremeError) {
+        _ = trm_set_timer_slack(1)
+        // The client would pass over its own replica while that is not ready.
+        while page.phase != .stop, host.board.report.readiness != .ready { usleep(1_000) }
+        var client = try RemoteClient(RemoteSettings(addresses: [address]))
+        while page.phase != .stop, !host.hasEnded {
+            follow(client.outstanding)
+            let now = trm_monotonic_nanoseconds()
+            let isSending = isSending(at: now)
+            var hasMore = isSending
+            // Each collect costs system calls, so all that is due goes before it.
+            while hasMore {
+                hasMore = try submit(at: now) { (count, tag) throws(TriremeError) in
+                    try submit(count, to: &client, tag: tag)
+                }
+            }
+            if client.outstanding == 0, page.phase == .drain { page.drained = load &+ 1 }
+            let pause = Duration.nanoseconds(isSending ? nanosecondsToNext() : 1_000_000)
+            _ = takeReplies { body in client.collect(waitingAtMost: pause) { tag, outcome, _ in body(tag, outcome) } }
+        }
+    }
+
+    private func isSending(at now: UInt64) -> Bool {
+        (page.phase == .warmUp || page.phase == .measure) && plan.isActive && now >= page.startNanoseconds
+    }
+
     /// The same loop for a load with reads.
     private func run(_ client: inout Client, _ reads: ReadLoad, reading: consuming Client) throws(TriremeError) {
         var reader = ClientReads(reads, client: reading)
         while page.phase != .stop, !client.isStopped {
             follow(client.outstanding + reads.outstanding)
             let now = trm_monotonic_nanoseconds()
-            let isSending =
-                (page.phase == .warmUp || page.phase == .measure) && plan.isActive && now >= page.startNanoseconds
+            let isSending = isSending(at: now)
             var isBusy = false
             if isSending, reads.allowsCommands(after: issued) { isBusy = try submit(to: &client, now) }
             if isSending, try reader.submit(now: now, commands: issued) { isBusy = true }
@@ -125,15 +170,24 @@ final class ClientLoad: @unchecked Sendable {
         return min(max(next - min(next, now), Self.gatherNanoseconds), longest)
     }
 
-    /// Whatever is due, as many commands as are written together. Returns whether the replica takes more at once.
     private func submit(to client: inout Client, _ now: UInt64) throws(TriremeError) -> Bool {
+        try submit(at: now) { (count, tag) throws(TriremeError) in
+            guard sessions != nil else { return try submit(count, to: &client, tag: tag) }
+            return try submit(count, each: source.stride, in: &sessions!, to: &client, tag: tag)
+        }
+    }
+    /// Whatever is due, as many commands as are written together. Returns whether the replica takes more at once.
+    @inline(__always)
+    private func submit(at now: UInt64, _ submit: (_ count: Int, _ tag: UInt64) throws(TriremeError) -> (Int, Int))
+        throws(TriremeError) -> Bool
+    {
         if left == 0 { write() }
         var count = left
         if interval > 0 { count = (0..<left).first { intended(issued + UInt64($0)) > now } ?? left }
         guard count > 0 else { return false }
         do {
             // In an open loop the number tells the intended time.
-            let (taken, bytes) = try submit(count, to: &client, tag: interval == 0 ? now : issued)
+            let (taken, bytes) = try submit(count, interval == 0 ? now : issued)
             offset += bytes
             left -= taken
             issued &+= UInt64(taken)
@@ -144,9 +198,10 @@ final class ClientLoad: @unchecked Sendable {
         }
     }
     /// Returns how many were taken, and their bytes.
-    private func submit(_ count: Int, to client: inout Client, tag: UInt64) throws(TriremeError) -> (Int, Int) {
+    private func submit(_ count: Int, to client: inout some CommandSink & ~Copyable, tag: UInt64) throws(TriremeError)
+        -> (Int, Int)
+    {
         let stride = source.stride
-        if sessions != nil { return try submit(count, each: stride, in: &sessions!, to: &client, tag: tag) }
         guard stride == 0 else {
             let commands = UnsafeRawBufferPointer(start: memory + offset, count: count * stride)
             let taken = try client.submit(commands, each: stride, tag: tag)
@@ -204,20 +259,24 @@ final class ClientLoad: @unchecked Sendable {
         offset = 0
     }
 
+    private func takeReplies(of client: inout Client) -> Int { takeReplies { client.collect($0) } }
     /// In a closed loop, replies of commands that were submitted together are measured as one.
-    private func takeReplies(of client: inout Client) -> Int {
-        let now = trm_monotonic_nanoseconds()
+    @inline(__always) private func takeReplies(_ collect: ((UInt64, RawOutcome) -> Void) -> Int) -> Int {
+        // Read with the first reply, since `collect` may sleep before that.
+        var now: UInt64 = 0
         let taken: Int
         if interval > 0 {
-            taken = client.collect { tag, outcome in
+            taken = collect { tag, outcome in
                 guard case .reply = outcome else { return }
+                if now == 0 { now = trm_monotonic_nanoseconds() }
                 latencies.record(nanoseconds: now &- min(now, intended(tag)), count: 1)
             }
         } else {
             // The tags of what was submitted together follow each other.
             var (first, count): (UInt64, UInt64) = (0, 0)
-            taken = client.collect { tag, outcome in
+            taken = collect { tag, outcome in
                 guard case .reply = outcome else { return }
+                if now == 0 { now = trm_monotonic_nanoseconds() }
                 if tag &- first >= UInt64(Self.together) {
                     latencies.record(nanoseconds: now &- min(now, first), count: count)
                     (first, count) = (tag, 0)

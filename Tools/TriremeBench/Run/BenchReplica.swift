@@ -4,6 +4,7 @@ import Glibc
 import Logging
 import Trireme
 import TriremeRuntime
+import TriremeServer
 import TriremeTerminal
 
 package struct BenchReplica {
@@ -76,6 +77,7 @@ package struct BenchReplica {
                 case .inprocess: nil
                 case .threads: try startClients(of: host, page, source, reads)
                 case .tasks: try startTasks(of: host, page, logger)
+                case .remote: try startRemoteClient(of: host, page, source, logger)
                 }
             page.isReady = true
             var diskSlowdown: UInt64 = 0
@@ -136,6 +138,16 @@ package struct BenchReplica {
         let replica = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger)
         let load = TaskLoad(replica, page: page, plan: plan, tasks: tasks) { commands() }
         return try startThread { try load.run() }
+    }
+    /// The client stays in this process, so that the run counts its processor time.
+    private func startRemoteClient(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource, _ logger: Logger)
+        throws -> Workers.Worker<Void>
+    {
+        let address = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger).listen(
+            on: "127.0.0.1:0"
+        ).address
+        let load = ClientLoad(page: page, source: source, plan: plan, reads: nil)
+        return try startThread { try load.run(host, through: address) }
     }
     private func startThread(_ body: @escaping @Sendable () throws -> Void) throws -> Workers.Worker<Void> {
         let worker = Workers.Worker("trireme-client") { [self] in

@@ -239,6 +239,7 @@ package final class BenchRun {
         "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
             + (options.encrypts ? "encrypted, " : "")
+            + (options.clients == .remote ? "clients over TCP, " : "")
             + (options.clients == .tasks
                 ? "\(Format.grouped(options.tasks ?? BenchOptions.defaultTasks)) tasks each, " : "")
             + (options.sessions.map { "\(Format.grouped(max($0, lanes))) sessions, " } ?? "")

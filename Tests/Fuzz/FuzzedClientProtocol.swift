@@ -1,0 +1,1 @@
+../TriremeServiceTests/FuzzedClientProtocol.swift

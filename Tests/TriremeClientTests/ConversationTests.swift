@@ -1,0 +1,259 @@
+// A client's conversation against a model of a cluster, under faults that a seed draws.
+import Testing
+import TriremeClient
+import TriremeProtocol
+
+private let cluster = ClusterID(high: 1, low: 2)
+
+private struct Dice: RandomNumberGenerator {
+    var state: UInt64
+    mutating func next() -> UInt64 {
+        state &+= 0x9E37_79B9_7F4A_7C15
+        let mixed = (state ^ state >> 30) &* 0xBF58_476D_1CE4_E5B9
+        return (mixed ^ mixed >> 27) &* 0x94D0_49BB_1331_11EB
+    }
+    mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
+}
+
+/// A command begins with its tag, and its reply is the command itself.
+private struct ModelCluster {
+    var sessions: [UInt64: (oldest: UInt64, replies: [UInt64: [UInt8]])] = [:]
+    var opened: UInt64 = 0
+    var executions: [UInt64: Int] = [:]
+    var refuses = false
+
+    /// Takes one message of a connection, and returns whether there was one.
+    mutating func serve(_ requests: StreamBuffer, to answers: StreamBuffer) throws -> Bool {
+        guard let frame = Frame(requests.bytes), let body = frame.body else { return false }
+        defer { requests.removeFirst(frame.totalBytes) }
+        func answer(
+            _ queue: RequestQueue, _ body: (_ reply: ([UInt8]) -> Void, _ fail: (TriremeError.Code) -> Void) -> Void
+        ) {
+            var writer = RepliesWriter(queue, to: answers)
+            body(
+                { $0.withUnsafeBytes { writer.append($0, slot: 1, index: 0) } },
+                {
+                    writer.finish()
+                    ReplicaMessage.failure(queue, mayBeExecuted: false, TriremeError($0, "")).write(to: answers)
+                })
+            writer.finish()
+        }
+        switch try ClientMessage(kind: frame.kind, body: body) {
+        case .openSession:
+            opened += 1
+            sessions[opened] = (0, [:])
+            answer(.session) { reply, _ in reply(withUnsafeBytes(of: opened, Array.init)) }
+        case .keepAlive(let session, _):
+            answer(.session) { reply, fail in sessions[session] == nil ? fail(.sessionEnded) : reply([]) }
+        case .reads(let strength, var items):
+            answer(RequestQueue(strength)) { reply, _ in while items.count > 0 { reply(Array(items.removeFirst())) } }
+        case .commands(let header, var items):
+            answer(.commands) { reply, fail in
+                for number in header.number..<header.number + UInt64(items.count) {
+                    switch execute(Array(items.removeFirst()), number, header) {
+                    case .success(let bytes): reply(bytes)
+                    case .failure(let error): fail(error.code)
+                    }
+                }
+            }
+        default: Issue.record("the client sent what nobody asked for")
+        }
+        return true
+    }
+
+    private mutating func execute(_ command: [UInt8], _ number: UInt64, _ header: CommandHeader) -> Result<
+        [UInt8], TriremeError
+    > {
+        guard !refuses else { return .failure(TriremeError(.notPermitted, "")) }
+        guard let oldest = sessions[header.session]?.oldest else { return .failure(TriremeError(.sessionEnded, "")) }
+        sessions[header.session]?.oldest = max(oldest, header.oldestUnanswered)
+        guard number >= oldest else { return .failure(TriremeError(.numberRetired, "")) }
+        if let kept = sessions[header.session]?.replies[number] { return .success(kept) }
+        sessions[header.session]?.replies[number] = command
+        executions[tag(of: command), default: 0] += 1
+        return .success(command)
+    }
+}
+
+private func tag(of bytes: [UInt8]) -> UInt64 { bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) } }
+
+private final class World {
+    enum Result { case reply, refused, unknown }
+
+    var dice: Dice
+    var model = ModelCluster()
+    let conversation: Conversation
+    var (requests, answers) = (StreamBuffer(), StreamBuffer())
+    /// What ended connections had sent. It may be executed at any later time.
+    var strays: [StreamBuffer] = []
+    var now: UInt64 = 0
+    var submitted: [[UInt8]] = []
+    var commands: [UInt64] = []
+    var results: [UInt64: Result] = [:]
+    var order: [UInt64] = []
+
+    init(seed: UInt64) {
+        dice = Dice(state: seed)
+        var settings = RemoteSettings(addresses: [])
+        settings.outstanding = 200
+        conversation = Conversation(settings)
+    }
+
+    func submit() {
+        let (count, length) = (
+            dice.below(2) == 0 ? 1 : 1 + dice.below(20), dice.below(40) == 0 ? 9_000 : 8 + dice.below(3)
+        )
+        let first = UInt64(submitted.count)
+        let items = (first..<first + UInt64(count)).map {
+            withUnsafeBytes(of: $0, Array.init) + repeatElement(7, count: length - 8)
+        }
+        let isRead = dice.below(4) == 0
+        let terms = isRead ? RequestTerms(strength: .local) : RequestTerms(deadline: dice.below(9) == 0 ? .at(5) : nil)
+        let taken = Array(items.joined()).withUnsafeBytes {
+            (try? conversation.add($0, count: count, terms, tag: first)) ?? 0
+        }
+        submitted += items.prefix(taken)
+        if !isRead { commands += first..<first + UInt64(taken) }
+    }
+
+    func note(_ tag: UInt64, _ outcome: RawOutcome, _: CommandPosition?) {
+        #expect(results[tag] == nil, "tag \(tag) came back twice")
+        order.append(tag)
+        switch outcome {
+        case .reply(let bytes):
+            #expect(Array(bytes) == submitted[Int(tag)])
+            results[tag] = .reply
+        case .refused: results[tag] = .refused
+        case .unknown: results[tag] = .unknown
+        }
+    }
+
+    func collect(limit: Int) throws {
+        guard conversation.takeSettled(limit: .max, note) == 0, conversation.takeUnread(limit: limit, note) == 0 else {
+            return
+        }
+        guard let frame = Frame(answers.bytes), let body = frame.body else { return }
+        // The replies stay in the buffer, and the model must not write over them.
+        let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: body.count, alignment: 1)
+        copy.copyMemory(from: body)
+        exchange(&lastMessage, with: copy)?.deallocate()
+        answers.removeFirst(frame.totalBytes)
+        _ = try conversation.take(
+            try ReplicaMessage(kind: frame.kind, body: .init(copy)), of: cluster, entries: { _, _ in }, note)
+    }
+    private var lastMessage: UnsafeMutableRawBufferPointer?
+    deinit { lastMessage?.deallocate() }
+
+    /// - Parameter isHarsh: sessions expire, replicas refuse, and the client gives up.
+    func run(isHarsh: Bool) throws {
+        for _ in 0..<600 {
+            switch dice.below(100) {
+            case 0..<15: submit()
+            case 15..<30: _ = conversation.write(to: requests, now: now, clock: ReplicaClock())
+            case 30..<50: _ = try model.serve(requests, to: answers)
+            case 50..<88: try collect(limit: 1 + dice.below(30))
+            case 88..<91:
+                strays.append(exchange(&requests, with: StreamBuffer()))
+                answers = StreamBuffer()
+                conversation.disconnect(at: now)
+            case 91..<95:
+                if !strays.isEmpty { _ = try model.serve(strays[dice.below(strays.count)], to: StreamBuffer()) }
+            case 95: now += 25_000_000_000
+            case 96...97 where isHarsh: model.sessions = [:]
+            case 98 where isHarsh: model.refuses = dice.below(3) == 0
+            case 99 where isHarsh: conversation.wait(1, timeout: 1, unserved: 0) { TriremeError(.unavailable, "") }
+            default: break
+            }
+        }
+        model.refuses = false
+        for _ in 0..<5_000 where conversation.outstanding > 0 {
+            _ = conversation.write(to: requests, now: now, clock: ReplicaClock())
+            _ = try model.serve(requests, to: answers)
+            try collect(limit: .max)
+        }
+        for stray in strays + [requests] { while try model.serve(stray, to: StreamBuffer()) {} }
+        #expect(results.count == submitted.count)
+        let isCommand = Set(commands)
+        #expect(order.filter(isCommand.contains) == commands)
+    }
+}
+
+@Suite struct ConversationTests {
+    @Test func lostConnectionsCostNothingButTime() throws {
+        for seed in 0..<20 as Range<UInt64> {
+            let world = World(seed: seed)
+            try world.run(isHarsh: false)
+            #expect(world.results.values.allSatisfy { $0 == .reply }, "seed \(seed)")
+            #expect(world.commands.allSatisfy { world.model.executions[$0] == 1 }, "seed \(seed)")
+        }
+    }
+
+    @Test func everyOutcomeIsTrueWhenSessionsExpireAndTheClientGivesUp() throws {
+        var seen: Set<World.Result?> = []
+        for seed in 0..<80 as Range<UInt64> {
+            let world = World(seed: seed)
+            try world.run(isHarsh: true)
+            let wrong = world.commands.first { tag in
+                let count = world.model.executions[tag] ?? 0
+                seen.insert(world.results[tag])
+                return world.results[tag] == .unknown ? count > 1 : count != (world.results[tag] == .reply ? 1 : 0)
+            }
+            #expect(wrong == nil, "seed \(seed)")
+        }
+        #expect(seen == [.reply, .refused, .unknown])
+    }
+
+    @Test func aKeepAliveDoesNotMoveACommandInDoubtToANewSession() throws {
+        let world = World(seed: 0)
+        func write() { _ = world.conversation.write(to: world.requests, now: world.now, clock: ReplicaClock()) }
+        func settle() throws {
+            while try world.model.serve(world.requests, to: world.answers) {}
+            for _ in 0..<9 { try world.collect(limit: .max) }
+        }
+        world.submitted = [[UInt8](repeating: 0, count: 8)]
+        _ = try world.submitted[0].withUnsafeBytes {
+            try world.conversation.add($0, count: 1, RequestTerms(deadline: nil), tag: 0)
+        }
+        write()
+        try settle()
+        write()
+        _ = try world.model.serve(world.requests, to: StreamBuffer())
+        (world.model.sessions, world.now) = ([:], 100_000_000_000)
+        world.conversation.disconnect(at: world.now)
+        // A full output holds the command back, so the keep-alive goes first.
+        [UInt8](repeating: 0, count: 1 << 20).withUnsafeBytes { world.requests.append($0) }
+        write()
+        world.requests.removeFirst(1 << 20)
+        for _ in 0..<3 {
+            try settle()
+            write()
+        }
+        #expect(world.results[0] == .unknown && world.model.executions[0] == 1)
+    }
+
+    @Test func aSubscriptionGoesOnAfterItsLastEntry() throws {
+        let (conversation, output) = (Conversation(RemoteSettings(addresses: [])), StreamBuffer())
+        try conversation.subscribe(to: .events, from: .oldestKept, tag: 9)
+        _ = conversation.write(to: StreamBuffer(), now: 0, clock: ReplicaClock())
+        let position = FeedPosition(cluster: cluster, slot: 4, index: 1, number: 0)
+        let entry = FeedEntry(
+            position: position, timestamp: 0, session: nil, version: 1,
+            value: UnsafeRawBufferPointer(start: nil, count: 0))
+        var tags: [UInt64] = []
+        _ = try conversation.take(.entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }) {
+            _, _, _ in
+        }
+        conversation.disconnect(at: 0)
+        _ = conversation.write(to: output, now: 0, clock: ReplicaClock())
+        let frame = try #require(Frame(output.bytes))
+        guard case .subscribe(_, .events, .after(position)) = try ClientMessage(kind: frame.kind, body: frame.body!)
+        else {
+            throw Malformed("it does not go on after the entry")
+        }
+        conversation.unsubscribe(tag: 9)
+        _ = try conversation.take(.entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }) {
+            _, _, _ in
+        }
+        #expect(tags == [9] && conversation.takeSettled(limit: 9) { _, _, _ in } == 1 && conversation.outstanding == 0)
+    }
+}

@@ -1,0 +1,120 @@
+// A listener under clients that break the protocol or do not read.
+import Testing
+import Trireme
+import TriremeClient
+import TriremeProtocol
+import TriremeServer
+
+@Suite(.serialized, .timeLimit(.minutes(5))) struct ListenerTests {
+    @Test(arguments: [
+        (Array("GET / HTTP/1.1\r\n\r\n".utf8), "TRIREME"),
+        (Array("TRIREME".utf8) + [1, 0, 0, 1, 0, 1, 0, 0, 0], "the hello has 65536 bytes"),
+        (Array("TRIREME".utf8) + [9, 8, 0, 0, 0, 6, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0], "no hello"),
+    ])
+    func aStrangerIsToldWhatIsWrong(bytes: [UInt8], words: String) async throws {
+        let cluster = try await ListeningCluster().start()
+        let client = try BareConnection(cluster.listeners[0]!, greets: false)
+        client.send(bytes)
+        #expect(try await client.goodbye()?.message.contains(words) == true)
+        withExtendedLifetime(cluster) {}
+    }
+
+    @Test func aMessageBeyondTheLimitIsRefusedByItsHeader() async throws {
+        let cluster = try await ListeningCluster().start()
+        let client = try BareConnection(cluster.listeners[0]!)
+        client.send([65, 0, 0, 4, 2, 0, 0, 0])
+        #expect(try await client.goodbye()?.message.contains("has 67108929 bytes") == true)
+        withExtendedLifetime(cluster) {}
+    }
+
+    @Test func silentConnectionsAndUnfinishedMessagesEnd() async throws {
+        let cluster = ListeningCluster()
+        cluster.limits.timeoutNanoseconds = 200_000_000
+        try await cluster.start()
+        let (silent, unfinished) = (
+            try BareConnection(cluster.listeners[0]!, greets: false), try BareConnection(cluster.listeners[0]!)
+        )
+        unfinished.send([0, 0, 0, 1, 2, 0, 0, 0, 9])
+        for client in [unfinished, silent] { #expect(try await client.exchange { _ in false } == false) }
+        withExtendedLifetime(cluster) {}
+    }
+
+    /// Its replies would have 4 GB. It gets all that it waits for once it reads, so the listener has neither closed it nor kept them.
+    @Test func aClientThatDoesNotReadWaitsAndDelaysNobody() async throws {
+        let cluster = ListeningCluster()
+        cluster.limits.allOutputBytes = 40 << 20
+        try await cluster.start()
+        let (lazy, remote) = (try BareConnection(cluster.listeners[0]!), try await RemoteCluster(cluster.settings))
+        for _ in 0..<4_000 { lazy.read([255]) }
+        #expect(try await lazy.exchange { _ in true })
+        for count in 1...200 as ClosedRange<UInt64> {
+            try? lazy.stream.flush()
+            #expect(tally(try await remote.submit([])) == count)
+            #expect(tally(try await remote.read([], .local)) == count)
+        }
+        var counts: [UInt64] = []
+        let isOpen = try await lazy.exchange { message in
+            if case .replies(_, _, _, let items) = message { counts.append(tally(items.first)) }
+            return counts.count == 100
+        }
+        // The later ones were answered only now.
+        #expect(isOpen && counts.last == 200)
+    }
+
+    @Test func theClientWithTheMostUnreadRepliesIsClosed() async throws {
+        let cluster = ListeningCluster()
+        (cluster.limits.allOutputBytes, cluster.limits.outputBytes, cluster.limits.expectedBytes) = (
+            4 << 20, 1 << 30, 1 << 30
+        )
+        try await cluster.start()
+        let lazy = try BareConnection(cluster.listeners[0]!)
+        for _ in 0..<400 { lazy.read([255]) }
+        try await eventually {
+            lazy.read([])
+            return (try? lazy.stream.flush()) == nil
+        }
+        #expect(tally(try await RemoteCluster(cluster.settings).submit([])) == 1)
+    }
+
+    /// The decoders are fuzzed by themselves. This gives the replica what they let through.
+    @Test func extremeNumbersGetOutcomes() async throws {
+        let cluster = try await ListeningCluster().start()
+        let remote = try await RemoteCluster(cluster.settings)
+        _ = try await remote.submit([])
+        let (client, session) = (try BareConnection(cluster.listeners[0]!), try #require(remote.session))
+        let extremes: [UInt64] = [0, 1, 65_535, (1 << 61) - 1, 1 << 62, (1 << 63) - 1, 1 << 63, .max]
+        var expected = 0
+        [UInt8](repeating: 0, count: 24).withUnsafeBytes { bytes in
+            for (a, b) in extremes.flatMap({ a in extremes.map { (a, $0) } }) {
+                let items = Items(count: a % 2 == 0 ? 3 : 6, each: a % 2 == 0 ? 8 : 0, bytes: bytes)
+                let position = CommandPosition(cluster: session.cluster, slot: a, index: UInt32(truncatingIfNeeded: b))
+                let messages: [ClientMessage] = [
+                    .commands(
+                        CommandHeader(session: session.number, number: a, oldestUnanswered: b, deadline: 0), items),
+                    .commands(CommandHeader(session: a, number: b, oldestUnanswered: b, deadline: b), items),
+                    .reads(.atLeast(position), items), .openSession(idleMicroseconds: a),
+                    .keepAlive(session: a, oldestUnanswered: b),
+                    .closeSession(b), .subscribe(id: 0, .events, .after(FeedPosition(position))), .unsubscribe(id: 0),
+                ]
+                for message in messages { message.write(to: client.stream.output) }
+                expected += 3 * items.count + 3
+            }
+        }
+        let isOpen = try await client.exchange { message in
+            if case .replies(_, _, _, let items) = message { expected -= items.count }
+            if case .failure = message { expected -= 1 }
+            if case .goodbye(let error) = message { Issue.record("\(error)") }
+            return expected == 0
+        }
+        #expect(isOpen && cluster.base.replicas[0]?.failure == nil)
+    }
+
+    @Test func aPortThatIsTakenIsNamed() async throws {
+        let cluster = try await ListeningCluster().start()
+        let (replica, listener) = (cluster.base.replicas[0]!, cluster.listeners[0]!)
+        let error = #expect(throws: TriremeError.self) { try replica.listen(on: listener.address) }
+        #expect(error?.code == .network && error?.message.contains(listener.address) == true)
+        listener.stop()
+        #expect(try replica.listen(on: listener.address, advertising: "Gateway:9").address == "gateway:9")
+    }
+}

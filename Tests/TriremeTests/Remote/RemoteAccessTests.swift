@@ -1,0 +1,104 @@
+// TLS and users for remote clients.
+import Foundation
+import Testing
+import Trireme
+import TriremeAccess
+import TriremeClient
+
+@Suite(.serialized, .timeLimit(.minutes(5))) struct RemoteAccessTests {
+    private let cluster = ListeningCluster()
+    private var folder: String { cluster.base.directory }
+
+    /// Each certificate signs itself. A user's secret is its name, twice.
+    private func start(tls: Bool = true, needsCertificates: Bool = false) async throws {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        for name in ["member", "other"] { try makeCertificate(name) }
+        for (name, permission, rounds) in [
+            ("reader", Permission.read, 0), ("writer", .write, 0), ("default", .write, 1_000),
+        ] {
+            try addUser(name, permission, secret: name + name, rounds: rounds)
+        }
+        cluster.base.configuration.usersFile = folder + "/users"
+        if tls {
+            cluster.base.configuration.tls = .init(
+                certificate: folder + "/member.pem", privateKey: folder + "/member.key",
+                clientAuthority: needsCertificates ? folder + "/other.pem" : nil)
+        }
+        try await cluster.start()
+    }
+    private func addUser(
+        _ name: String, _ permission: Permission, secret: String, rounds: Int = 0, replacing: Bool = false
+    ) throws {
+        let hash = SecretHash(of: Array(secret.utf8), rounds: .init(rounds))
+        try UsersFile.add(
+            .init(name: name, permission: permission, hash: hash), to: folder + "/users", replacing: replacing)
+    }
+    private func makeCertificate(_ name: String) throws {
+        let command =
+            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=\(UUID().uuidString) "
+            + "-addext subjectAltName=IP:127.0.0.1 -out \(name).pem -keyout \(name).key 2>/dev/null"
+        try Process.run(URL(filePath: "/bin/sh"), arguments: ["-c", "cd '\(folder)' && \(command)"]).waitUntilExit()
+    }
+
+    private func connect(
+        as user: String? = "writer", secret: String? = nil, trusting: String? = "member", showing: String? = nil,
+        host: String = "127.0.0.1"
+    ) async throws -> RemoteCluster {
+        var settings = cluster.settings
+        settings.addresses = ["\(host):\(cluster.listeners[0]!.port)"]
+        (settings.user, settings.secret) = (user, secret ?? user.map { $0 + $0 })
+        settings.tls = trusting.map { trusted in
+            .init(
+                authority: "\(folder)/\(trusted).pem", certificate: showing.map { "\(folder)/\($0).pem" },
+                privateKey: showing.map { "\(folder)/\($0).key" })
+        }
+        return try await RemoteCluster(settings)
+    }
+    private func expectRefusal(_ words: String, _ body: () async throws -> Any) async {
+        let error = await #expect(throws: TriremeError.self) { _ = try await body() }
+        #expect(
+            error?.code == .unauthenticated && error?.message.contains(words) == true, "\(String(describing: error))")
+    }
+
+    @Test func permissionsHold() async throws {
+        try await start()
+        #expect(tally(try await connect().submit([UInt8](repeating: 1, count: 1 << 20))) == 1)
+        #expect(tally(try await connect(as: nil, secret: "defaultdefault").submit([])) == 2)
+        let reader = try await connect(as: "reader")
+        #expect(await #expect(throws: TriremeError.self) { try await reader.submit([]) }?.code == .notPermitted)
+        #expect(try await reader.read([200]).count == 8 + 200 << 12)
+        #expect(try await reader.events(after: nil).first { _ in true }.map { tally($0.value) } == 1)
+    }
+
+    @Test func eachWrongCredentialIsNamed() async throws {
+        try await start()
+        await expectRefusal("missing or wrong") { try await connect(secret: "writerwriteR") }
+        await expectRefusal("missing or wrong") { try await connect(as: nil) }
+        await expectRefusal("needs TLS") { try await connect(trusting: nil) }
+        await expectRefusal("self signed") { try await connect(trusting: "other") }
+        await expectRefusal("Hostname mismatch") { try await connect(host: "localhost") }
+    }
+
+    @Test func aClientWithTLSRefusesAPortWithout() async throws {
+        try await start(tls: false)
+        await expectRefusal("speaks no TLS") { try await connect() }
+    }
+
+    @Test func aClientNeedsACertificateFromTheAuthority() async throws {
+        try await start(needsCertificates: true)
+        await expectRefusal("TLS has failed") { try await connect() }
+        await expectRefusal("TLS has failed") { try await connect(showing: "member") }
+        #expect(tally(try await connect(showing: "other").submit([])) == 1)
+    }
+
+    @Test func aReloadShutsAChangedUserOutAndBringsTheNewCertificate() async throws {
+        try await start()
+        let (writer, reader) = (try await connect(), try await connect(as: "reader"))
+        try addUser("writer", .write, secret: "anotheranother", replacing: true)
+        try makeCertificate("member")
+        try cluster.listeners[0]?.reloadAccess()
+        try await eventually { (try? await writer.read([])) == nil }
+        #expect(tally(try await connect(secret: "anotheranother").submit([])) == 1)
+        #expect(tally(try await reader.read([])) == 1)
+    }
+}

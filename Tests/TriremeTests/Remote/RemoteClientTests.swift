@@ -1,0 +1,188 @@
+// Remote clients against real replicas.
+import Glibc
+import Testing
+import Trireme
+import TriremeClient
+import TriremeProtocol
+import TriremeServer
+
+@Suite(.serialized, .timeLimit(.minutes(5))) struct RemoteClientTests {
+    private func code(_ body: () async throws -> Void) async -> TriremeError.Code? {
+        await #expect(throws: TriremeError.self) { try await body() }?.code
+    }
+
+    @Test func eachCommandAndEventComesOnceThroughTheEndOfTheOnlyKnownReplica() async throws {
+        let cluster = try await ListeningCluster(members: 3).start()
+        let client = try RemoteClient(cluster.settings)
+        let replicas = cluster.base.replicas
+        let (replies, events) = try await onThread {
+            try client.connect(timeout: .seconds(200))
+            while client.addresses.count < 3 { client.collect(waitingAtMost: .milliseconds(10)) { _, _, _ in } }
+            try client.subscribe(to: .events, from: .first, tag: .max)
+            var (next, replies, events, hasStopped) = (UInt64(0), [UInt64](), [UInt64](), false)
+            while replies.count < 20_000 || events.count < 20_000 {
+                while next < 20_000, client.outstanding < 2_000 {
+                    let command = [UInt8](repeating: 1, count: Int(next / 50 % 3))
+                    try client.submit(command.span.bytes, tag: next)
+                    next += 1
+                }
+                client.collect(limit: 700, waitingAtMost: .seconds(1)) { _, entry in
+                    events.append(tally(entry.value))
+                } _: { tag, outcome, _ in
+                    guard case .reply(let bytes) = outcome, tag == replies.count else { return replies.append(0) }
+                    replies.append(tally(bytes))
+                }
+                if replies.count > 5_000, !exchange(&hasStopped, with: true) { replicas[0]?.stop() }
+            }
+            return (replies, events)
+        }
+        #expect(replies.sorted() == Array(1...20_000))
+        #expect(events == Array(1...20_000))
+    }
+
+    @Test func aClientFollowsAClusterThatLeavesItsFirstMemberBehind() async throws {
+        let cluster = try await ListeningCluster().start()
+        let founder = cluster.base.replicas[0]!
+        let client = try RemoteClient(cluster.settings)
+        try await onThread { try client.connect(timeout: .seconds(200)) }
+        try await eventually { (try? await founder.addMember(address: "127.0.0.1")) != nil }
+        let joiner = try await Replica(
+            founder.configurationInForce, id: 1, dataDirectory: cluster.base.directory + "/1", joins: true,
+            stateMachine: Turnstile())
+        cluster.base.replicas[1] = joiner
+        let address = try joiner.listen(on: "127.0.0.1:0").address
+        try await onThread {
+            while !client.addresses.contains(address) {
+                client.collect(waitingAtMost: .milliseconds(10)) { _, _, _ in }
+            }
+        }
+        cluster.listeners[0]?.stop()
+        let reply: UInt64? = try await onThread {
+            var reply: UInt64?
+            try client.submit(UnsafeRawBufferPointer(start: nil, count: 0), tag: 0)
+            while client.outstanding > 0 {
+                client.collect(waitingAtMost: .seconds(1)) { _, outcome, _ in
+                    if case .reply(let bytes) = outcome { reply = tally(bytes) }
+                }
+            }
+            return reply
+        }
+        #expect(reply == 1 && client.replica == address)
+    }
+
+    @Test func aSilentAddressIsLeft() async throws {
+        let cluster = try await ListeningCluster().start()
+        // It accepts connections in the kernel, and says nothing.
+        let (silent, port) = (try makeSocket(), TestPorts.alone(0))
+        defer { close(silent) }
+        #expect(withSocketAddress(0x7F00_0001, port) { bind(silent, $0, $1) } == 0 && listen(silent, 8) == 0)
+        var settings = cluster.settings
+        (settings.addresses, settings.silenceTimeout) = (["localhost:\(port)"] + settings.addresses, .milliseconds(250))
+        #expect(tally(try await RemoteCluster(settings).submit([])) == 1)
+    }
+
+    @Test func tasksShareOneClient() async throws {
+        let cluster = try await ListeningCluster().start()
+        var settings = cluster.settings
+        settings.outstanding = 50
+        let remote = try await RemoteCluster(settings)
+        let counts = try await withThrowingTaskGroup { group in
+            for _ in 0..<1_000 { group.addTask { tally(try await remote.submit([1])) } }
+            return try await group.reduce(into: []) { $0.append($1) }
+        }
+        #expect(counts.sorted() == Array(1...1_000))
+        let (_, position) = try await remote.submitWithPosition([UInt8](repeating: 1, count: 3 << 20))
+        for strength in [.linearizable, .local, .atLeast(position)] as [ReadStrength] {
+            #expect(tally(try await remote.read([], strength)) == 1_001)
+        }
+        #expect(try await remote.read([255]).count == 8 + 255 << 12)
+    }
+
+    @Test func refusalsComeBackAndTheClientGoesOn() async throws {
+        let cluster = ListeningCluster()
+        cluster.base.configuration.maximumCommandBytes = 1 << 20
+        let remote = try await RemoteCluster(cluster.start().settings)
+        let foreign = CommandPosition(cluster: .random(), slot: 1, index: 0)
+        #expect(await code { _ = try await remote.submit([UInt8](repeating: 0, count: 2 << 20)) } == .commandTooLarge)
+        #expect(await code { _ = try await remote.submit([], deadline: .after(.nanoseconds(1))) } == .expired)
+        #expect(await code { _ = try await remote.read([], .atLeast(foreign)) } == .wrongCluster)
+        #expect(await code { for try await _ in remote.commands(after: nil) {} } == .invalidConfiguration)
+        #expect(tally(try await remote.submit([], deadline: .after(.seconds(200)))) == 1)
+        await remote.close()
+        #expect(await code { _ = try await remote.submit([]) } == .stopped)
+    }
+
+    @Test(arguments: [true, false]) func anEndedSessionIsRenewedOnlyIfTheSettingsSaySo(renews: Bool) async throws {
+        let cluster = try await ListeningCluster().start()
+        var settings = cluster.settings
+        settings.renewsSession = renews
+        let remote = try await RemoteCluster(settings)
+        _ = try await remote.submit([])
+        let (first, replica) = (try #require(remote.session), cluster.base.replicas[0]!)
+        try await onThread {
+            var client = try replica.client()
+            try client.submitCloseSession(first, tag: 0)
+            client.collectAll { _, _ in }
+        }
+        guard renews else { return #expect(await code { _ = try await remote.submit([]) } == .sessionEnded) }
+        #expect(tally(try await remote.submit([])) == 2 && remote.session != first)
+    }
+
+    @Test func closingEndsTheSession() async throws {
+        let cluster = try await ListeningCluster().start()
+        let remote = try await RemoteCluster(cluster.settings)
+        _ = try await remote.submit([])
+        let id = CommandID(session: try #require(remote.session), number: 1, oldestUnanswered: 1)
+        await remote.close(timeout: .seconds(200))
+        #expect(await code { _ = try await cluster.base.replicas[0]!.submit([], id: id) } == .sessionEnded)
+    }
+
+    @Test func withoutAnyReplicaRequestsEndAndTheErrorNamesTheAddress() async throws {
+        let cluster = try await ListeningCluster().start()
+        let (patient, address) = (try await RemoteCluster(cluster.settings), cluster.listeners[0]!.address)
+        var settings = cluster.settings
+        cluster.listeners[0]?.stop()
+        #expect(await code { _ = try await patient.read([], timeout: .milliseconds(20)) } == .unavailable)
+        settings.timeout = .milliseconds(200)
+        let client = try RemoteClient(settings)
+        let errors = try await onThread {
+            var errors: [TriremeError] = []
+            try client.submit(UnsafeRawBufferPointer(start: nil, count: 0), tag: 0)
+            try client.subscribe(to: .events, from: .newest, tag: 1)
+            var ready = pollfd(fd: try client.descriptor, events: Int16(POLLIN), revents: 0)
+            while client.outstanding > 0, poll(&ready, 1, -1) >= 0 {
+                client.collect(limit: 1) { _, outcome, _ in
+                    if case .refused(let error) = outcome { errors.append(error) }
+                }
+            }
+            return errors
+        }
+        #expect(
+            errors.count == 2
+                && errors.allSatisfy {
+                    $0.code == .unavailable && $0.message.contains("\(address): connection refused")
+                })
+    }
+
+    @Test func anotherClustersReplicaIsRefused() async throws {
+        let cluster = try await ListeningCluster().start()
+        var settings = cluster.settings
+        settings.cluster = .random()
+        #expect(await code { _ = try await RemoteCluster(settings) } == .wrongCluster)
+        withExtendedLifetime(cluster) {}
+    }
+
+    @Test func aConsumerThatFallsBehindMissesNothingAndHoldsUpNoReply() async throws {
+        let cluster = ListeningCluster()
+        cluster.base.configuration.feeds.eventBytes = 64 << 20
+        let remote = try await RemoteCluster(cluster.start().settings)
+        var events = remote.events(after: nil).makeAsyncIterator()
+        for _ in 0..<1_500 { _ = try await remote.submit([UInt8](repeating: 1, count: 12_000)) }
+        for count in 1...1_500 as ClosedRange<UInt64> {
+            #expect(try await events.next().map { tally($0.value) } == count)
+        }
+        _ = try await remote.submit([])
+        #expect(try await events.next().map { tally($0.value) } == 1_501)
+        withExtendedLifetime(cluster) {}
+    }
+}
