@@ -9,7 +9,6 @@ HERE=$(cd "$(dirname "$0")" && pwd)
 BASE_PORT=$((20000 + RANDOM % 10000))
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
 cd "$WORK"
-umask 077
 
 LIBRARY=${INSTALLED:-$WORK/prefix}
 [ -n "${INSTALLED:-}" ] || make -C "$ROOT" install-library PREFIX="$LIBRARY" >install.log 2>&1 || die "languages: the library was not installed"
@@ -74,7 +73,7 @@ fail_over() {
     # This client has one address. Members tell each other theirs once a second.
     [ "$1" != blocking ] || sleep 1.2
     for id in 0 1 2; do faults+=("${ADDRESSES[id]}" "$("$2" $id)"); done
-    VICTIM=$("${ON_CLIENT[@]}" "${PYTHON[@]}" "$ROOT/Tests/Python/failover.py" "$1" "${faults[@]}" 2>python.log) \
+    VICTIM=$("${ON_CLIENT[@]}" "${PYTHON[@]}" "$ROOT/Tests/Python/lost_replica.py" "$1" "${faults[@]}" 2>python.log) \
         || die "languages: the $1 client did not survive the fault $2 in $DIR"
 }
 # one_replica NAME BINARY SETTINGS: runs Tests/Python/test_NAME.py against it.
@@ -105,6 +104,7 @@ kill_under() {
 
 access() {
     local name key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
+    umask 077
     for name in ca other; do openssl req -x509 "${key[@]}" -subj "/CN=$name" -keyout $name.key -out $name.pem 2>/dev/null; done
     for name in server:ca client:ca foreign:other; do
         openssl req "${key[@]}" -subj "/CN=${name%:*}" -addext subjectAltName=IP:127.0.0.1 -keyout "${name%:*}.key" 2>/dev/null \

@@ -1,6 +1,6 @@
 """Breaks the replica that a client uses, under load. No call may fail, each command executes once, and subscriptions miss nothing.
 
-    failover.py blocking|asyncio ADDRESS FAULT [ADDRESS FAULT]...
+    lost_replica.py blocking|asyncio ADDRESS FAULT [ADDRESS FAULT]...
 
 FAULT is the command that breaks the replica at ADDRESS. Prints that replica's number.
 The blocking client gets the first address only, and has to learn the others.
