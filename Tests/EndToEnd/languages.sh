@@ -70,8 +70,6 @@ stop_all() {
 fail_over() {
     local id faults=()
     for id in 0 1 2; do eventually 60 ready $id || die "languages: replica $id in $DIR is not ready"; done
-    # This client has one address. Members tell each other theirs once a second.
-    [ "$1" != blocking ] || sleep 1.2
     for id in 0 1 2; do faults+=("${ADDRESSES[id]}" "$("$2" $id)"); done
     VICTIM=$("${ON_CLIENT[@]}" "${PYTHON[@]}" "$ROOT/Tests/Python/lost_replica.py" "$1" "${faults[@]}" 2>python.log) \
         || die "languages: the $1 client did not survive the fault $2 in $DIR"

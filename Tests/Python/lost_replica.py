@@ -11,6 +11,7 @@ import contextlib
 import itertools
 import os
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -40,6 +41,16 @@ def replicas_in_use() -> list[str]:
                     peer = copy.getpeername()
                     peers += [address for address in FAULTS if peer and address == f"{peer[0]}:{peer[1]}"]
     return peers
+
+
+def names_all_members(address: str) -> bool:
+    """Whether a replica's welcome has every address. It lacks some for a moment after a start."""
+    host, port = address.split(":")
+    with socket.create_connection((host, int(port)), timeout=60) as connection, connection.makefile("rb") as answer:
+        connection.sendall(b"TRIREME\x01" + struct.pack("<4I", 8, 1, 0, 0))
+        length, kind = struct.unpack("<8x2I", answer.read(16))
+        welcome = answer.read(length)
+    return kind == 16 and all(member.encode() in welcome for member in FAULTS)
 
 
 class Load:
@@ -134,6 +145,8 @@ async def with_asyncio(load: Load) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1] == "blocking":
+        while not names_all_members(sys.argv[2]):
+            time.sleep(0.05)
         blocking(Load())
     else:
         asyncio.run(with_asyncio(Load()))

@@ -34,7 +34,8 @@ public final class AddressDesk: Sendable {
         var own: [UInt8]?
     }
     private static let everyNanoseconds: UInt64 = 1_000_000_000
-    private let state: Mutex<State>
+    private let start: UInt32 = .random(in: .min ... .max)
+ private let state: Mutex<State>
 
     init(_ own: Introduction) {
         state = Mutex(State(own: own == Introduction() ? nil : own.bytes))
@@ -48,7 +49,8 @@ public final class AddressDesk: Sendable {
         state.withLock { state in
             var own = Introduction(state.own ?? [])
             change(&own)
-            (state.own, state.tellAt) = (own.bytes, 0)
+            // The last word differs after each start, so the others see news, and answer it.
+ (state.own, state.tellAt) = (own.bytes + " \(start)".utf8, 0)
         }
     }
 
@@ -67,7 +69,9 @@ public final class AddressDesk: Sendable {
         var addresses = InlineArray<16, UInt32>(repeating: 0)
         for member in told.indices { addresses[member] = network.address(of: ReplicaID(member)) }
         let (sought, due) = state.withLock { state in
-            let isDue = mayTell && now >= state.tellAt
+            // A member that has just started needs the addresses before its clients do.
+ if state.told != told { state.tellAt = 0 }
+ let isDue = mayTell && now >= state.tellAt
             if isDue { state.tellAt = now + Self.everyNanoseconds }
             (state.told, state.addresses) = (told, addresses)
             defer { state.sought = [] }
