@@ -188,7 +188,8 @@ let package = Package(
         .target(
             name: "TriremeInterface",
             dependencies: [
-                "CTrireme", "CTriremeInterface", "Trireme", "TriremeClient", "TriremeExecution", "TriremeRuntime",
+                "CTriremeInterface", "Trireme", "TriremeClient", "TriremeExecution", "TriremeProtocol",
+                "TriremeRuntime",
                 "TriremeServer", "TriremeTerminal",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),

@@ -21,8 +21,8 @@ public final class RemoteClient: @unchecked Sendable {
     private let bell: Bell
     private let isWoken: Atomic<Bool> = Atomic(false)
     private var isCollecting: Bool = false
- /// The last ``connect(timeout:)`` has ended without a verdict.
- private var isConnecting: Bool = false
+    /// The last ``connect(timeout:)`` has ended without a verdict.
+    private var isConnecting: Bool = false
 
     /// Checks the settings and reads their files. The client connects once it is polled.
     ///
@@ -55,16 +55,16 @@ public final class RemoteClient: @unchecked Sendable {
         guard try connects(within: timeout) else { throw timedOut(after: timeout) }
     }
     func connects(within timeout: Duration) throws(TriremeError) -> Bool {
- // An event loop may have collected since the last call.
- if !exchange(&isConnecting, with: true) || conversation.isClosed { try admit() }
- guard outstanding == 0, !isCollecting else {
+        // An event loop may have collected since the last call.
+        if !exchange(&isConnecting, with: true) || conversation.isClosed { try admit() }
+        guard outstanding == 0, !isCollecting else {
             throw TriremeError(
                 .invalidArgument,
                 "connect was called while \(outstanding) tags are outstanding: call it first, or only collect")
         }
         run(atMost: timeout) { connector.replica != nil || connector.refusal != nil }
         isConnecting = connector.replica == nil && connector.refusal == nil
- if let refusal = connector.refusal { throw refusal }
+        if let refusal = connector.refusal { throw refusal }
         return connector.replica != nil
     }
     func timedOut(after timeout: Duration) -> TriremeError { connector.timedOut(after: timeout) }
@@ -96,7 +96,7 @@ public final class RemoteClient: @unchecked Sendable {
             tag: tag)
     }
 
-    /// Copies one read. It does not wait for this client's commands in flight. It throws as a command does.
+    /// Copies one read. It may or may not see this client's commands in flight. It throws as a command does.
     public func submitRead(_ query: borrowing RawSpan, _ strength: ReadStrength = .linearizable, tag: UInt64)
         throws(TriremeError)
     {
@@ -169,8 +169,7 @@ public final class RemoteClient: @unchecked Sendable {
             if count == 0 { count = connector.advance(limit: limit, entries: entries, body) }
             count += conversation.takeSettled(limit: limit - count, body)
             connector.flush()
-            // The descriptor has to stay readable for what has left the socket already.
-            if conversation.hasSettled || connector.hasInput { bell.ring() }
+            connector.announceLeftovers()
             guard count == 0, !isWoken.exchange(false, ordering: .acquiringAndReleasing),
                 case let now = monotonicNanoseconds(), now < end
             else {

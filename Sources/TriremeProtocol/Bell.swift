@@ -3,6 +3,7 @@ import CTriremeSockets
 import Glibc
 import Synchronization
 import TriremeConfiguration
+import TriremeRequests
 
 /// An eventfd that is written once, however often it is rung before its listener answers.
 package final class Bell: Sendable {
@@ -26,6 +27,9 @@ package final class Bell: Sendable {
         guard isRung.load(ordering: .acquiring), eventfd_read(descriptor, &count) == 0 else { return false }
         return isRung.exchange(false, ordering: .acquiringAndReleasing)
     }
+
+    /// It may return early.
+    package func wait(atMost limit: Duration) { trm_socket_wait(-1, false, descriptor, limit.wholeNanoseconds) }
 }
 
 /// The result of a call that makes a descriptor.

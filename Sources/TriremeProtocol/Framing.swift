@@ -38,7 +38,7 @@ package struct Malformed: Error, Equatable {
 
 /// Outcomes come in the order of their requests within each queue.
 package enum RequestQueue: UInt32, CaseIterable, Sendable {
-    case linearizable, atLeast, local, commands, session
+    case linearizable, atLeast, local, commands, session, keepAlive
 
     package init(_ strength: ReadStrength) {
         self =
@@ -49,7 +49,7 @@ package enum RequestQueue: UInt32, CaseIterable, Sendable {
             }
     }
     package var index: Int { Int(rawValue) }
-    package var isRead: Bool { self != .commands && self != .session }
+    package var isRead: Bool { index < Self.commands.index }
 }
 
 /// The first message in a buffer, which may not be whole yet.

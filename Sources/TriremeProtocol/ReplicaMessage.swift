@@ -61,7 +61,7 @@ package enum ReplicaMessage {
     private static func queue(_ fields: inout FieldReader) throws(Malformed) -> RequestQueue {
         let number = try fields.u32()
         guard let queue = RequestQueue(rawValue: number) else {
-            throw Malformed("the queue is \(number), and must be 0 to 4")
+            throw Malformed("the queue is \(number), and must be 0 to 5")
         }
         return queue
     }

@@ -30,6 +30,9 @@ package final class SocketStream {
     /// The socket took less than there was in the last ``flush()``.
     package private(set) var isBlocked: Bool = false
 
+    /// The last ``receive()`` may have left bytes in the socket.
+    package private(set) var hasMore: Bool = false
+
     private let tls: TLSSession?
     /// What goes to the socket: with TLS, the encrypted output.
     private let outgoing: StreamBuffer
@@ -56,11 +59,12 @@ package final class SocketStream {
     package func receive() throws(End) -> Bool {
         let room = input.reserve(readBytes)
         let count = recv(descriptor, room, readBytes, 0)
+        hasMore = count == readBytes
         guard count > 0 else {
             if count < 0, errno == EAGAIN || errno == EINTR { return false }
             throw count == 0 ? .closed : .failed(errno: errno)
         }
-        if count == readBytes { readBytes = min(2 * readBytes, Self.readBytesMaximum) }
+        if hasMore { readBytes = min(2 * readBytes, Self.readBytesMaximum) }
         received += count
         if tls == nil { input.commit(count) } else { try decrypt(room, count: count) }
         return true
@@ -90,10 +94,10 @@ package final class SocketStream {
     /// Tells the other end that nothing more comes.
     package func shutDown() { shutdown(descriptor, Int32(SHUT_WR)) }
 
-    /// Gives back the memory of empty buffers.
-    package func shrink() {
-        for buffer in [input, output, outgoing] { buffer.shrink() }
-        readBytes = 2_048
+    /// Gives back the memory of almost empty buffers. A busy stream keeps what ordinary messages need.
+    package func shrink(isBusy: Bool = false) {
+        for buffer in [input, output, outgoing] { buffer.shrink(tolerated: isBusy ? 4 << 20 : 0) }
+        if !isBusy { readBytes = 2_048 }
     }
 
     #if Encryption

@@ -1,7 +1,7 @@
 // Bytes that are written at one end and taken at the other.
 import Glibc
 
-/// Bytes that were taken stay in place until the next write.
+/// Bytes that were taken stay in place until the next write, or ``shrink(tolerated:)``.
 @usableFromInline package final class StreamBuffer {
     private static let leastCapacity: Int = 4_096
 
@@ -43,11 +43,15 @@ import Glibc
         if head == tail { (head, tail) = (0, 0) }
     }
 
-    /// Gives back the memory of an empty buffer that has grown.
-    package func shrink() {
-        guard isEmpty, capacity > Self.leastCapacity else { return }
+    /// Gives back the memory of a buffer that has grown beyond `tolerated`, and is almost empty.
+    package func shrink(tolerated: Int = 0) {
+        let needed = max(count, Self.leastCapacity)
+        guard capacity > max(tolerated, Self.leastCapacity), count < capacity / 8, let smaller = malloc(needed) else {
+            return
+        }
+        smaller.copyMemory(from: base + head, byteCount: count)
         free(base)
-        (base, capacity) = (malloc(Self.leastCapacity), Self.leastCapacity)
+        (base, capacity, head, tail) = (smaller, needed, 0, count)
     }
 
     /// It moves the bytes only when at least as many were taken, so each one is moved once on average.

@@ -15,7 +15,7 @@ public struct FeedPosition: Hashable, Comparable, Sendable, LosslessStringConver
     public let number: UInt32
 
     /// A position from its parts.
-    public init(cluster: ClusterID, slot: UInt64, index: UInt32, number: UInt32) {
+    @inlinable public init(cluster: ClusterID, slot: UInt64, index: UInt32, number: UInt32) {
         self.cluster = cluster
         self.slot = slot
         self.index = index
@@ -71,7 +71,7 @@ public struct FeedEntry<Value> {
     public let value: Value
 
     /// An entry from its parts, for a consumer's tests.
-    public init(position: FeedPosition, timestamp: UInt64, session: UInt64?, version: Int, value: Value) {
+    @inlinable public init(position: FeedPosition, timestamp: UInt64, session: UInt64?, version: Int, value: Value) {
         self.position = position
         self.timestamp = timestamp
         self.session = session

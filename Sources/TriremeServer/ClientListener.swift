@@ -63,7 +63,7 @@ extension Replica {
     /// Lets clients on other hosts send commands, reads and subscriptions. `tls` and `usersFile` of the configuration decide who gets in;
     /// without them everybody does. Those two need the trait `Encryption`.
     ///
-    /// It takes up to four of the replica's 64 clients.
+    /// It takes four of the replica's 64 clients.
     ///
     /// - Parameters:
     ///   - address: an IPv4 address and a port. 0.0.0.0 stands for all addresses of the host, and port 0 for any free one.

@@ -14,6 +14,7 @@ final class Connection {
     }
 
     private static let firstWindow: Int = 16
+    private static let goodbyeDelayMaximum: UInt64 = 1_000_000_000
 
     let id: UInt64
     let peer: HostPort
@@ -25,7 +26,7 @@ final class Connection {
     private(set) var caller: Caller = Caller(mayWrite: false)
 
     /// By `RequestQueue.index`.
-    @exclusivity(unchecked) var inFlight: InlineArray<5, Int> = InlineArray(repeating: 0)
+    @exclusivity(unchecked) var inFlight: InlineArray<6, Int> = InlineArray(repeating: 0)
     /// Items of the first message in the input that are submitted or refused.
     var itemsDone: Int = 0
     /// That message waits for room, so nothing more is read.
@@ -39,7 +40,13 @@ final class Connection {
     /// The edition of the list of members that it has got.
     var membersEdition: Int = 0
     private let limits: ListenerLimits
-    private var subscriptions: [UInt64: Subscription] = [:]
+    /// From its first subscription on.
+    var feeds: FeedSender?
+    /// Subscriptions that it has begun since the last tick.
+    var newSubscriptions: Int = 0
+    /// Queues that this replica no longer answers. The goodbye follows the outcomes of the others.
+    private var abandoned: Set<RequestQueue> = []
+    private var goodbye: (error: TriremeError, latest: UInt64)?
 
     // The loop's own notes.
     var events: UInt32 = 0
@@ -58,7 +65,7 @@ final class Connection {
         if next == .open || next == .leaving { since = monotonicNanoseconds() }
         stage = next
         guard next == .leaving || next == .closed else { return }
-        for subscription in exchange(&subscriptions, with: [:]).values { subscription.cancel() }
+        feeds.take()?.unsubscribeAll()
         isHeld = false
     }
     func admit(_ caller: Caller) {
@@ -82,20 +89,33 @@ final class Connection {
     /// How many more requests of a queue it may submit now.
     func room(in queue: RequestQueue) -> Int { hasOutputRoom ? window - inFlight[queue.index] : 0 }
 
+    func answers(_ queue: RequestQueue) -> Bool { stage == .open && (abandoned.isEmpty || !abandoned.contains(queue)) }
+
     /// Answers the oldest request of a queue. Where another replica may do better, it sends the client there instead.
     func fail(_ queue: RequestQueue, _ error: TriremeError, mayBeExecuted: Bool) {
-        guard stage == .open else { return }
-        let isFinal = !error.isWorthRetrying || (error.code == .unsupportedVersion && queue.isRead)
-        if isFinal {
-            send(.failure(queue, mayBeExecuted: mayBeExecuted, error))
-        } else {
-            dismiss(TriremeError(.unavailable, error.message))
-        }
+        guard answers(queue) else { return }
+        // The cluster of a session has the version for its commands, and this replica may not know that yet.
+        let isFinal =
+            !error.isWorthRetrying || queue == .keepAlive || (error.code == .unsupportedVersion && queue != .commands)
+        guard !isFinal else { return send(.failure(queue, mayBeExecuted: mayBeExecuted, error)) }
+        abandoned.insert(queue)
+        sendElsewhere(because: error)
+    }
+    private func sendElsewhere(because error: TriremeError) {
+        goodbye =
+            goodbye ?? (TriremeError(.unavailable, error.message), monotonicNanoseconds() + Self.goodbyeDelayMaximum)
+    }
+
+    /// A replica that stops still answers the commands in flight, and one that is cut off its local reads.
+    func sayGoodbyeIfDue() {
+        guard let goodbye else { return }
+        let owes = RequestQueue.allCases.contains { answers($0) && $0 != .keepAlive && inFlight[$0.index] > 0 }
+        if !owes || monotonicNanoseconds() >= goodbye.latest { dismiss(goodbye.error) }
     }
 
     /// Returns how many outcomes there were.
     func takeOutcomes(of queue: RequestQueue, from client: inout Client, limit: Int) -> Int {
-        var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), stage == .open, 1)
+        var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
         let (output, outputMaximum) = (stream.output, limits.allOutputBytes)
         let count = client.collectWithPositions(limit: limit) { _, outcome, position in
             guard isOpen else { return }
@@ -117,7 +137,7 @@ final class Connection {
                 writer.finish()
                 fail(queue, error, mayBeExecuted: true)
             }
-            isOpen = stage == .open
+            isOpen = answers(queue)
         }
         writer.finish()
         guard count > 0 else { return 0 }
@@ -129,29 +149,16 @@ final class Connection {
 
     // MARK: Subscriptions
 
-    func subscribe(id: UInt64, _ make: () -> Subscription) throws(Malformed) {
-        guard subscriptions[id] == nil else { throw Malformed("two subscriptions have the id \(id)") }
-        guard subscriptions.count < ClientProtocol.subscriptionsMaximum else {
-            throw Malformed("a connection has \(ClientProtocol.subscriptionsMaximum) subscriptions at most")
-        }
-        subscriptions[id] = make()
-    }
-    func unsubscribe(id: UInt64) { subscriptions.removeValue(forKey: id)?.cancel() }
-
-    /// Moves entries to the output while that has room. Returns whether some may be left.
+    /// Moves entries to the output if that has room. Returns whether some may be left.
     func sendEntries() -> Bool {
-        // In any order, so that a busy subscription starves no other one.
-        for (id, subscription) in subscriptions.count > 1 ? subscriptions.shuffled() : Array(subscriptions)
-        where stage == .open {
-            guard stream.output.count < limits.outputBytes / 2 else { return true }
-            guard let error = subscription.drain(into: stream.output) else { continue }
-            subscriptions[id] = nil
-            if error.isWorthRetrying {
-                dismiss(TriremeError(.unavailable, error.message))
-            } else {
-                send(.subscriptionEnded(id: id, error))
-            }
+        guard let feeds else { return false }
+        guard stream.output.count < limits.outputBytes / 2 else { return true }
+        for (id, error) in feeds.drain(into: stream.output) {
+            feeds.unsubscribe(id: id)
+            if error.isWorthRetrying { sendElsewhere(because: error) } else { send(.subscriptionEnded(id: id, error)) }
         }
         return false
     }
+
+    var unsentBytes: Int { stream.output.count + (feeds?.byteCount ?? 0) }
 }

@@ -57,6 +57,7 @@ final class ListenerLoop: @unchecked Sendable {
             for event in events[..<max(0, Int(count))] { handle(event, requests) }
             if case let now = monotonicNanoseconds(), now >= tickAt {
                 tickAt = now + ClientProtocol.statusNanoseconds
+                takeNews(requests)
                 tick(now)
             }
             serveTouched(requests)
@@ -95,11 +96,7 @@ final class ListenerLoop: @unchecked Sendable {
         case Self.socketID: accept()
         case Self.bellID:
             _ = mailbox.bell.answer()
-            // Asked first, since the last outcomes come before the end.
-            if requests.hasReplicaEnded { isStopped = true }
-            touchHeld()
-            requests.deliver(touch)
-            for job in mailbox.take() { job(self) }
+            takeNews(requests)
         case let id:
             guard let connection = connections[id] else { return }
             touch(connection)
@@ -114,6 +111,14 @@ final class ListenerLoop: @unchecked Sendable {
                 close(connection)
             }
         }
+    }
+
+    private func takeNews(_ requests: Requests) {
+        // Asked first, since the last outcomes come before the end.
+        if requests.hasReplicaEnded { isStopped = true }
+        touchHeld()
+        requests.deliver(touch)
+        for job in mailbox.take() { job(self) }
     }
 
     private func accept() {
@@ -137,7 +142,6 @@ final class ListenerLoop: @unchecked Sendable {
 
     private func tick(_ now: UInt64) {
         accept(true)
-        touchHeld()
         ticks += 1
         guard !connections.isEmpty else { return }
         bulletin.refresh()
@@ -152,11 +156,11 @@ final class ListenerLoop: @unchecked Sendable {
                 close(connection)
                 continue
             }
-            if ticks.isMultiple(of: Self.ticksBetweenShrinking),
-                exchange(&connection.receivedAtShrinking, with: stream.received) == stream.received
-            {
-                stream.shrink()
-            }
+            let isIdle =
+                ticks.isMultiple(of: Self.ticksBetweenShrinking)
+                && exchange(&connection.receivedAtShrinking, with: stream.received) == stream.received
+            stream.shrink(isBusy: !isIdle)
+            connection.newSubscriptions = 0
             if connection.stage == .checking { connection.send(.status(isReady: false, clock: 0)) }
             guard connection.stage == .open || connection.stage == .checking else { continue }
             if connection.stage == .open, connection.hasOutputRoom { bulletin.update(connection) }
@@ -214,6 +218,7 @@ final class ListenerLoop: @unchecked Sendable {
             return close(connection)
         }
         let hasMoreEntries = connection.sendEntries()
+        connection.sayGoodbyeIfDue()
         let hadRoom = connection.hasOutputRoom
         do { try stream.flush() } catch { return close(connection) }
         if connection.stage == .leaving {
@@ -223,7 +228,8 @@ final class ListenerLoop: @unchecked Sendable {
             if !stream.isBlocked { stream.shutDown() }
         }
         if (hasMoreEntries && !stream.isBlocked) || (!hadRoom && connection.hasOutputRoom) { touch(connection) }
-        outputBytes += stream.output.count - exchange(&connection.countedOutput, with: stream.output.count)
+        let unsent = connection.unsentBytes
+        outputBytes += unsent - exchange(&connection.countedOutput, with: unsent)
         let reads = !connection.isHeld && connection.stage != .checking
         let events = (reads ? EPOLLIN.rawValue : 0) | (stream.isBlocked ? EPOLLOUT.rawValue : 0)
         if exchange(&connection.events, with: events) != events {
@@ -263,7 +269,7 @@ final class ListenerLoop: @unchecked Sendable {
     private func releaseLarge(of connection: Connection) {
         guard connection.largeBytes > 0 else { return }
         largeBytes -= exchange(&connection.largeBytes, with: 0)
-        connection.stream.input.shrink()
+        connection.stream.shrink(isBusy: true)
         touchHeld()
     }
 

@@ -9,12 +9,15 @@ final class Requests {
     private let replica: Replica
     private let mailbox: Mailbox
     private let commands: SharedClient
-    /// By `RequestQueue.index`. Each strength has its own client from its first read on, so that none holds up another.
-    private var readers: [SharedClient?] = [nil, nil, nil]
+    /// By `RequestQueue.index`. Each strength has its own client, so that none holds up another.
+    private let readers: [SharedClient]
 
     init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
         (self.replica, self.mailbox) = (replica, mailbox)
         commands = try SharedClient(replica, bell: mailbox.bell)
+        readers = try (0..<RequestQueue.commands.index).map { (_) throws(TriremeError) in
+            try SharedClient(replica, bell: mailbox.bell)
+        }
     }
 
     var hasReplicaEnded: Bool { commands.client.isStopped }
@@ -23,7 +26,7 @@ final class Requests {
 
     func deliver(_ body: (Connection) -> Void) {
         commands.deliver(body)
-        for reader in readers { reader?.deliver(body) }
+        for reader in readers { reader.deliver(body) }
     }
 
     /// Returns whether the message is done. Otherwise call it again when there may be room.
@@ -55,7 +58,7 @@ final class Requests {
                 try client.submitOpenSession(idle: .microseconds(idle), tag: 0)
             }
         case .keepAlive(let session, let oldest):
-            return control(from: connection) { (client) throws(TriremeError) in
+            return control(from: connection, in: .keepAlive) { (client) throws(TriremeError) in
                 try client.submitKeepAlive(
                     SessionID(cluster: cluster, number: session), oldestUnanswered: oldest, tag: 0)
             }
@@ -64,19 +67,28 @@ final class Requests {
                 try client.submitCloseSession(SessionID(cluster: cluster, number: session), tag: 0)
             }
         case .subscribe(let id, let kind, let start):
-            guard connection.hasOutputRoom else { return false }
-            try connection.subscribe(id: id) {
-                Subscription(id: id, kind, start, of: replica) { [mailbox, owner = connection.id] in
-                    mailbox.post { $0.touch(id: owner) }
-                }
+            guard connection.hasOutputRoom, connection.newSubscriptions < ClientProtocol.subscriptionsMaximum else {
+                return false
             }
-        case .unsubscribe(let id): connection.unsubscribe(id: id)
+            connection.newSubscriptions += 1
+            let feeds =
+                connection.feeds
+                ?? FeedSender { [mailbox, owner = connection.id] in mailbox.post { $0.touch(id: owner) } }
+            connection.feeds = feeds
+            // The client goes on after this position if the replica fails before the first entry.
+            if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica) {
+                connection.send(.subscribed(id: id, after: newest))
+            }
+        case .unsubscribe(let id): connection.feeds?.unsubscribe(id: id)
         }
         return true
     }
 
-    private func control(from connection: Connection, _ call: (inout Client) throws(TriremeError) -> Void) -> Bool {
-        step(in: .session, from: connection) { (client, _) throws(TriremeError) in
+    private func control(
+        from connection: Connection, in queue: RequestQueue = .session,
+        _ call: (inout Client) throws(TriremeError) -> Void
+    ) -> Bool {
+        step(in: queue, from: connection) { (client, _) throws(TriremeError) in
             try call(&client)
             return 1
         } > 0
@@ -90,7 +102,7 @@ final class Requests {
     ) -> Bool {
         var items = all
         items.removeFirst(connection.itemsDone)
-        while items.count > 0, connection.stage == .open {
+        while items.count > 0, connection.answers(queue) {
             let done = step(in: queue, from: connection) { (client, room) throws(TriremeError) in
                 try call(&client, items.prefix(room), connection.itemsDone)
             }
@@ -109,11 +121,12 @@ final class Requests {
     private func step(
         in queue: RequestQueue, from connection: Connection, _ call: (inout Client, Int) throws(TriremeError) -> Int
     ) -> Int {
+        guard connection.answers(queue) else { return 1 }
         let room = connection.room(in: queue)
         guard room > 0 else { return 0 }
         do throws(TriremeError) {
             guard connection.caller.mayWrite || queue.isRead else { throw Self.readOnly }
-            let shared = try client(for: queue)
+            let shared = queue.isRead ? readers[queue.index] : commands
             let taken = try call(&shared.client, room)
             shared.note(taken, of: connection, in: queue)
             return taken
@@ -122,18 +135,6 @@ final class Requests {
             guard error.code != .overloaded, connection.inFlight[queue.index] == 0 else { return 0 }
             connection.fail(queue, error, mayBeExecuted: false)
             return 1
-        }
-    }
-
-    private func client(for queue: RequestQueue) throws(TriremeError) -> SharedClient {
-        guard queue.isRead else { return commands }
-        if let known = readers[queue.index] { return known }
-        do {
-            let new = try SharedClient(replica, bell: mailbox.bell)
-            readers[queue.index] = new
-            return new
-        } catch {
-            throw TriremeError(.unavailable, error.message)
         }
     }
 }

@@ -113,8 +113,9 @@ void test_wrong_options(void) {
     CHECK(execute(client, ADD, 0, 2) == 2);
     CHECK(ask_query(client, (operation){TOTAL, 0, 0}, TRIREME_LOCAL, NULL).code == TRIREME_INVALID_ARGUMENT);
     trireme_client_free(client);
-    FAILS(trireme_attach(c.replicas[0], &(trireme_attach_options){12, UINT32_MAX, 0}, &client, &error), TRIREME_INVALID_ARGUMENT, "outstanding");
-    FAILS(trireme_attach(c.replicas[0], &(trireme_attach_options){12, 0, UINT32_MAX}, &client, &error), TRIREME_UNATTAINABLE_DURABILITY, "copies");
+    FAILS(trireme_attach(c.replicas[0], &(trireme_attach_options){16, UINT32_MAX, 0, 0}, &client, &error), TRIREME_INVALID_ARGUMENT, "outstanding");
+    FAILS(trireme_attach(c.replicas[0], &(trireme_attach_options){16, 0, UINT32_MAX, 0}, &client, &error), TRIREME_UNATTAINABLE_DURABILITY, "copies");
+    FAILS(trireme_attach(c.replicas[0], &(trireme_attach_options){16, 0, 0, 7}, &client, &error), TRIREME_INVALID_ARGUMENT, "reserved");
     end_cluster(&c);
 
     describe(&c, 1, whole_machine(), ", \"partitions\": 4");

@@ -7,6 +7,7 @@ typedef struct {
     uint64_t copy[WORDS]; // For a snapshot in pieces.
     size_t written, restored;
     uint32_t partition;
+    bool is_in_snapshot;
     observer *observer;
 } account;
 
@@ -28,6 +29,7 @@ static void *create(void *user, uint32_t partition) {
     return self;
 }
 static void destroy(void *state) {
+    CHECK(!((account *)state)->is_in_snapshot);
     ((account *)state)->observer->destroyed++;
     free(state);
 }
@@ -130,7 +132,10 @@ static int restore(void *state, uint32_t version, const void *data, size_t lengt
     self->observer->restores++;
     return self->observer->refuses_restore ? 7 : 0;
 }
-static void snapshot_end(void *state) { ((account *)state)->observer->snapshot_ends++; }
+static void snapshot_end(void *state) {
+    ((account *)state)->is_in_snapshot = false;
+    ((account *)state)->observer->snapshot_ends++;
+}
 
 trireme_machine whole_machine(void) {
     return (trireme_machine){.size = sizeof(trireme_machine), .newest_version = 2, .create = create, .destroy = destroy,
@@ -145,12 +150,14 @@ static int begin_pieces(void *state, uint32_t version, trireme_writer *writer) {
     account *self = state;
     memcpy(self->copy, self->words, sizeof self->words);
     self->written = 0;
+    self->is_in_snapshot = true;
     self->observer->snapshots++;
     return TRIREME_MORE;
 }
 static int snapshot_piece(void *state, size_t budget, trireme_writer *writer) {
     account *self = state;
     CHECK(budget > 0 && self->written < WORDS);
+    if (self->observer->stalls_snapshots) return TRIREME_MORE;
     OK(trireme_write(writer, &self->copy[self->written++], 8, NULL));
     self->observer->pieces++;
     return self->written < WORDS ? TRIREME_MORE : 0;

@@ -158,7 +158,27 @@ static void check_restart(trireme_machine machine) {
     end_cluster(&c);
 }
 
+static void check_end_within_snapshot(void) {
+    cluster c;
+    found(&c, 1, machine_in_pieces(), "");
+    observer *seen = &c.observers[0];
+    seen->stalls_snapshots = true;
+    trireme_client *client = attach(c.replicas[0]);
+    static unsigned char filler[50000] = {SILENT};
+    trireme_command command = {.size = sizeof command, .data = filler, .length = sizeof filler};
+    trireme_completion done[16] = {{.size = sizeof *done}};
+    // A stalled snapshot may hold commands up, so nothing waits for their replies.
+    for (size_t count; seen->snapshots == seen->snapshot_ends;) {
+        trireme_submit(client, &command, 1, NULL, NULL);
+        OK(trireme_poll(client, done, 16, 10, &count, &error));
+    }
+    trireme_client_free(client);
+    end_cluster(&c);
+    CHECK(seen->snapshots == seen->snapshot_ends);
+}
+
 void test_snapshots(void) {
+    check_end_within_snapshot();
     check_restart(whole_machine());
     check_restart(machine_in_pieces());
 }

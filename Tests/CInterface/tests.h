@@ -45,6 +45,7 @@ typedef struct { uint64_t slot, index, session, version, time_us, partition; } c
 typedef struct {
     atomic_int created, destroyed, snapshots, pieces, snapshot_ends, restores, lines, failures;
     bool refuses_restore;
+    atomic_bool stalls_snapshots;
     int refused_partition; // Not 0: `create` fails for it.
     char failure[1016];
 } observer;

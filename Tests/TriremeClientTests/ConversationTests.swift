@@ -44,7 +44,7 @@ private struct ModelCluster {
             sessions[opened] = (0, [:])
             answer(.session) { reply, _ in reply(withUnsafeBytes(of: opened, Array.init)) }
         case .keepAlive(let session, _):
-            answer(.session) { reply, fail in sessions[session] == nil ? fail(.sessionEnded) : reply([]) }
+            answer(.keepAlive) { reply, fail in sessions[session] == nil ? fail(.sessionEnded) : reply([]) }
         case .reads(let strength, var items):
             answer(RequestQueue(strength)) { reply, _ in while items.count > 0 { reply(Array(items.removeFirst())) } }
         case .commands(let header, var items):
@@ -229,6 +229,37 @@ private final class World {
             write()
         }
         #expect(world.results[0] == .unknown && world.model.executions[0] == 1)
+    }
+
+    @Test func sessionsThatExpireAtOnceEndInTheTimeout() throws {
+        let world = World(seed: 0)
+        _ = try [UInt8](repeating: 0, count: 8).withUnsafeBytes {
+            try world.conversation.add($0, count: 1, RequestTerms(deadline: nil), tag: 0)
+        }
+        for _ in 0..<30 {
+            _ = world.conversation.write(to: world.requests, now: 0, clock: ReplicaClock())
+            while try world.model.serve(world.requests, to: world.answers) { world.model.sessions = [:] }
+            try world.collect(limit: .max)
+            world.conversation.wait(1, timeout: 10, unserved: 0) { TriremeError(.unavailable, "") }
+        }
+        #expect(world.results[0] != nil)
+    }
+
+    @Test func manyReadsDoNotStarveACommand() throws {
+        let world = World(seed: 0)
+        let bytes = [UInt8](repeating: 0, count: 100 * 60_000)
+        world.submitted = Array(repeating: Array(bytes[..<60_000]), count: 101)
+        try bytes.withUnsafeBytes { bytes in
+            _ = try world.conversation.add(
+                .init(rebasing: bytes[..<60_000]), count: 1, RequestTerms(deadline: nil), tag: 0)
+            _ = try world.conversation.add(bytes, count: 100, RequestTerms(strength: .linearizable), tag: 1)
+        }
+        for _ in 0..<2 {
+            _ = world.conversation.write(to: world.requests, now: 0, clock: ReplicaClock())
+            while try world.model.serve(world.requests, to: world.answers) {}
+            for _ in 0..<40 { try world.collect(limit: .max) }
+        }
+        #expect(world.results[0] == .reply && world.results.count < 20)
     }
 
     @Test func aSubscriptionGoesOnAfterItsLastEntry() throws {

@@ -1,10 +1,10 @@
 """One trireme_client. Only this file calls the library. One thread at a time uses it; `wake` may come from any."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import math
 import os
-import threading
 from collections.abc import Iterator
 from typing import cast
 
@@ -73,8 +73,9 @@ class Handle:
         self._count = ctypes.c_size_t()
         self._completions = ctypes.create_string_buffer(COMPLETION.size * POLL_CAPACITY)
         ctypes.c_uint32.from_buffer(self._completions).value = COMPLETION.size
-        # Keeps `wake` and `free` apart. A finalizer or a signal handler may take it again on the same thread.
-        self._freeing = threading.RLock()
+        # No lock keeps `wake` and `free` apart, since a signal handler may close the client within a `wake`. The last of them frees.
+        self._wakers: list[None] = []
+        self._to_free: list[ctypes.c_void_p] = []
         self._client = ctypes.c_void_p()
         self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self._client), self._error_pointer))
 
@@ -118,14 +119,23 @@ class Handle:
         return count, cast(Iterator[Completion], COMPLETION.iter_unpack(memoryview(self._completions)[:count * COMPLETION.size]))
 
     def wake(self) -> None:
-        with self._freeing:
-            if self._client:
-                self._c.trireme_wake(self._client, None)
+        self._wakers.append(None)
+        try:
+            if client := self._client:
+                self._c.trireme_wake(client, None)
+        finally:
+            self._wakers.pop()
+            self._free_if_unused()
 
     def close(self, timeout: float) -> None:
         self._check(self._c.trireme_close(self._client, math.ceil(timeout * 1000), self._error_pointer))
 
     def free(self) -> None:
-        with self._freeing:
-            client, self._client = self._client, ctypes.c_void_p()
-        self._c.trireme_client_free(client)
+        client, self._client = self._client, ctypes.c_void_p()
+        self._to_free.append(client)
+        self._free_if_unused()
+
+    def _free_if_unused(self) -> None:
+        if self._to_free and not self._wakers:
+            with contextlib.suppress(IndexError):
+                self._c.trireme_client_free(self._to_free.pop())

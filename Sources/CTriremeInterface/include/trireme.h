@@ -252,6 +252,7 @@ typedef struct trireme_attach_options {
     uint32_t size;
     uint32_t outstanding;  /* Requests that may be unanswered. 0 means 16,384. */
     uint32_t extra_copies; /* Replies wait until so many members more than a quorum hold the command. */
+    uint32_t reserved;
 } trireme_attach_options;
 
 typedef struct trireme_connect_options {
@@ -277,7 +278,8 @@ int trireme_attach(trireme_replica *replica, const trireme_attach_options *optio
  * This call waits for a replica for timeout_ms. With 0 it returns at once, and trireme_poll connects. You own *client. */
 int trireme_connect(const trireme_connect_options *options, int32_t timeout_ms, trireme_client **client, trireme_error *error);
 /* Waits until a replica has accepted the client. After TRIREME_UNAVAILABLE it goes on trying, so you may ask again, also with the
- * timeout 0. Any other error is final. An attached client is always connected. */
+ * timeout 0. Any other error is final. Call it before the first request: after that only trireme_poll connects.
+ * An attached client is always connected. */
 int trireme_wait_connected(trireme_client *client, int32_t timeout_ms, trireme_error *error);
 /* Ends subscriptions, waits for outstanding requests for timeout_ms, and closes a remote client's session. New requests are refused.
  * trireme_poll then gives every tag that has not come back yet. */

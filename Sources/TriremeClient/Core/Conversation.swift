@@ -27,7 +27,9 @@ package final class Conversation {
     /// Commands and reads without an outcome.
     @exclusivity(unchecked) private var unanswered: Int = 0
     @exclusivity(unchecked) private var keptBytes: Int = 0
-    /// Counts outcomes and entries from replicas.
+    /// The backlog that has written last.
+    private var turn: Int = 0
+    /// Rises with the outcomes of commands and reads.
     private(set) var progress: Int = 0
 
     package init(_ settings: RemoteSettings) { (capacity, session) = (settings.outstanding, ClientSession(settings)) }
@@ -72,22 +74,31 @@ package final class Conversation {
     /// Writes what the connection has not got yet. Returns whether more is left.
     package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
         subscriptions.write(to: output)
-        for queue in Self.queues where queue != .commands {
-            while output.count < Self.outputBytes, let (terms, _, items) = backlogs[queue.index].nextUnsent() {
-                ClientMessage.reads(terms.strength ?? .linearizable, items).write(to: output)
-            }
+        // The queues take turns, so that a full one starves no other.
+        var emptyQueues = 0
+        while emptyQueues < backlogs.count, output.count < Self.outputBytes {
+            turn = (turn + 1) % backlogs.count
+            emptyQueues = writeMessage(of: backlogs[turn], to: output, now: now, clock: clock) ? 0 : emptyQueues + 1
         }
-        while let session = session.number, output.count < Self.outputBytes,
-            let (terms, number, items) = commands.nextUnsent()
-        {
+        session.next(isWanted: commands.hasUnsent, oldestUnanswered: commands.oldest, now: now)?.write(to: output)
+        return output.count >= Self.outputBytes
+    }
+
+    /// Returns whether there was one.
+    private func writeMessage(of backlog: Backlog, to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
+        guard backlog.hasUnsent, backlog !== commands || session.number != nil,
+            let (terms, number, items) = backlog.nextUnsent()
+        else { return false }
+        if let strength = terms.strength {
+            ClientMessage.reads(strength, items).write(to: output)
+        } else if let session = session.number {
             let header = CommandHeader(
                 session: session, number: number, oldestUnanswered: commands.oldest,
                 deadline: clock.translate(terms.deadline))
             ClientMessage.commands(header, items).write(to: output)
             self.session.noteUse(at: now)
         }
-        session.next(isWanted: commands.hasUnsent, oldestUnanswered: commands.oldest, now: now)?.write(to: output)
-        return output.count >= Self.outputBytes
+        return true
     }
 
     package func disconnect(at now: UInt64) {
@@ -114,17 +125,15 @@ package final class Conversation {
         throws(Malformed)
         -> Int
     {
-        progress += 1
         switch message {
-        case .replies(.session, _, _, let items):
-            if session.number == nil { waited[RequestQueue.commands.index] = 0 }
+        case .replies(.session, _, _, let items), .replies(.keepAlive, _, _, let items):
             try session.take(reply: items.first)
         case .replies(let queue, let slot, let index, var items):
             let skipped = try skip(items.count, of: queue)
             items.removeFirst(skipped)
             let first = queue == .commands ? index &+ UInt32(skipped) : index
             if items.count > 0 { unread = (queue, CommandPosition(cluster: cluster, slot: slot, index: first), items) }
-        case .failure(.session, _, let error): try takeSessionFailure(error)
+        case .failure(.session, _, let error), .failure(.keepAlive, _, let error): try takeSessionFailure(error)
         case .failure(let queue, let mayBeExecuted, let error):
             guard try skip(1, of: queue) == 0, let outcome = outcome(of: error, mayBeExecuted, in: queue) else { break }
             let tag = backlogs[queue.index].removeOldest()
@@ -173,6 +182,7 @@ package final class Conversation {
         backlogs[queue.index].release()
         keptBytes = backlogs.reduce(0) { $0 + $1.byteCount }
         waited[queue.index] = 0
+        progress += 1
     }
 
     /// `nil` where the request is sent again, or has its outcome among the settled ones.

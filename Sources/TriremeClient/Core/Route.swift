@@ -59,7 +59,7 @@ package struct Route {
             errors[address].flatMap { $0.code == .unavailable ? nil : (address, $0) }
         }
         // A cluster that has let the client in before may only have an old file at one member.
-        guard let (address, refusal) = lasting.first, !wasWelcomed || lasting.count == all.count else { return nil }
+        guard let (address, refusal) = lasting.first, !wasWelcomed || 2 * lasting.count > all.count else { return nil }
         return TriremeError(refusal.code, "\(address): \(refusal)")
     }
 

@@ -15,7 +15,10 @@ final class Connector {
     private let conversation: Conversation
     private let makeTLS: (Endpoint) -> TLSSession?
     private var route: Route
-    private var lookup: (endpoint: Endpoint, name: NameLookup)?
+    /// The address whose name the client waits for, and for how long it has.
+    private var awaited: (endpoint: Endpoint, nanoseconds: UInt64)?
+    /// By name. One that takes too long goes on, and serves the next try.
+    private var lookups: [String: NameLookup] = [:]
     private var link: Link?
     /// The caller may still use replies in their buffers.
     private var endedLinks: [Link] = []
@@ -30,6 +33,8 @@ final class Connector {
     /// Why every address has refused the client. It tries again for the next request.
     var refusal: TriremeError?
     private var isClosed: Bool = false
+    /// The last ``advance(limit:entries:_:)`` has read the socket.
+    private var hasLooked: Bool = false
 
     init(_ settings: RemoteSettings, _ conversation: Conversation) throws(TriremeError) {
         route = Route(seeds: try settings.checkedAddresses(), salt: .random(in: .min ... .max))
@@ -40,8 +45,15 @@ final class Connector {
     /// The replica that has welcomed the client.
     var replica: Endpoint? { link?.cluster == nil ? nil : link?.endpoint }
     var addresses: [Endpoint] { route.all }
-    /// Whether a whole message has left the socket and is not taken yet.
-    var hasInput: Bool { conversation.hasUnread || link.flatMap { Frame($0.stream.input.bytes)?.body } != nil }
+
+    /// Makes the descriptor readable again while something may be left. An edge-triggered event loop would not come back for that.
+    func announceLeftovers() {
+        guard readiness != nil else { return }
+        let hasInput = link.map {
+            !exchange(&hasLooked, with: false) || $0.stream.hasMore || Frame($0.stream.input.bytes)?.body != nil
+        }
+        if hasInput == true || conversation.hasUnread || conversation.hasSettled { bell.ring() }
+    }
 
     func descriptor() throws(TriremeError) -> Int32 {
         if let readiness { return readiness.descriptor }
@@ -86,7 +98,7 @@ final class Connector {
 
     func close() {
         disconnect()
-        (lookup, isClosed) = (nil, true)
+        isClosed = true
     }
 
     // MARK: Receiving
@@ -98,7 +110,8 @@ final class Connector {
         endedLinks.removeAll()
         if ticks >= Self.ticksBetweenShrinking { shrink() }
         readiness?.takeTick()
-        var (count, hasLooked) = (0, false)
+        var count = 0
+        hasLooked = false
         do throws(TriremeError) {
             if let link {
                 try take(from: link, count: &count, limit: limit, entries: entries, body)
@@ -111,7 +124,7 @@ final class Connector {
             }
             // What the replica has sent comes first.
             if count == 0, let failure { throw failure }
-            try tick(judgesLink: hasLooked)
+            try tick()
         } catch {
             leave(error)
         }
@@ -180,8 +193,7 @@ final class Connector {
 
     // MARK: Time, and the next replica
 
-    /// - Parameter judgesLink: false while a slow caller has not taken what the replica has sent.
-    private func tick(judgesLink: Bool) throws(TriremeError) {
+    private func tick() throws(TriremeError) {
         let now = monotonicNanoseconds()
         // The descriptor's timer may be a little early.
         guard now - tickedAt >= Self.tickNanoseconds * 9 / 10 else { return }
@@ -193,8 +205,13 @@ final class Connector {
                 timedOut(after: timeout)
             }
         }
-        guard judgesLink else { return }
         let silence = min(settings.silenceTimeout, .seconds(86_400)).wholeNanoseconds
+        awaited?.nanoseconds += passed
+        guard awaited?.nanoseconds ?? 0 < silence else {
+            throw TriremeError(.unavailable, "the lookup of its name has not ended")
+        }
+        // A slow caller may not have taken yet what the replica has sent.
+        guard hasLooked else { return }
         try link?.check(
             passed: passed, progress: conversation.isWaiting ? conversation.progress : nil, silence: silence,
             stall: route.all.count > 1 ? Self.silencesInStall * silence : nil)
@@ -220,7 +237,7 @@ final class Connector {
             link.stream.shutDown()
             endedLinks.append(link)
         }
-        failure = nil
+        (failure, awaited) = (nil, nil)
         conversation.disconnect(at: monotonicNanoseconds())
     }
 
@@ -237,14 +254,14 @@ final class Connector {
 
     /// `nil` during a pause or a lookup.
     private func nextAddress() throws(TriremeError) -> (Endpoint, UInt32)? {
-        guard let (endpoint, name) = lookup else {
-            guard let endpoint = route.next(now: monotonicNanoseconds()) else { return nil }
-            if let address = IPv4.parse(endpoint.host) { return (endpoint, address) }
-            lookup = (endpoint, try NameLookup(endpoint.host, bell: bell))
+        guard let endpoint = awaited?.endpoint ?? route.next(now: monotonicNanoseconds()) else { return nil }
+        if let address = IPv4.parse(endpoint.host) { return (endpoint, address) }
+        if lookups[endpoint.host] == nil { lookups[endpoint.host] = try NameLookup(endpoint.host, bell: bell) }
+        guard let result = lookups[endpoint.host]?.result else {
+            awaited = awaited ?? (endpoint, 0)
             return nil
         }
-        guard let result = name.result else { return nil }
-        lookup = nil
+        (lookups[endpoint.host], awaited) = (nil, nil)
         return (endpoint, try result.get())
     }
 }

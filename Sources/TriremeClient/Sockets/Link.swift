@@ -64,10 +64,9 @@ final class Link {
     ///   - progress: rises with every outcome; `nil` while no request waits.
     ///   - stall: how long requests may wait; `nil` where there is no other replica.
     func check(passed: UInt64, progress: Int?, silence: UInt64, stall: UInt64?) throws(TriremeError) {
-        // A large request or reply may take long to cross. A status has 20 bytes.
-        let hasMoved =
-            progress != seen.progress || stream.received - seen.received > 1_024
-            || stream.isBlocked && stream.sent > seen.sent
+        // A large request or reply may take long to cross.
+        let isArriving = stream.received > seen.received && Frame(stream.input.bytes)?.bodyBytes ?? 0 > 1 << 20
+        let hasMoved = progress != seen.progress || isArriving || stream.isBlocked && stream.sent > seen.sent
         spans.silent = stream.received > seen.received ? 0 : spans.silent + passed
         spans.unready = isReady ? 0 : spans.unready + passed
         spans.stalled = hasMoved ? 0 : spans.stalled + passed

@@ -83,3 +83,8 @@ func store(whole text: String, at target: UnsafeMutableRawPointer?, capacity: In
 
 /// `nil` for no limit.
 func duration(milliseconds: Int32) -> Duration? { milliseconds < 0 ? nil : .milliseconds(milliseconds) }
+
+/// A later release may give the field a meaning, which this one must not ignore.
+func check(reserved: UInt32, of name: StaticString) throws(TriremeError) {
+    guard reserved == 0 else { throw .argument("the field reserved of \(name) is \(reserved); it must be 0") }
+}

@@ -2,6 +2,7 @@
 import CTriremeInterface
 import Synchronization
 import Trireme
+import TriremeProtocol
 import TriremeRuntime
 
 final class AttachedEnd: ClientEnd {
@@ -15,6 +16,7 @@ final class AttachedEnd: ClientEnd {
     @exclusivity(unchecked) private var hasSubscribed: Bool = false
 
     init(to replica: Replica, _ options: trireme_attach_options) throws(TriremeError) {
+        try check(reserved: options.reserved, of: "the options")
         let bell = try Bell()
         capacity = options.outstanding == 0 ? Client.defaultOutstanding : Int(options.outstanding)
         (self.bell, feeds) = (bell, AttachedFeeds(of: replica, bell: bell))
@@ -94,7 +96,7 @@ final class AttachedEnd: ClientEnd {
     func poll(into completions: inout Completions, timeout: Duration?) {
         var deadline: ContinuousClock.Instant?
         while true {
-            let wasRung = bell.reset()
+            let wasRung = bell.answer()
             // Each source gets half of the room first, so that neither starves the other.
             if hasSubscribed { feeds.take(limit: (completions.room + 1) / 2) { completions.append($0) } }
             client.collectWithPositions(limit: completions.room) { tag, outcome, position in
@@ -136,6 +138,8 @@ final class AttachedEnd: ClientEnd {
         client.collectWithPositions { tag, outcome, position in
             remains.append(KeptCompletion(Self.givenUp(outcome), tag: tag, position: position))
         }
+        // Replies that nobody reads would hold the replica's stop up.
+        client.port.leave()
         return remains
     }
     /// The port tells of a replica that has ended, but it is the client that has.

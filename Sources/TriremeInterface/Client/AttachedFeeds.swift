@@ -2,6 +2,7 @@
 import CTriremeInterface
 import Synchronization
 import Trireme
+import TriremeProtocol
 
 final class AttachedFeeds: Sendable {
     private struct State {

@@ -40,7 +40,7 @@ final class RemoteEnd: ClientEnd {
         guard client.replica == nil else { return }
         guard client.outstanding == 0 else {
             throw TriremeError(
-                .unavailable,
+                .invalidArgument,
                 "no replica has accepted the client yet, and \(client.outstanding) tags are outstanding: call trireme_poll, which connects"
             )
         }

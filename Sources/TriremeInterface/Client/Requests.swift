@@ -48,6 +48,7 @@ struct Subscription: Sendable {
     let tag: UInt64
 
     init(_ request: trireme_subscription) throws(TriremeError) {
+        try check(reserved: request.reserved, of: "the subscription")
         (kind, tag) = (try FeedKind(number: request.feed), request.tag)
         let after = FeedStart.after(request.position.inFeed)
         start = try choice(request.from, "from", among: [.first, after, .oldestKept, .newest])

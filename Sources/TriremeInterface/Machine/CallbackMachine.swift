@@ -8,6 +8,7 @@ final class CallbackMachine: StateMachine {
     @exclusivity(unchecked) private var caller: BatchCaller = BatchCaller()
     private let output: SnapshotOutput = SnapshotOutput()
     private var isFirstPiece: Bool = true
+    private var isInSnapshot: Bool = false
 
     init(_ callbacks: trireme_machine, state: UnsafeMutableRawPointer) {
         self.callbacks = callbacks
@@ -45,13 +46,14 @@ final class CallbackMachine: StateMachine {
         while progress == .unfinished { progress = try continueSnapshot(to: &writer, budgetBytes: 1 << 20) }
     }
     func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
+        isInSnapshot = true
         let version = UInt32(clamping: writer.version)
         return try progress(output.lend(&writer) { callbacks.snapshot(state, version, $0) }, of: "snapshot")
     }
     func continueSnapshot(to writer: inout SnapshotWriter, budgetBytes: Int) throws -> SnapshotProgress {
         try progress(output.lend(&writer) { callbacks.snapshot_piece(state, budgetBytes, $0) }, of: "snapshot_piece")
     }
-    func endSnapshot() { callbacks.snapshot_end?(state) }
+    func endSnapshot() { if exchange(&isInSnapshot, with: false) { callbacks.snapshot_end?(state) } }
     var snapshotBacklogBytes: Int {
         Int(min(UInt(bitPattern: callbacks.snapshot_backlog?(state) ?? 0), 1 << 46))
     }

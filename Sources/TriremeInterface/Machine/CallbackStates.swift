@@ -7,6 +7,7 @@ final class CallbackStates: PartitionRouting {
     private let callbacks: trireme_machine
     private let user: UnsafeMutableRawPointer?
     @exclusivity(unchecked) private var states: [UnsafeMutableRawPointer?] = []
+    private var partitions: [CallbackMachine] = []
     /// For commands of all partitions, which one thread executes while the others wait.
     @exclusivity(unchecked) private var caller: BatchCaller = BatchCaller()
 
@@ -21,15 +22,19 @@ final class CallbackStates: PartitionRouting {
                     .stateMachine, "create has returned NULL for partition \(partition); a state is needed")
             }
             states.append(state)
+            self.partitions.append(CallbackMachine(callbacks, state: state))
         }
     }
     /// No thread may use the states any more.
-    func destroy() { for state in exchange(&states, with: []) { callbacks.destroy?(state) } }
+    func destroy() {
+        // A replica may end within a snapshot.
+        for machine in exchange(&partitions, with: []) { machine.endSnapshot() }
+        for state in exchange(&states, with: []) { callbacks.destroy?(state) }
+    }
 
     var machines: StateMachines {
-        let machines = states.compactMap { $0 }.map { CallbackMachine(callbacks, state: $0) }
-        return callbacks.route == nil
-            ? StateMachines(machines[0]) : StateMachines(machines.map { AnyStateMachine.make($0) }, routing: self)
+        callbacks.route == nil
+            ? StateMachines(partitions[0]) : StateMachines(partitions.map { AnyStateMachine.make($0) }, routing: self)
     }
 
     private static func check(_ callbacks: trireme_machine, partitions: Int) throws(TriremeError) {

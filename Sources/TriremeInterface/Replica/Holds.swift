@@ -12,9 +12,8 @@ public func setHold(_ pointer: UnsafeRawPointer?, _ hold: UnsafeRawPointer?, _ t
         let (kind, position, bound) = (
             try FeedKind(number: hold.feed), hold.position.inFeed, Int(clamping: hold.bound_bytes)
         )
-        _ = try blocking { () async throws(TriremeError) in
-            try await replica.hold(
-                name, of: kind, after: position, atMostBytes: bound, timeout: duration(milliseconds: timeout))
+        _ = try blocking(cancellingAfter: duration(milliseconds: timeout)) { () async throws(TriremeError) in
+            try await replica.hold(name, of: kind, after: position, atMostBytes: bound)
         }
     }
 }
@@ -25,10 +24,9 @@ public func releaseHold(
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let (replica, name) = (try ReplicaHandle.at(pointer).replica, try required(text(name), "name"))
-        let timeout = duration(milliseconds: timeout)
-        try blocking { () async throws(TriremeError) -> Void in
-            let hold = try await replica.holds(timeout: timeout).first { $0.name.utf8.elementsEqual(name.utf8) }
-            try await hold?.release(timeout: timeout)
+        try blocking(cancellingAfter: duration(milliseconds: timeout)) { () async throws(TriremeError) -> Void in
+            let hold = try await replica.holds().first { $0.name.utf8.elementsEqual(name.utf8) }
+            try await hold?.release()
         }
     }
 }

@@ -12,6 +12,7 @@ private enum MemberChange: Sendable {
     case quorums(Configuration.QuorumSystem)
 
     init(_ change: trireme_change, at replica: Replica) throws(TriremeError) {
+        try check(reserved: change.reserved, of: "the change")
         let (member, address) = (Int(change.member), text(change.address))
         let role = try choice(change.role, "role", among: MemberRole.numbered)
         // A rule such as "any 3" counts the voters and witnesses after the change.

@@ -14,6 +14,7 @@ final class ReplicaHandle: @unchecked Sendable {
     /// - Parameter substitute: a state machine in Swift, in the place of the options' one.
     init(_ options: trireme_options, substitute: StateMachines?) throws(TriremeError) {
         try check(flags: options.flags, known: TRIREME_FORMAT | TRIREME_JOIN, of: "the options")
+        try check(reserved: options.reserved, of: "the options")
         let (configuration, id) = (try Self.configuration(options), Int(options.id))
         let directory = try required(text(options.directory), "directory")
         guard !directory.isEmpty else { throw .argument("directory is empty; the path of a data directory is needed") }

@@ -70,6 +70,23 @@ import TriremeServer
         #expect(reply == 1 && client.replica == address)
     }
 
+    /// Keep-alives are due all the time, and the replica refuses them, as it does the command.
+    @Test func aReplicaWithoutAQuorumStillAnswersLocalReads() async throws {
+        let cluster = ListeningCluster(members: 3)
+        cluster.base.configuration.refuseAfterMilliseconds = 1_000
+        var settings = try await cluster.start().settings
+        (settings.sessionIdle, settings.silenceTimeout) = (.seconds(3), .milliseconds(250))
+        let remote = try await RemoteCluster(settings)
+        try await eventually { (try? await remote.submit([])) != nil }
+        for id in 1...2 { cluster.base.stop(id) }
+        let replica = cluster.base.replicas[0]!
+        try await eventually {
+            await code { _ = try await replica.submit([], timeout: .milliseconds(100)) } == .unavailable
+        }
+        #expect(await code { _ = try await remote.submit([], timeout: .milliseconds(100)) } != nil)
+        for _ in 0..<3 { #expect(tally(try await remote.read([], .local)) >= 1) }
+    }
+
     @Test func aSilentAddressIsLeft() async throws {
         let cluster = try await ListeningCluster().start()
         // It accepts connections in the kernel, and says nothing.
