@@ -34,9 +34,9 @@ public struct RemoteSettings: Sendable {
     public var sessionIdle: Duration = .seconds(60)
     /// Whether the client opens a new session when its own has expired. Otherwise all later commands get `sessionEnded`.
     public var renewsSession: Bool = true
-    /// The client leaves a replica that is silent for so long: 250 ms or more. A replica speaks ten times a second.
+    /// The client leaves a replica that is silent for so long: 250 ms or more. The replica speaks three times within that.
     public var silenceTimeout: Duration = .seconds(1)
-    /// Requests fail once no replica has answered any of their kind for so long. `nil`: never.
+    /// Requests fail once no replica has answered any of their kind for so long. Subscriptions end after so long without a ready replica. `nil`: never.
     public var timeout: Duration? = .seconds(30)
 
     /// The defaults, with the addresses to begin with.

@@ -18,7 +18,7 @@ package struct CommandHeader: Equatable {
 }
 
 package enum ClientMessage {
-    case hello(user: [UInt8], secret: [UInt8])
+    case hello(user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32)
     case commands(CommandHeader, Items)
     case reads(ReadStrength, Items)
     case openSession(idleMicroseconds: UInt64)
@@ -30,7 +30,10 @@ package enum ClientMessage {
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
         var fields = FieldReader(body)
         switch kind {
-        case 1: self = .hello(user: Array(try fields.sized()), secret: Array(try fields.sized()))
+        case 1:
+            self = .hello(
+                user: Array(try fields.sized()), secret: Array(try fields.sized()), statusMilliseconds: try fields.u32()
+            )
         case 2:
             let header = CommandHeader(
                 session: try fields.u64(), number: try fields.u64(), oldestUnanswered: try fields.u64(),
@@ -62,8 +65,11 @@ package enum ClientMessage {
 
     package func write(to out: StreamBuffer) {
         switch self {
-        case .hello(let user, let secret):
-            out.message(1) { for field in [user, secret] { field.withUnsafeBytes { out.append(sized: $0) } } }
+        case .hello(let user, let secret, let status):
+            out.message(1) {
+                for field in [user, secret] { field.withUnsafeBytes { out.append(sized: $0) } }
+                out.append(status)
+            }
         case .commands(let header, let items):
             out.message(2) {
                 out.append(header.session)

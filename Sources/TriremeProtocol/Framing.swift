@@ -15,7 +15,8 @@ package enum ClientProtocol {
     package static let requestBytesMaximum: Int = commandBytesMaximum + 64
     package static let itemsMaximum: Int = 16_384
     package static let subscriptionsMaximum: Int = 64
-    package static let statusNanoseconds: UInt64 = 100_000_000
+    /// How often a client may ask for a status.
+    package static let statusMilliseconds: ClosedRange<UInt32> = 100...1_000
 
     package static func greet(_ output: StreamBuffer) { (magic + [version]).withUnsafeBytes { output.append($0) } }
 

@@ -10,10 +10,16 @@ package struct MemberAddress: Equatable, Sendable {
     package init(id: UInt32, address: String) { (self.id, self.address) = (id, address) }
 }
 
+package enum ReplicaHealth: UInt32, Sendable {
+    case notReady, ready
+    /// Its state machine has not returned from a call.
+    case stuck
+}
+
 package enum ReplicaMessage {
-    case welcome(ClusterID, isReady: Bool, clock: UInt64, [MemberAddress])
+    case welcome(ClusterID, ReplicaHealth, clock: UInt64, [MemberAddress])
     /// - Parameter clock: microseconds of the replica's monotonic clock.
-    case status(isReady: Bool, clock: UInt64)
+    case status(ReplicaHealth, clock: UInt64)
     case members([MemberAddress])
     /// The indexes of commands count up from the first one's. Reads share one.
     case replies(RequestQueue, slot: UInt64, index: UInt32, Items)
@@ -30,9 +36,9 @@ package enum ReplicaMessage {
         switch kind {
         case 16:
             self = .welcome(
-                try fields.cluster(), isReady: try fields.u32() != 0, clock: try fields.u64(), try Self.members(&fields)
+                try fields.cluster(), try Self.health(&fields), clock: try fields.u64(), try Self.members(&fields)
             )
-        case 17: self = .status(isReady: try fields.u32() != 0, clock: try fields.u64())
+        case 17: self = .status(try Self.health(&fields), clock: try fields.u64())
         case 18: self = .members(try Self.members(&fields))
         case Self.repliesKind:
             self = .replies(
@@ -58,6 +64,9 @@ package enum ReplicaMessage {
         try fields.finish()
     }
 
+    private static func health(_ fields: inout FieldReader) throws(Malformed) -> ReplicaHealth {
+        ReplicaHealth(rawValue: try fields.u32()) ?? .notReady
+    }
     private static func queue(_ fields: inout FieldReader) throws(Malformed) -> RequestQueue {
         let number = try fields.u32()
         guard let queue = RequestQueue(rawValue: number) else {
@@ -75,16 +84,16 @@ package enum ReplicaMessage {
 
     package func write(to out: StreamBuffer) {
         switch self {
-        case .welcome(let cluster, let isReady, let clock, let members):
+        case .welcome(let cluster, let health, let clock, let members):
             out.message(16) {
                 out.append(cluster)
-                out.append(UInt32(isReady ? 1 : 0))
+                out.append(health.rawValue)
                 out.append(clock)
                 Self.write(members, to: out)
             }
-        case .status(let isReady, let clock):
+        case .status(let health, let clock):
             out.message(17) {
-                out.append(UInt32(isReady ? 1 : 0))
+                out.append(health.rawValue)
                 out.append(clock)
             }
         case .members(let members): out.message(18) { Self.write(members, to: out) }

@@ -4,9 +4,15 @@ import TriremeProtocol
 import TriremeRuntime
 
 struct Bulletin {
+    /// What one connection has got.
+    struct Told {
+        var edition: Int = 0
+        var health: ReplicaHealth = .notReady
+        var ticksAgo: UInt32 = 0
+    }
     private let host: ReplicaHost
     private let address: String
-    private var isReady: Bool = false
+    private var health: ReplicaHealth = .notReady
     private var members: [MemberAddress] = []
     /// Rises when `members` changes.
     private var edition: Int = 0
@@ -22,17 +28,33 @@ struct Bulletin {
             return MemberAddress(id: UInt32(id), address: told.flatMap { Endpoint($0) }?.description ?? "")
         }
         if present != members { (members, edition) = (present, edition + 1) }
-        isReady = report.readiness == .ready
+        health = report.readiness == .ready ? .ready : report.readiness == .stuck ? .stuck : .notReady
+    }
+
+    /// What a goodbye says. It names no request, since the client's earlier copies may have been executed.
+    func reason(for error: TriremeError) -> String {
+        let report = host.board.report
+        return report.readiness == .ready
+            ? "it has turned the client away (\(error.code))"
+            : "it is not ready: \(Wording.library().of(report.reason))"
     }
 
     mutating func welcome(_ connection: Connection) {
         refresh()
-        connection.membersEdition = edition
-        connection.send(.welcome(host.cluster, isReady: isReady, clock: monotonicNanoseconds() / 1_000, members))
+        connection.told = Told(edition: edition, health: health)
+        connection.send(.welcome(host.cluster, health, clock: monotonicNanoseconds() / 1_000, members))
     }
 
-    func update(_ connection: Connection) {
-        if exchange(&connection.membersEdition, with: edition) != edition { connection.send(.members(members)) }
-        connection.send(.status(isReady: isReady, clock: monotonicNanoseconds() / 1_000))
+    /// Call it with every tick. Returns whether it has sent something.
+    func update(_ connection: Connection) -> Bool {
+        connection.told.ticksAgo += 1
+        let told = connection.told
+        guard told.edition != edition || told.health != health || told.ticksAgo >= connection.statusTicks else {
+            return false
+        }
+        if told.edition != edition { connection.send(.members(members)) }
+        connection.send(.status(health, clock: monotonicNanoseconds() / 1_000))
+        connection.told = Told(edition: edition, health: health)
+        return true
     }
 }

@@ -35,7 +35,17 @@ public final class ClientListener: Sendable {
             ?? "\(socket.address == 0 ? Self.ownHost(of: replica) : IPv4.description(socket.address)):\(port)"
         let loop = try ListenerLoop(replica, socket, address: address, gate, mailbox, limits)
         try detachThread(named: "trireme-clients") { loop.run() }
+        if advertised == nil, socket.address >> 24 == 127, !replica.configuration.members.allSatisfy(Self.isOnThisHost)
+        {
+            replica.host.warn(
+                "clients: this member tells them the address \(address), which only its own host reaches: listen at 0.0.0.0, or advertise another one"
+            )
+        }
         for warning in gate.warnings { replica.host.warn("clients: \(warning)") }
+    }
+
+    private static func isOnThisHost(_ member: Configuration.Member) -> Bool {
+        member.address.hasPrefix("127.") || member.address == "localhost"
     }
 
     /// The name in the configuration is the one that a certificate has.

@@ -37,8 +37,9 @@ final class Connection {
     private var window: Int = Connection.firstWindow
     /// About the largest recent reply.
     private(set) var replyBytes: Int = 1
-    /// The edition of the list of members that it has got.
-    var membersEdition: Int = 0
+    var told: Bulletin.Told = Bulletin.Told()
+    /// It wants a status after so many ticks.
+    var statusTicks: UInt32 = 1
     private let limits: ListenerLimits
     /// From its first subscription on.
     var feeds: FeedSender?
@@ -54,6 +55,8 @@ final class Connection {
     var isListedAsHeld: Bool = false
     var countedOutput: Int = 0
     var receivedAtShrinking: Int = 0
+    /// When its socket last took a part of a larger output.
+    var drainedAt: UInt64 = 0
 
     init(id: UInt64, descriptor: Int32, peer: HostPort, tls: TLSSession?, limits: ListenerLimits) {
         (self.id, self.peer, self.limits, hasTLS) = (id, peer, limits, tls != nil)
@@ -87,7 +90,9 @@ final class Connection {
     var hasOutputRoom: Bool { stream.output.count < limits.outputBytes }
 
     /// How many more requests of a queue it may submit now.
-    func room(in queue: RequestQueue) -> Int { hasOutputRoom ? window - inFlight[queue.index] : 0 }
+    func room(in queue: RequestQueue) -> Int {
+        hasOutputRoom ? (queue.isRead ? min(window, limits.reads) : window) - inFlight[queue.index] : 0
+    }
 
     func answers(_ queue: RequestQueue) -> Bool { stage == .open && (abandoned.isEmpty || !abandoned.contains(queue)) }
 
@@ -103,20 +108,22 @@ final class Connection {
     }
     private func sendElsewhere(because error: TriremeError) {
         goodbye =
-            goodbye ?? (TriremeError(.unavailable, error.message), monotonicNanoseconds() + Self.goodbyeDelayMaximum)
+            goodbye ?? (error, monotonicNanoseconds() + Self.goodbyeDelayMaximum)
     }
 
     /// A replica that stops still answers the commands in flight, and one that is cut off its local reads.
-    func sayGoodbyeIfDue() {
+    func sayGoodbyeIfDue(_ bulletin: Bulletin) {
         guard let goodbye else { return }
         let owes = RequestQueue.allCases.contains { answers($0) && $0 != .keepAlive && inFlight[$0.index] > 0 }
-        if !owes || monotonicNanoseconds() >= goodbye.latest { dismiss(goodbye.error) }
+        if !owes || monotonicNanoseconds() >= goodbye.latest {
+            dismiss(TriremeError(.unavailable, bulletin.reason(for: goodbye.error)))
+        }
     }
 
     /// Returns how many outcomes there were.
     func takeOutcomes(of queue: RequestQueue, from client: inout Client, limit: Int) -> Int {
         var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
-        let (output, outputMaximum) = (stream.output, limits.allOutputBytes)
+        let (output, outputMaximum) = (stream.output, 4 * limits.allOutputBytes)
         let count = client.collectWithPositions(limit: limit) { _, outcome, position in
             guard isOpen else { return }
             switch outcome {

@@ -12,7 +12,9 @@ package struct ListenerLimits: Sendable {
     package var outputBytes: Int = 1 << 20
     /// A connection's requests wait while those in flight are expected to bring so many bytes of replies.
     package var expectedBytes: Int = 8 << 20
-    /// Of all connections, beside one reply. Beyond it, the connection with the most unsent bytes is closed.
+    /// Of one connection and strength. The replica makes their answers all at once, however large they turn out.
+    package var reads: Int = 256
+    /// Of all connections, beside one reply. Beyond it, the connection with the most unsent bytes is closed unless it reads them soon.
     package var allOutputBytes: Int = 256 << 20
     /// A larger message waits for its share of ``allLargeBytes`` before it is read.
     package var largeBytes: Int = 256 << 10

@@ -9,6 +9,7 @@ final class ListenerLoop: @unchecked Sendable {
     /// The ids of connections follow these in epoll's events.
     private static let socketID: UInt64 = 0
     private static let bellID: UInt64 = 1
+    private static let tickNanoseconds: UInt64 = UInt64(ClientProtocol.statusMilliseconds.lowerBound) * 1_000_000
     private static let ticksBetweenShrinking: Int = 50
 
     private let replica: Replica
@@ -27,6 +28,7 @@ final class ListenerLoop: @unchecked Sendable {
     /// Those whose next message waits for room, the longest waiting first.
     private var held: [Connection] = []
     private var outputBytes: Int = 0
+    private var outputWasLowAt: UInt64 = monotonicNanoseconds()
     private var largeBytes: Int = 0
     private var ticks: Int = 0
     private var isAccepting: Bool = true
@@ -50,13 +52,13 @@ final class ListenerLoop: @unchecked Sendable {
     func run() {
         bulletin.begin()
         var events = [epoll_event](repeating: epoll_event(), count: 256)
-        var tickAt = monotonicNanoseconds() + ClientProtocol.statusNanoseconds
+        var tickAt = monotonicNanoseconds() + Self.tickNanoseconds
         while !isStopped, let requests {
             let wait = touched.isEmpty ? (tickAt - min(tickAt, monotonicNanoseconds())) / 1_000_000 + 1 : 0
             let count = epoll_wait(epoll, &events, Int32(events.count), Int32(wait))
             for event in events[..<max(0, Int(count))] { handle(event, requests) }
             if case let now = monotonicNanoseconds(), now >= tickAt {
-                tickAt = now + ClientProtocol.statusNanoseconds
+                tickAt = now + Self.tickNanoseconds
                 takeNews(requests)
                 tick(now)
             }
@@ -143,7 +145,10 @@ final class ListenerLoop: @unchecked Sendable {
     private func tick(_ now: UInt64) {
         accept(true)
         ticks += 1
-        guard !connections.isEmpty else { return }
+        guard !connections.isEmpty else {
+            outputWasLowAt = now
+            return
+        }
         bulletin.refresh()
         for connection in connections.values {
             let stream = connection.stream
@@ -161,11 +166,27 @@ final class ListenerLoop: @unchecked Sendable {
                 && exchange(&connection.receivedAtShrinking, with: stream.received) == stream.received
             stream.shrink(isBusy: !isIdle)
             connection.newSubscriptions = 0
-            if connection.stage == .checking { connection.send(.status(isReady: false, clock: 0)) }
-            guard connection.stage == .open || connection.stage == .checking else { continue }
-            if connection.stage == .open, connection.hasOutputRoom { bulletin.update(connection) }
-            touch(connection)
+            if connection.stage == .checking { connection.send(.status(.notReady, clock: 0)) }
+            let isTold = connection.stage == .open && connection.hasOutputRoom && bulletin.update(connection)
+            if isTold || connection.stage == .checking { touch(connection) }
         }
+        relieveOutput(now)
+    }
+
+    /// Closes the connections with the most unsent bytes while all together have too many. One that reads has some time to catch up.
+    private func relieveOutput(_ now: UInt64) {
+        func isOver(beside worst: Connection) -> Bool { outputBytes - worst.replyBytes > limits.allOutputBytes }
+        while outputBytes > limits.allOutputBytes,
+            let worst = connections.values.max(by: { $0.countedOutput < $1.countedOutput }), isOver(beside: worst)
+        {
+            let isReading = now - min(now, worst.drainedAt) < limits.timeoutNanoseconds / 10
+            if isReading, outputBytes < 4 * limits.allOutputBytes, now - outputWasLowAt < limits.timeoutNanoseconds {
+                return
+            }
+            reception.note(.unread, of: worst)
+            close(worst)
+        }
+        outputWasLowAt = now
     }
 
     // MARK: Serving
@@ -192,13 +213,6 @@ final class ListenerLoop: @unchecked Sendable {
         touched.removeFirst(count)
         // One more try finds a buffer that came before the reactor saw this.
         if requests.want(buffers: !held.isEmpty) { touchHeld() }
-        while outputBytes > limits.allOutputBytes,
-            let worst = connections.values.max(by: { $0.countedOutput < $1.countedOutput }),
-            outputBytes - worst.replyBytes > limits.allOutputBytes
-        {
-            reception.note(.unread, of: worst)
-            close(worst)
-        }
     }
 
     private func serve(_ connection: Connection, _ requests: Requests) {
@@ -218,9 +232,10 @@ final class ListenerLoop: @unchecked Sendable {
             return close(connection)
         }
         let hasMoreEntries = connection.sendEntries()
-        connection.sayGoodbyeIfDue()
-        let hadRoom = connection.hasOutputRoom
+        connection.sayGoodbyeIfDue(bulletin)
+        let (hadRoom, sent) = (connection.hasOutputRoom, stream.sent)
         do { try stream.flush() } catch { return close(connection) }
+        if stream.isBlocked, stream.sent > sent { connection.drainedAt = monotonicNanoseconds() }
         if connection.stage == .leaving {
             // To close with unread input would reset the connection, and the client might lose the goodbye.
             stream.input.removeFirst(stream.input.count)

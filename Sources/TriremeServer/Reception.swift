@@ -52,10 +52,12 @@ struct Reception {
             throw Malformed("the hello has \(frame.bodyBytes) bytes, and may have \(ClientProtocol.helloBytesMaximum)")
         }
         guard let body = frame.body else { return nil }
-        guard case .hello(let user, let secret) = try ClientMessage(kind: frame.kind, body: body) else {
+        guard case .hello(let user, let secret, let status) = try ClientMessage(kind: frame.kind, body: body) else {
             throw Malformed("the first message is no hello")
         }
         input.removeFirst(frame.totalBytes)
+        let range = ClientProtocol.statusMilliseconds
+        connection.statusTicks = max(1, min(status, range.upperBound) / range.lowerBound)
         connection.enter(.checking)
         return gate.check(user: user, secret: secret) { [mailbox, id = connection.id] verdict in
             mailbox.post { $0.settle(id: id, verdict) }

@@ -262,6 +262,20 @@ private final class World {
         #expect(world.results[0] == .reply && world.results.count < 20)
     }
 
+    @Test func aReadStallsTwoReplicasAtMost() throws {
+        let world = World(seed: 0)
+        _ = try [UInt8](repeating: 0, count: 8).withUnsafeBytes {
+            try world.conversation.add($0, count: 1, RequestTerms(strength: .local), tag: 0)
+        }
+        for expected in [nil, World.Result.refused] {
+            _ = world.conversation.write(to: StreamBuffer(), now: 0, clock: ReplicaClock())
+            world.conversation.noteStuckReplica()
+            world.conversation.disconnect(at: 0)
+            try world.collect(limit: .max)
+            #expect(world.results[0] == expected)
+        }
+    }
+
     @Test func aSubscriptionGoesOnAfterItsLastEntry() throws {
         let (conversation, output) = (Conversation(RemoteSettings(addresses: [])), StreamBuffer())
         try conversation.subscribe(to: .events, from: .oldestKept, tag: 9)

@@ -16,7 +16,7 @@ private func written(_ write: (StreamBuffer, Items) -> Void) -> [UInt8] {
 
 let exampleClientMessages = written { buffer, items in
     let messages: [ClientMessage] = [
-        .hello(user: [97], secret: [98]),
+        .hello(user: [97], secret: [98], statusMilliseconds: 300),
         .commands(CommandHeader(session: 1, number: 2, oldestUnanswered: 1, deadline: 0), items),
         .reads(.local, items), .openSession(idleMicroseconds: 50_000), .keepAlive(session: 1, oldestUnanswered: 2),
         .closeSession(1),
@@ -28,7 +28,7 @@ let exampleClientMessages = written { buffer, items in
 let exampleReplicaMessages = written { buffer, items in
     let entry = FeedEntry(position: position, timestamp: 1, session: 2, version: 1, value: items.bytes)
     let messages: [ReplicaMessage] = [
-        .status(isReady: true, clock: 5), .members([MemberAddress(id: 0, address: "a:1")]),
+        .status(.ready, clock: 5), .members([MemberAddress(id: 0, address: "a:1")]),
         .replies(.commands, slot: 1, index: 0, items),
         .replies(.local, slot: 1, index: 0, items),
         .failure(.commands, mayBeExecuted: false, TriremeError(.sessionEnded, "x")),

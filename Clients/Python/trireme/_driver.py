@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 
 from . import _library
-from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed
+from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed, in_python_words
 from ._handle import POLL_CAPACITY, Handle
 from ._library import COMMAND, QUERY
 from ._positions import NO_POSITION, feed_position
@@ -223,7 +223,7 @@ class Driver:
 
 
 def _error(kind: int, code: int, sentence: bytes, position: bytes) -> Error:
-    message = sentence.decode(errors="replace")
+    message = in_python_words(sentence.decode(errors="replace"))
     if code == Code.TRIMMED and position != NO_POSITION:
         return Trimmed(Code.TRIMMED, message, feed_position(position))
     return (Refused if kind == _library.REFUSED else OutcomeUnknown)(Code(code), message)

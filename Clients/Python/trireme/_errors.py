@@ -86,3 +86,8 @@ class BatchError(Error):
 
     def __repr__(self) -> str:
         return f"BatchError({self.code!r}, {self.message!r})"
+
+
+def in_python_words(message: str) -> str:
+    """The library's sentences name its C settings."""
+    return message.replace("TRIREME_ONE_SESSION is set", "renews_session is False").replace("silence_timeout_ms", "silence_timeout")

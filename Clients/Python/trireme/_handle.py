@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import cast
 
 from . import _library
-from ._errors import Code, Error, Refused
+from ._errors import Code, Error, Refused, in_python_words
 from ._library import COMPLETION, CError, ConnectOptions
 from ._settings import TLS, Settings, seconds
 
@@ -79,12 +79,15 @@ class Handle:
         self._client = ctypes.c_void_p()
         self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self._client), self._error_pointer))
 
+    def _message(self) -> str:
+        return in_python_words(self._error.message.decode(errors="replace"))
+
     def _refusal(self, code: int) -> Refused | None:
-        return Refused(Code(code), self._error.message.decode(errors="replace")) if code else None
+        return Refused(Code(code), self._message()) if code else None
 
     def _check(self, code: int) -> None:
         if code:
-            raise Error(Code(code), self._error.message.decode(errors="replace"))
+            raise Error(Code(code), self._message())
 
     def why_unconnected(self, timeout_ms: int) -> Refused | None:
         """None once a replica has accepted the client. The code is UNAVAILABLE while the client still tries."""

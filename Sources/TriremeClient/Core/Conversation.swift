@@ -24,6 +24,8 @@ package final class Conversation {
     private var unread: (queue: RequestQueue, position: CommandPosition, items: Items)?
     /// For each backlog, how long it has waited for an outcome.
     private var waited: [UInt64] = Conversation.queues.map { _ in 0 }
+    /// For each backlog, how many stuck replicas it has left since its last outcome.
+    private var stuckReplicas: [Int] = Conversation.queues.map { _ in 0 }
     /// Commands and reads without an outcome.
     @exclusivity(unchecked) private var unanswered: Int = 0
     @exclusivity(unchecked) private var keptBytes: Int = 0
@@ -181,7 +183,7 @@ package final class Conversation {
     private func noteAnswers(in queue: RequestQueue) {
         backlogs[queue.index].release()
         keptBytes = backlogs.reduce(0) { $0 + $1.byteCount }
-        waited[queue.index] = 0
+        (waited[queue.index], stuckReplicas[queue.index]) = (0, 0)
         progress += 1
     }
 
@@ -227,6 +229,14 @@ package final class Conversation {
         if unserved >= timeout { for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error())) } }
     }
 
+    /// The client leaves a replica whose state machine is stuck. A read may be the cause, and must not stall one replica after another.
+    package func noteStuckReplica() {
+        for queue in Self.queues where queue.isRead && backlogs[queue.index].inFlight > 0 {
+            stuckReplicas[queue.index] += 1
+            if stuckReplicas[queue.index] == 2 { giveUp(queue, .readStalls) }
+        }
+    }
+
     package func giveUpAll(_ error: TriremeError) {
         for queue in Self.queues { giveUp(queue, error) }
         for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error)) }
@@ -259,6 +269,9 @@ package final class Conversation {
 extension TriremeError {
     static let clientIsFull: TriremeError = TriremeError(
         .overloaded, "the client has no room for another request now: collect outcomes and submit again")
+    static let readStalls: TriremeError = TriremeError(
+        .unavailable,
+        "the state machines of two replicas got stuck while the read was in flight: their logs say in which call")
     static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
     static let sessionExpired: TriremeError = TriremeError(
         .sessionEnded, "the client's session has expired, and renewsSession is off: make a new client")

@@ -159,7 +159,7 @@ final class Connector {
     /// Returns whether the message was about the replica itself.
     private func takeNews(_ message: ReplicaMessage, from link: Link) throws(TriremeError) -> Bool {
         switch message {
-        case .welcome(let found, let isReady, let clock, let members):
+        case .welcome(let found, let health, let clock, let members):
             if let cluster, cluster != found {
                 throw TriremeError(
                     .wrongCluster,
@@ -169,15 +169,15 @@ final class Connector {
             cluster = found
             route.noteWelcome()
             route.learn(members)
-            guard isReady || !route.isChoosy else { throw .notReady }
-            (link.cluster, link.isReady) = (found, isReady)
+            guard health == .ready || !route.isChoosy else { throw .notReady }
+            (link.cluster, link.health) = (found, health)
             link.clock.note(clock, now: monotonicNanoseconds())
-        case .status(let isReady, let clock):
+        case .status(let health, let clock):
             // Before the welcome it only says that the replica is checking the secret.
             guard link.cluster != nil else { break }
-            link.isReady = isReady
+            link.health = health
             link.clock.note(clock, now: monotonicNanoseconds())
-            if isReady {
+            if health == .ready {
                 route.noteService()
                 unserved = 0
             }
@@ -225,6 +225,7 @@ final class Connector {
     }
 
     private func leave(_ error: TriremeError) {
+        if link?.health == .stuck { conversation.noteStuckReplica() }
         disconnect()
         guard let lasting = route.fail(error, now: monotonicNanoseconds()) else { return }
         conversation.giveUpAll(lasting)

@@ -11,7 +11,7 @@ final class Link {
     /// Set by the welcome.
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
-    var isReady: Bool = true
+    var health: ReplicaHealth = .ready
 
     /// For how long nothing has arrived, the replica has not been ready, and requests have waited while nothing moved.
     private var spans: (silent: UInt64, unready: UInt64, stalled: UInt64) = (0, 0, 0)
@@ -20,7 +20,12 @@ final class Link {
     init(to endpoint: Endpoint, at address: UInt32, tls: TLSSession?, _ settings: RemoteSettings) throws(TriremeError) {
         self.endpoint = endpoint
         stream = SocketStream(descriptor: try makeSocket(), tls: tls)
-        hello = .hello(user: Array((settings.user ?? "").utf8), secret: Array((settings.secret ?? "").utf8))
+        // A secret that was read from a file may end with its line.
+        var secret = settings.secret ?? ""
+        while secret.last?.isNewline == true { secret.removeLast() }
+        hello = .hello(
+            user: Array((settings.user ?? "").utf8), secret: Array(secret.utf8),
+            statusMilliseconds: UInt32(clamping: settings.silenceTimeout.wholeNanoseconds / 3_000_000))
         let descriptor = stream.descriptor
         guard
             withSocketAddress(address, endpoint.port, { connect(descriptor, $0, $1) }) == 0 || errno == EINPROGRESS
@@ -68,7 +73,7 @@ final class Link {
         let isArriving = stream.received > seen.received && Frame(stream.input.bytes)?.bodyBytes ?? 0 > 1 << 20
         let hasMoved = progress != seen.progress || isArriving || stream.isBlocked && stream.sent > seen.sent
         spans.silent = stream.received > seen.received ? 0 : spans.silent + passed
-        spans.unready = isReady ? 0 : spans.unready + passed
+        spans.unready = health == .ready ? 0 : spans.unready + passed
         spans.stalled = hasMoved ? 0 : spans.stalled + passed
         seen = (stream.received, stream.sent, progress ?? 0)
         guard spans.silent < silence else {
@@ -88,6 +93,10 @@ final class Link {
         case .plaintext:
             TriremeError(
                 .unauthenticated, "the port speaks no TLS: switch TLS off in the client, or set tls at the replica")
+        case .tls(let reason) where reason.contains("not yet valid") || reason.lowercased().contains("expired"):
+            TriremeError(
+                .unauthenticated,
+                "TLS has failed (\(reason)): check the clocks of both hosts, and the dates of the certificates")
         case .tls(let reason):
             TriremeError(
                 .unauthenticated,

@@ -64,11 +64,11 @@ import TriremeServer
     @Test func theClientWithTheMostUnreadRepliesIsClosed() async throws {
         let cluster = ListeningCluster()
         (cluster.limits.allOutputBytes, cluster.limits.outputBytes, cluster.limits.expectedBytes) = (
-            4 << 20, 1 << 30, 1 << 30
+            8 << 20, 1 << 30, 1 << 30
         )
         try await cluster.start()
         let lazy = try BareConnection(cluster.listeners[0]!)
-        for _ in 0..<400 { lazy.read([255]) }
+        for _ in 0..<28 { lazy.read([255]) }
         try await eventually {
             lazy.read([])
             return (try? lazy.stream.flush()) == nil

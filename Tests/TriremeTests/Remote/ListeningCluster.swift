@@ -76,7 +76,7 @@ final class BareConnection: @unchecked Sendable {
         _ = withSocketAddress(0x7F00_0001, UInt16(listener.port)) { connect(stream.descriptor, $0, $1) }
         guard greets else { return }
         ClientProtocol.greet(stream.output)
-        ClientMessage.hello(user: [], secret: []).write(to: stream.output)
+        ClientMessage.hello(user: [], secret: [], statusMilliseconds: 0).write(to: stream.output)
     }
 
     func send(_ bytes: [UInt8]) { bytes.withUnsafeBytes { stream.output.append($0) } }

@@ -63,7 +63,7 @@ import TriremeClient
     @Test func permissionsHold() async throws {
         try await start()
         #expect(tally(try await connect().submit([UInt8](repeating: 1, count: 1 << 20))) == 1)
-        #expect(tally(try await connect(as: nil, secret: "defaultdefault").submit([])) == 2)
+        #expect(tally(try await connect(as: nil, secret: "defaultdefault\r\n").submit([])) == 2)
         let reader = try await connect(as: "reader")
         #expect(await #expect(throws: TriremeError.self) { try await reader.submit([]) }?.code == .notPermitted)
         #expect(try await reader.read([200]).count == 8 + 200 << 12)

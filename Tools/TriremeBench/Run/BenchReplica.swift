@@ -144,7 +144,7 @@ package struct BenchReplica {
         throws -> Workers.Worker<Void>
     {
         let address = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger).listen(
-            on: "127.0.0.1:0"
+            on: "\(IPv4.description(host.board.report.members[replica].address)):0"
         ).address
         let load = ClientLoad(page: page, source: source, plan: plan, reads: nil)
         return try startThread { try load.run(host, through: address) }
