@@ -83,7 +83,7 @@ public final class RemoteClient: @unchecked Sendable {
         _ = try add(command, count: 1, RequestTerms(deadline: deadline), tag: tag)
     }
 
-    /// Copies commands of one length that lie one after another. Their tags count up.
+    /// Copies commands of one length that follow each other in memory. Their tags count up.
     ///
     /// - Returns: how many were taken, from the first on. It throws if none was.
     public func submit(_ commands: UnsafeRawBufferPointer, each length: Int, deadline: Deadline? = nil, tag: UInt64)

@@ -107,8 +107,7 @@ final class Connection {
         sendElsewhere(because: error)
     }
     private func sendElsewhere(because error: TriremeError) {
-        goodbye =
-            goodbye ?? (error, monotonicNanoseconds() + Self.goodbyeDelayMaximum)
+        goodbye = goodbye ?? (error, monotonicNanoseconds() + Self.goodbyeDelayMaximum)
     }
 
     /// A replica that stops still answers the commands in flight, and one that is cut off its local reads.

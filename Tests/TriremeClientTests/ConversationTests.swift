@@ -285,9 +285,8 @@ private final class World {
             position: position, timestamp: 0, session: nil, version: 1,
             value: UnsafeRawBufferPointer(start: nil, count: 0))
         var tags: [UInt64] = []
-        _ = try conversation.take(.entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }) {
-            _, _, _ in
-        }
+        _ = try conversation.take(
+            .entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }, { _, _, _ in })
         conversation.disconnect(at: 0)
         _ = conversation.write(to: output, now: 0, clock: ReplicaClock())
         let frame = try #require(Frame(output.bytes))
@@ -296,9 +295,8 @@ private final class World {
             throw Malformed("it does not go on after the entry")
         }
         conversation.unsubscribe(tag: 9)
-        _ = try conversation.take(.entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }) {
-            _, _, _ in
-        }
+        _ = try conversation.take(
+            .entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }, { _, _, _ in })
         #expect(tags == [9] && conversation.takeSettled(limit: 9) { _, _, _ in } == 1 && conversation.outstanding == 0)
     }
 }

@@ -35,7 +35,7 @@ public final class AddressDesk: Sendable {
     }
     private static let everyNanoseconds: UInt64 = 1_000_000_000
     private let start: UInt32 = .random(in: .min ... .max)
- private let state: Mutex<State>
+    private let state: Mutex<State>
 
     init(_ own: Introduction) {
         state = Mutex(State(own: own == Introduction() ? nil : own.bytes))
@@ -50,7 +50,7 @@ public final class AddressDesk: Sendable {
             var own = Introduction(state.own ?? [])
             change(&own)
             // The last word differs after each start, so the others see news, and answer it.
- (state.own, state.tellAt) = (own.bytes + " \(start)".utf8, 0)
+            (state.own, state.tellAt) = (own.bytes + " \(start)".utf8, 0)
         }
     }
 
@@ -70,8 +70,8 @@ public final class AddressDesk: Sendable {
         for member in told.indices { addresses[member] = network.address(of: ReplicaID(member)) }
         let (sought, due) = state.withLock { state in
             // A member that has just started needs the addresses before its clients do.
- if state.told != told { state.tellAt = 0 }
- let isDue = mayTell && now >= state.tellAt
+            if state.told != told { state.tellAt = 0 }
+            let isDue = mayTell && now >= state.tellAt
             if isDue { state.tellAt = now + Self.everyNanoseconds }
             (state.told, state.addresses) = (told, addresses)
             defer { state.sought = [] }
