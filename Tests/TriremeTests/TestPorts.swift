@@ -4,16 +4,16 @@ import Glibc
 import Synchronization
 
 enum TestPorts {
-    private static let base = 10_000 + UInt16(getpid() % 32) * 680
-    private static let free = Mutex<[UInt16]>((0..<32).map { base + $0 * 20 })
+    private static let base = 10_000 + UInt16(getpid() % 21) * 1_000
+    private static let free = Mutex<[UInt16]>((0..<48).map { base + $0 * 20 })
 
     /// Of a small cluster, until it gives them back. Those that have been free for longest come first.
     static func take() -> UInt16 { free.withLock { $0.removeFirst() } }
     static func giveBack(_ port: UInt16) { free.withLock { $0.append(port) } }
     /// Of one replica alone that is started again and again.
-    static func alone(_ number: Int) -> UInt16 { base + 640 + UInt16(number % 2) * 5 }
+    static func alone(_ number: Int) -> UInt16 { base + 960 + UInt16(number % 2) * 5 }
     /// Of the three whose calls fail.
-    static var trio: UInt16 { base + 660 }
+    static var trio: UInt16 { base + 980 }
     /// Of the one on a file system in memory.
-    static var memory: UInt16 { base + 670 }
+    static var memory: UInt16 { base + 990 }
 }
