@@ -65,6 +65,7 @@ extension Configuration {
 
     /// Refuses the configuration of a changed cluster where a new cluster is to begin.
     package func checkFounds() throws(TriremeError) {
+        if let changed = shards.first(where: { $0.founded != nil }) { try ofShard(changed.id).checkFounds() }
         guard founded != nil else { return }
         throw TriremeError(
             .invalidConfiguration,

@@ -14,21 +14,64 @@ extension Configuration {
     static let mtuAllowed = 576...65_535
     /// A byte names a partition, and no machine has CPUs for more.
     static let partitionsAllowed = 1...64
+    static let hostsMaximum: Int = 4_096
 
     /// Checks every rule.
     /// - Throws: ``TriremeError/Code/invalidConfiguration`` for the first one that is broken.
-    public func validate() throws(TriremeError) { _ = try validatedQuorums() }
+    public func validate() throws(TriremeError) {
+        guard !shards.isEmpty else {
+            _ = try validatedQuorums()
+            return
+        }
+        try validateMembers(most: Self.hostsMaximum)
+        try validateSettings()
+        try ShardRules(self).check()
+    }
 
     /// Checks every rule. Returns the quorums of the founders.
     package func validatedQuorums() throws(TriremeError) -> Quorums {
-        try validateMembers()
+        guard shards.isEmpty else {
+            throw Self.invalid(
+                "shards is set, and this runs or describes one order: start the host with a ShardHost or trireme serve, or use one shard's "
+                    + "configuration, from ofShard")
+        }
+        if let member = members.first(where: { !$0.disks.isEmpty || $0.clientPort != nil }) {
+            throw Self.invalid(
+                "members: member \(member.id) has \(member.disks.isEmpty ? "clientPort" : "disks"), which only a cluster with shards uses: "
+                    + "add shards, or take it out")
+        }
+        try validateMembers(most: Limits.members)
         try validateRoles()
+        try validateSettings()
+        try validateLogDevices()
+        let system = founding.quorums ?? .sizes(Self.defaultQuorums(members: founding.members))
+        do throws(QuorumError) {
+            guard founded == nil else {
+                let listed = try listedQuorums.checked(among: acceptors).quorums
+                try Self.checkAnnounced(announcedMembers, listed, ordering)
+                do throws(QuorumError) {
+                    return try system.quorums(members: founding.members, allowSingleCopy: true)
+                } catch {
+                    throw QuorumError("founded.\(error)", sets: error.sets)
+                }
+            }
+            let quorums = try system.quorums(members: members.count, allowSingleCopy: allowSingleCopy)
+            // Of one member there is never more than one copy, which nobody should learn too late.
+            guard quorums.classic > 1 || allowSingleCopy else { throw Quorums.singleCopy("one member alone") }
+            try Self.checkAnnounced(announcedMembers, quorums, ordering)
+            return quorums
+        } catch {
+            throw TriremeError(.invalidConfiguration, error.description, cause: error)
+        }
+    }
+
+    /// The rules that do not depend on how many orders the cluster has.
+    private func validateSettings() throws(TriremeError) {
         try validateGroup()
         try validateSites()
         try validateTimeouts()
         try validateEncryption()
         try validateAccess()
-        try validateLogDevices()
         try Self.check("log.segmentMebibytes", segmentMebibytes, Self.segmentMebibytesAllowed)
         try Self.check("log.segments", segments, Self.segmentsAllowed)
         try Self.check("batchBytes", batchBytes, Limits.batchBytesMinimum...Limits.batchBytesMaximum)
@@ -54,25 +97,6 @@ extension Configuration {
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)
         if let pollMicroseconds { try Self.check("pollMicroseconds", pollMicroseconds, Self.pollMicrosecondsAllowed) }
-        let system = founding.quorums ?? .sizes(Self.defaultQuorums(members: founding.members))
-        do throws(QuorumError) {
-            guard founded == nil else {
-                let listed = try listedQuorums.checked(among: acceptors).quorums
-                try Self.checkAnnounced(announcedMembers, listed, ordering)
-                do throws(QuorumError) {
-                    return try system.quorums(members: founding.members, allowSingleCopy: true)
-                } catch {
-                    throw QuorumError("founded.\(error)", sets: error.sets)
-                }
-            }
-            let quorums = try system.quorums(members: members.count, allowSingleCopy: allowSingleCopy)
-            // Of one member there is never more than one copy, which nobody should learn too late.
-            guard quorums.classic > 1 || allowSingleCopy else { throw Quorums.singleCopy("one member alone") }
-            try Self.checkAnnounced(announcedMembers, quorums, ordering)
-            return quorums
-        } catch {
-            throw TriremeError(.invalidConfiguration, error.description, cause: error)
-        }
     }
 
     /// Refuses to name members where that would not be safe, or names nobody (PROTOCOL §14).
@@ -98,20 +122,20 @@ extension Configuration {
         }
     }
 
-    private func validateMembers() throws(TriremeError) {
-        try Self.check("members: their number", members.count, 1...Limits.members)
+    private func validateMembers(most: Int) throws(TriremeError) {
+        try Self.check("members: their number", members.count, 1...most)
         var seen: [String: Int] = [:]
         for (place, member) in members.enumerated() {
             let index = member.id
-            guard founded != nil || index == place else {
+            guard founded != nil || !shards.isEmpty || index == place else {
                 throw Self.invalid(
                     "members: the one at place \(place) has id \(index); ids count up from 0 in the order of the list: "
                         + "set it to \(place)")
             }
-            guard (0..<Limits.members).contains(index), place == 0 || index > members[place - 1].id else {
+            guard (0..<most).contains(index), place == 0 || index > members[place - 1].id else {
                 throw Self.invalid(
                     "members: the one at place \(place) has id \(index); ids rise in the order of the list, from 0 to "
-                        + "\(Limits.members - 1): trireme member file prints the right ones")
+                        + "\(most - 1): trireme member file prints the right ones")
             }
             guard Self.isHost(member.address) else {
                 throw Self.invalid(

@@ -34,6 +34,13 @@ public struct Configuration: Sendable, Equatable {
         /// Whether the replica polls ``logDevice`` for completions and so saves their interrupts. It keeps a CPU busy while writes are in
         /// flight. Where the device has no poll queues, the replica warns and uses interrupts.
         public var pollsLogDevice: Bool = false
+        /// With ``Configuration/shards``: the absolute paths of a directory on each of this host's disks. Without any, all its shards are in
+        /// its data directory.
+        public var disks: [String] = []
+        /// With ``Configuration/shards``: the TCP port at which remote clients and other hosts begin. Shard s serves them 1 + s above it.
+        public var clientPort: UInt16?
+        /// In a shard's configuration: the TCP port for the remote clients of that shard.
+        package var shardPort: UInt16?
 
         /// Describes a member. An embedded replica needs only `id` and `address`.
         public init(
@@ -186,6 +193,10 @@ public struct Configuration: Sendable, Equatable {
     public var clusterID: ClusterID
     /// All replicas of the cluster, in the order of their ids.
     public var members: [Member]
+    /// Several orders, each for some keys. ``members`` are then the hosts, and a `ShardHost` runs the shards of one. Empty: one order.
+    public var shards: [Shard] = []
+    /// Set in the configuration of one shard.
+    package var share: HostShare?
     /// Set once the cluster's members, roles or quorums have changed. ``members`` and ``quorums`` then only inform: the log decides.
     public var founded: Founding?
     /// With ``founded``: the epoch whose members are listed. Each change of the members begins another epoch.

@@ -22,6 +22,12 @@ package enum ClusterFileText {
                 if let address { parts.append(JSON.Member(name: name, value: .string(address))) }
             }
             if member.pollsLogDevice { parts.append(JSON.Member(name: "pollLogDevice", value: .bool(true))) }
+            if let port = member.clientPort {
+                parts.append(JSON.Member(name: "clientPort", value: .integer(Int(port))))
+            }
+            if !member.disks.isEmpty {
+                parts.append(JSON.Member(name: "disks", value: .array(member.disks.map(JSON.string))))
+            }
             members.append(.object(parts))
         }
         var all: [JSON.Member] = [
@@ -102,18 +108,46 @@ package enum ClusterFileText {
         if let paths = configuration.tls?.paths {
             all.append(.init(name: "tls", value: .object(paths.map { .init(name: $0.name, value: .string($0.path)) })))
         }
-        if let quorums = configuration.quorums {
-            all.append(.init(name: "quorums", value: quorums.json))
-        }
-        if let founded = configuration.founded {
-            let quorums = founded.quorums.map { [JSON.Member(name: "quorums", value: $0.json)] } ?? []
-            all.append(.init(name: "epoch", value: .integer(configuration.epoch)))
-            all.append(
-                .init(
-                    name: "founded",
-                    value: .object([.init(name: "members", value: .integer(founded.members))] + quorums)))
+        all += json(configuration.quorums, configuration.founded, epoch: configuration.epoch)
+        if !configuration.shards.isEmpty {
+            all.append(.init(name: "shards", value: .array(configuration.shards.map(json))))
         }
         return .object(all)
+    }
+
+    private static func json(_ quorums: Configuration.QuorumSystem?, _ founded: Configuration.Founding?, epoch: Int)
+        -> [JSON.Member]
+    {
+        var all = quorums.map { [JSON.Member(name: "quorums", value: $0.json)] } ?? []
+        if let founded {
+            let founders = JSON.Member(name: "members", value: .integer(founded.members))
+            all.append(.init(name: "epoch", value: .integer(epoch)))
+            all.append(.init(name: "founded", value: .object([founders] + json(founded.quorums, nil, epoch: 1))))
+        }
+        return all
+    }
+
+    private static func json(_ shard: Configuration.Shard) -> JSON {
+        func present(_ settings: [(String, JSON?)]) -> [JSON.Member] {
+            settings.compactMap { name, value in value.map { .init(name: name, value: $0) } }
+        }
+        let members: [JSON] = shard.members.enumerated().map { place, seat in
+            guard seat != .init(host: seat.host, id: place) else { return .integer(seat.host) }
+            return .object(
+                present([
+                    ("host", .integer(seat.host)), ("id", .integer(seat.id)),
+                    ("role", seat.role == .voter ? nil : .string(seat.role.rawValue)),
+                    ("address", seat.address.map(JSON.string)), ("logDevice", seat.logDevice.map(JSON.string)),
+                ]))
+        }
+        let ranges: [JSON] = shard.ranges.map { .array([.integer($0.lowerBound), .integer($0.upperBound)]) }
+        let settings = present([
+            ("id", .integer(shard.id)), ("members", .array(members)),
+            ("ranges", ranges.count == 1 ? ranges[0] : .array(ranges)), ("disk", shard.disk.map(JSON.integer)),
+            ("ordering", shard.ordering.map { .string($0.rawValue) }),
+            ("sequencer", shard.sequencer.map { .string($0.word) }), ("interface", shard.interface.map(JSON.string)),
+        ])
+        return .object(settings + json(shard.quorums, shard.founded, epoch: shard.epoch))
     }
 
     private static func json(_ timeouts: Configuration.Timeouts) -> JSON {

@@ -48,6 +48,8 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
         private let endedRefusals: Int
         /// Of an entry that did not decode. The reader has passed it, so every later call throws too.
         private var decodingError: TriremeError?
+        /// No entry that follows is earlier.
+        package private(set) var passedTime: UInt64 = 0
 
         fileprivate init(_ feed: Feed) {
             self.feed = feed
@@ -59,6 +61,12 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
 
         /// The next entry; `nil` when the task is cancelled.
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError) -> Element? {
+            try await next(isolation: actor, unless: nil)
+        }
+        /// - Parameter isEnough: gets the time that the feed has passed, when it has no entry. If it says yes, the result is `nil`.
+        package mutating func next(isolation actor: isolated (any Actor)?, unless isEnough: ((UInt64) -> Bool)?)
+            async throws(TriremeError) -> Element?
+        {
             do throws(TriremeError) {
                 if !isStartChecked, let start = feed.start { try await feed.replica.check(start) }
                 isStartChecked = true
@@ -68,7 +76,8 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                     // Before the reader looks, so that it sees the last entries.
                     let hasEnded = hub.isClosed
                     if isRefused { throw .divergedFeed }
-                    switch reader.next() {
+                    let (step, passed) = isEnough == nil ? (reader.next(), 0) : hub.board.next(of: reader)
+                    switch step {
                     case .entry(let entry, let bytes):
                         if let element = try element(entry, bytes) { return element }
                     case .trimmed(let oldest):
@@ -79,7 +88,13 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
                             try await feed.replica.checkReached(start)
                             continue
                         }
-                        await hub.wait(for: feed.kind, unless: { reader.hasNews || isRefused })
+                        if isEnough?(passed) == true {
+                            passedTime = passed
+                            return nil
+                        }
+                        await hub.wait(for: feed.kind) {
+                            reader.hasNews || isRefused || isEnough?(hub.board.passedTime) == true
+                        }
                     case .keepsNothing:
                         // This replica may not have executed a hold yet.
                         if exchange(&hasCaughtUp, with: true) { throw .keepsNothing(feed.kind) }

@@ -6,6 +6,7 @@ import TriremeRuntime
 final class FeedHub: Sendable {
     let board: FeedBoard
     let limits: Configuration.Feeds
+    let nudge: FeedNudge = FeedNudge()
     private let cluster: ClusterID
     private let waiting = Mutex<[UInt64: CheckedContinuation<Void, Never>]>([:])
     private let tickets = Atomic<UInt64>(0)
@@ -46,7 +47,7 @@ final class FeedHub: Sendable {
         }
     }
     private func resume(_ ticket: UInt64) { waiting.withLock { $0.removeValue(forKey: ticket) }?.resume() }
-    private func resumeAll() {
+    func resumeAll() {
         for continuation in waiting.withLock({ exchange(&$0, with: [:]) }).values { continuation.resume() }
     }
 }

@@ -67,6 +67,19 @@ extension Replica {
         return host.feeds.board.facts.holds.map { FeedHold($0, at: self) }
     }
 
+    /// Orders empty batches until the feeds have passed a time beyond this one, or the task is cancelled. It waits while the cluster cannot order.
+    ///
+    /// - Throws: `stopped`, `unsupportedVersion`.
+    package func advanceFeeds(beyond time: UInt64) async throws(TriremeError) {
+        try await host.feeds.nudge.advance(self, beyond: time)
+    }
+    /// Makes the feeds that wait look again.
+    package func wakeFeeds() { host.feeds.resumeAll() }
+    /// A batch that changes nothing but the order's time.
+    func orderNothing(timeout: Duration) async throws(TriremeError) {
+        _ = try await submit(control: HoldControl.nothing.bytes, for: nil, timeout: timeout)
+    }
+
     /// Throws unless the position is in this cluster's order, or will be.
     func check(_ position: FeedPosition, timeout: Duration? = nil) async throws(TriremeError) {
         var isKnown: Bool { host.feeds.board.facts.continues(position.cluster, slot: position.slot) }

@@ -47,18 +47,8 @@ package enum ClusterFile {
         guard case .object(var top) = tree else {
             throw invalid("the file holds no JSON object; one with the cluster's settings is needed")
         }
-        // Three sizes are a setting like any other; whatever else stands there has a form of its own.
-        var quorums: SettingsTree?
-        if let found = top["quorums"], !found.isFlatSetting {
-            quorums = found
-            top["quorums"] = nil
-        }
-        var foundingQuorums: SettingsTree?
-        if case .object(var founded) = top["founded"], let found = founded["quorums"], !found.isFlatSetting {
-            foundingQuorums = found
-            founded["quorums"] = nil
-            top["founded"] = .object(founded)
-        }
+        let nestedQuorums = takeNestedQuorums(from: &top)
+        let shards = try ShardSettings(takingFrom: &top)
         let settings = SettingsTree.object(top).flattened()
         if let refusal = ClusterSchema.refusal(settings) { throw invalid(refusal) }
         let names = settings.map { $0.path.joined(separator: ".") }.sorted()
@@ -68,13 +58,33 @@ package enum ClusterFile {
         let members = Set(settings.filter { $0.path.first == "members" }.map { $0.path[1] }).count
         let file = ClusterSettings(settings)
         var configuration = try read(file, members: members, folder: folder)
-        if let quorums = quorums ?? sizes(file, "quorums") {
-            configuration.quorums = try QuorumSettings.parse(quorums, members: configuration.acceptors)
-        }
-        configuration.founded = try founding(
-            members: file.int("founded.members"), quorums: foundingQuorums ?? sizes(file, "founded.quorums"))
+        configuration.shards = try shards.shards(file)
+        (configuration.quorums, configuration.founded) = try quorumsAndFounding(
+            file, nested: nestedQuorums, acceptors: configuration.acceptors)
         try configuration.validate()
         return configuration
+    }
+
+    /// Three sizes are a setting like any other. Whatever else stands in `quorums` or `founded.quorums` has a form of its own.
+    static func takeNestedQuorums(from object: inout [String: SettingsTree]) -> (SettingsTree?, SettingsTree?) {
+        func take(from object: inout [String: SettingsTree]) -> SettingsTree? {
+            object["quorums"]?.isFlatSetting == false ? object.removeValue(forKey: "quorums") : nil
+        }
+        guard case .object(var founded) = object["founded"] else { return (take(from: &object), nil) }
+        defer { object["founded"] = .object(founded) }
+        return (take(from: &object), take(from: &founded))
+    }
+
+    static func quorumsAndFounding(
+        _ file: ClusterSettings, nested: (SettingsTree?, SettingsTree?), acceptors: [Int]
+    ) throws(TriremeError) -> (Configuration.QuorumSystem?, Configuration.Founding?) {
+        let quorums = try (nested.0 ?? sizes(file, "quorums")).map { (tree) throws(TriremeError) in
+            try QuorumSettings.parse(tree, members: acceptors)
+        }
+        return (
+            quorums,
+            try founding(members: file.int("founded.members"), quorums: nested.1 ?? sizes(file, "founded.quorums"))
+        )
     }
 
     private static func sizes(_ file: ClusterSettings, _ name: String) -> SettingsTree? {
@@ -112,6 +122,8 @@ package enum ClusterFile {
                     site: member.string("site")))
             list[place].role = try member.choice("role", default: MemberRole.voter)
             list[place].logDevice = member.string("logDevice")
+            list[place].clientPort = try member.port("clientPort")
+            list[place].disks = member.strings("disks")
             list[place].pollsLogDevice = member.bool("pollLogDevice") ?? false
         }
         var read = Configuration(clusterID: clusterID, members: list, interface: file.string("interface") ?? "")

@@ -28,6 +28,23 @@ enum ClusterSchema {
         ("members.*.site", .string, false),
         ("members.*.logDevice", .string, false),
         ("members.*.pollLogDevice", .boolean, false),
+        ("members.*.clientPort", .integer, false),
+        ("members.*.disks.*", .string, false),
+        ("shards.*.id", .integer, false),
+        ("shards.*.ranges", .integers, false),
+        ("shards.*.members.*.host", .integer, false),
+        ("shards.*.members.*.id", .integer, false),
+        ("shards.*.members.*.role", .string, false),
+        ("shards.*.members.*.address", .string, false),
+        ("shards.*.members.*.logDevice", .string, false),
+        ("shards.*.disk", .integer, false),
+        ("shards.*.quorums", .integers, false),
+        ("shards.*.ordering", .string, false),
+        ("shards.*.sequencer", .string, false),
+        ("shards.*.interface", .string, false),
+        ("shards.*.epoch", .integer, false),
+        ("shards.*.founded.members", .integer, false),
+        ("shards.*.founded.quorums", .integers, false),
         ("epoch", .integer, false),
         ("founded.members", .integer, false),
         ("founded.quorums", .integers, false),
@@ -107,6 +124,9 @@ enum ClusterSchema {
         if let known = settings.first(where: { general.hasPrefix($0.path + ".") }) {
             return
                 "\(known.path.replacing(".*", with: "[…]")) is a list or an object; it must be \(known.kind.rawValue)"
+        }
+        if settings.contains(where: { $0.path == general + ".*" }) {
+            return "\(name) must be a list of one string or more: correct it, or take it out"
         }
         if let part = settings.first(where: { $0.path.hasPrefix(general + ".") && !$0.path.contains("*") }) {
             return

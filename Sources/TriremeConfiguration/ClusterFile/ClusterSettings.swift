@@ -18,6 +18,11 @@ struct ClusterSettings {
     func string(_ name: String) -> String? { if case .string(let text) = values[scope + name] { text } else { nil } }
     func int(_ name: String) -> Int? { if case .int(let number) = values[scope + name] { number } else { nil } }
     func bool(_ name: String) -> Bool? { if case .bool(let bool) = values[scope + name] { bool } else { nil } }
+    func strings(_ name: String) -> [String] {
+        var list: [String] = []
+        while let next = string("\(name).\(list.count)") { list.append(next) }
+        return list
+    }
     func integers(_ name: String) -> [Int]? {
         if case .integers(let numbers) = values[scope + name] { numbers } else { nil }
     }

@@ -148,7 +148,7 @@ enum QuorumSettings {
 
 extension SettingsTree {
     /// The kind of value, in words.
-    fileprivate var kind: String {
+    var kind: String {
         switch self {
         case .none: "null"
         case .bool(let bool): "\(bool)"

@@ -38,6 +38,8 @@ package final class FeedBoard: Sendable {
     /// Rises when a refusal begins, and when it ends.
     private let refusalChanges = Atomic(0)
 
+    private let passed: Atomic<UInt64> = Atomic(0)
+
     package init(cluster: ClusterID) { known = Mutex(FeedFacts(cluster: cluster)) }
     deinit { posted.load(ordering: .acquiring)?.release() }
 
@@ -57,6 +59,19 @@ package final class FeedBoard: Sendable {
             return known
         }
     }
+    /// A reader's next step. With `atEnd`, no entry that follows is earlier than `passed`.
+    package func next(of reader: JournalReader) -> (step: JournalReader.Step, passed: UInt64) {
+        while true {
+            // Before the reader looks ◆.
+            let (passed, moves) = (passedTime, reader.moves)
+            let step = reader.next()
+            // A reader that has moved may be in a journal that a restore fills again, with entries before that time ◆.
+            if case .atEnd = step, reader.moves != moves { continue }
+            return (step, passed)
+        }
+    }
+    /// The time of the newest batch that has finished; 0 after a restore.
+    package var passedTime: UInt64 { passed.load(ordering: .acquiring) }
     /// How many refusals are over. A consumer notes it before its reader first looks.
     package var endedRefusals: Int { refusalChanges.load(ordering: .acquiring) / 2 }
     /// Whether the journals may differ from the majority's, or did since ``endedRefusals`` had this value. A reader may still pin such entries.
@@ -80,6 +95,7 @@ package final class FeedBoard: Sendable {
 
     // MARK: The reactor
 
+    func post(passedTime: UInt64) { passed.store(passedTime, ordering: .releasing) }
     func post(isRefusing: Bool) {
         guard isRefusing == refusalChanges.load(ordering: .relaxed).isMultiple(of: 2) else { return }
         refusalChanges.add(1, ordering: .releasing)

@@ -58,6 +58,8 @@ final class Feeds {
     func finish(_ job: ExecutionJob, events writers: UnsafeMutableBufferPointer<ReplyWriter>) {
         if let judged = job.judged?.takeUnretainedValue(), !judged.holdControls.isEmpty { applyControls(of: judged) }
         if !writers.isEmpty { appendEvents(of: job, from: writers) }
+        // After the batch's entries ◆.
+        defer { board.post(passedTime: job.timestamp) }
         guard job.count > 0 else { return }
         if commands.isKeeping { return appendCommands(of: job) }
         commands.pass(through: FeedPlace(slot: job.slot, index: job.origins.index(of: job.count &- 1), number: 0))
@@ -172,6 +174,7 @@ final class Feeds {
 
     /// Replaces everything. The snapshot's entries follow.
     func restart(eras: [FeedFacts.Era], holds: [Hold], eventsAfter: FeedPlace, commandsAfter: FeedPlace) {
+        board.post(passedTime: 0)
         self.holds.replace(by: holds)
         (facts.eras, facts.holds) = (eras, holds)
         // Before the entries, whose positions depend on the eras.

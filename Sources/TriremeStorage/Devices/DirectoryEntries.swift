@@ -2,12 +2,12 @@
 import CTrireme
 import Glibc
 
-enum DirectoryEntries {
+package enum DirectoryEntries {
     /// What an empty file system may hold already.
     private static let ofTheFileSystem: Set<String> = ["lost+found"]
 
     /// The names in a directory, sorted; nil where it is absent.
-    static func names(in path: String) throws(StorageError) -> [String]? {
+    package static func names(in path: String) throws(StorageError) -> [String]? {
         guard let directory = opendir(path) else {
             guard errno != ENOENT else { return nil }
             throw failed(path, "cannot be read")

@@ -1,0 +1,109 @@
+// The events or commands of several shards in one order, as a consumer's task reads them.
+
+/// The entries of some shards, sorted by their time, then by shard, then by position. Any two consumers get what they share in the same
+/// order, without a gap and without a duplicate.
+///
+/// ```swift
+/// var feed = host.events(after: stored).makeAsyncIterator()
+/// while let event = try await feed.next() { try database.write(event.value, cursor: feed.cursor.description) }
+/// ```
+///
+/// An entry comes once every other shard has passed its time. The feed orders an empty batch in a shard that is idle, and waits for a shard
+/// that cannot order. It ends when its task is cancelled. It throws what a shard's own feed throws, after all entries that come before.
+public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
+    /// An event or a command, with its shard and position.
+    public typealias Element = ShardEntry<Value>
+    /// Returns `nil` to leave an entry out.
+    package typealias Decode = @Sendable (FeedEntry<[UInt8]>) throws(TriremeError) -> Value?
+
+    let router: ShardRouter
+    let kind: FeedKind
+    let shards: [Int]
+    let cursor: ShardCursor
+    var otherStart: FeedStart = .first
+    let decode: Decode
+
+    /// The same feed, but a shard without a position in the cursor begins with the oldest entry that is kept.
+    public func fromOldestKept() -> MergedFeed { starting(at: .oldestKept) }
+    /// The same feed, but a shard without a position in the cursor begins with what it executes after the first call of `next`.
+    public func fromNewest() -> MergedFeed { starting(at: .newest) }
+    private func starting(at start: FeedStart) -> MergedFeed {
+        var feed = self
+        feed.otherStart = start
+        return feed
+    }
+
+    package func decoding<Other>(_ decode: @escaping MergedFeed<Other>.Decode) -> MergedFeed<Other> {
+        MergedFeed<Other>(
+            router: router, kind: kind, shards: shards, cursor: cursor, otherStart: otherStart, decode: decode)
+    }
+    /// The feed of a typed service's events.
+    package func events<Service>(_ coder: ServiceCoder<Service>) -> MergedFeed<Service.Event> {
+        decoding { (entry) throws(TriremeError) in
+            let bytes = entry.value
+            return try bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
+                try coder.event(bytes, at: entry.position)
+            }
+        }
+    }
+    /// The feed of a typed service's commands.
+    package func commands<Service>(_ coder: ServiceCoder<Service>) -> MergedFeed<Service.Command> {
+        decoding { entry in entry.value.withUnsafeBytes { coder.command($0, inForce: entry.version) } }
+    }
+
+    /// Each iterator subscribes to the shards with its first `next`, until it is dropped.
+    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
+
+    /// One pass over a merged feed.
+    public struct AsyncIterator: AsyncIteratorProtocol {
+        /// After the last entry that `next` has returned. It keeps the positions of shards that this feed does not follow.
+        public private(set) var cursor: ShardCursor
+        private let feed: MergedFeed
+        private var merger: Merger?
+        private var hasOrigins: Bool = false
+        private var entries: ArraySlice<ShardEntry<[UInt8]>> = []
+
+        fileprivate init(_ feed: MergedFeed) { (self.feed, cursor) = (feed, feed.cursor) }
+
+        /// The next entry; `nil` when the task is cancelled.
+        public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError) -> Element? {
+            if merger == nil { merger = try subscribe() }
+            guard let merger else { return nil }
+            while !Task.isCancelled {
+                guard let first = entries.first else {
+                    entries = try await merger.next(isolation: actor)[...]
+                    // A shard that has given no entry yet must not begin somewhere else after a restart ◆.
+                    if !entries.isEmpty, !exchange(&hasOrigins, with: true), feed.otherStart != .first {
+                        cursor.positions.merge(merger.origins) { own, _ in own }
+                    }
+                    continue
+                }
+                // An entry that does not decode stays, so every later call throws too.
+                let value = try feed.decode(first.entry)
+                entries.removeFirst()
+                cursor.advance(past: first)
+                guard let value else { continue }
+                let raw = first.entry
+                let entry = FeedEntry(
+                    position: raw.position, timestamp: raw.timestamp, session: raw.session, version: raw.version,
+                    value: value)
+                return ShardEntry(shard: first.shard, entry: entry)
+            }
+            return nil
+        }
+        /// The next entry; `nil` when the task is cancelled.
+        public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
+
+        private func subscribe() throws(TriremeError) -> Merger {
+            guard !feed.shards.isEmpty else {
+                throw TriremeError(.invalidArgument, "the list of shards is empty; name one at least, or none for all")
+            }
+            var sources: [Int: any ShardSource] = [:]
+            for shard in Set(feed.shards).sorted() {
+                let start = cursor.positions[shard].map(FeedStart.after) ?? feed.otherStart
+                sources[shard] = try feed.router.link(to: shard).follow(feed.kind, from: start)
+            }
+            return Merger(sources)
+        }
+    }
+}

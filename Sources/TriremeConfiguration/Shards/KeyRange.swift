@@ -1,0 +1,51 @@
+// Which of the ranges a key falls into. It is Redis Cluster's hash slot, and it never changes.
+
+/// Keys fall into 16,384 ranges, and each range belongs to one shard.
+public enum KeyRange {
+    /// How many ranges there are.
+    @inlinable public static var count: Int { 16_384 }
+
+    /// The range of a key: the low 14 bits of its CRC-16/XMODEM.
+    ///
+    /// If something stands between the key's first `{` and the next `}`, only that counts. So `{ada}.in` and `{ada}.out` share a shard.
+    public static func of(_ key: UnsafeRawBufferPointer) -> Int {
+        var hashed = key[...]
+        if let open = key.firstIndex(of: UInt8(ascii: "{")),
+            let close = key[(open + 1)...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
+        {
+            hashed = key[(open + 1)..<close]
+        }
+        var sum: UInt16 = 0
+        for byte in hashed {
+            // One byte of the polynomial 0x1021, without a table.
+            var top = sum >> 8 ^ UInt16(byte)
+            top ^= top >> 4
+            sum = sum << 8 ^ top << 12 ^ top << 5 ^ top
+        }
+        return Int(sum) & (count - 1)
+    }
+    /// The range of a key's bytes.
+    public static func of(_ key: [UInt8]) -> Int { key.withUnsafeBytes(of) }
+    /// The range of a key's UTF-8.
+    public static func of(_ key: String) -> Int {
+        var key = key
+        return key.withUTF8 { of(UnsafeRawBufferPointer($0)) }
+    }
+}
+
+/// What decides the shard of a command or a query. Equal keys meet in one shard.
+public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
+    /// The key's range.
+    public let range: Int
+
+    /// A key of text.
+    public init(_ key: String) { range = KeyRange.of(key) }
+    /// A key of bytes.
+    public init(_ key: [UInt8]) { range = KeyRange.of(key) }
+    /// A key of bytes.
+    public init(_ key: UnsafeRawBufferPointer) { range = KeyRange.of(key) }
+    /// A number, such as an account's. It is the same key as its decimal digits, in every language.
+    public init(_ key: some BinaryInteger) { self.init(String(key)) }
+    /// A key of text.
+    public init(stringLiteral key: String) { self.init(key) }
+}

@@ -1,0 +1,18 @@
+// A typed service whose keys are spread over shards.
+import TriremeConfiguration
+import TriremeTyped
+
+/// A service that says which key each command and query concerns. Each shard has one value of this type, with the keys of its ranges.
+///
+/// The keys must be the same in every process and version, so do not use `hashValue`.
+public protocol ShardedService: ReplicatedService {
+    /// The key that decides the command's shard. Everything that the command touches has to be in that shard.
+    static func key(of command: Command) -> ShardKey
+    /// The same for a query.
+    static func key(ofQuery query: Query) -> ShardKey
+}
+
+extension ShardedService where Query == Never {
+    /// There is no query to route.
+    public static func key(ofQuery query: Never) -> ShardKey {}
+}
