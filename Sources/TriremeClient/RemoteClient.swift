@@ -27,9 +27,14 @@ public final class RemoteClient: @unchecked Sendable {
     /// Checks the settings and reads their files. The client connects once it is polled.
     ///
     /// - Throws: `invalidArgument`, `invalidConfiguration` for a file, or `unsupportedMachine` without a free descriptor.
-    public init(_ settings: RemoteSettings) throws(TriremeError) {
+    public convenience init(_ settings: RemoteSettings) throws(TriremeError) {
+        try self.init(settings, wantsMap: false)
+    }
+
+    /// - Parameter wantsMap: the client takes no requests. It counts as connected once it has ``map``.
+    package init(_ settings: RemoteSettings, wantsMap: Bool) throws(TriremeError) {
         conversation = Conversation(settings)
-        connector = try Connector(settings, conversation)
+        connector = try Connector(settings, conversation, wantsMap: wantsMap)
         bell = connector.bell
     }
 
@@ -44,6 +49,8 @@ public final class RemoteClient: @unchecked Sendable {
     /// HOST:PORT of the replica that serves the client at present.
     public var replica: String? { endpoint?.description }
     var endpoint: Endpoint? { connector.replica }
+    package var map: ShardMap? { connector.map }
+    private var hasArrived: Bool { connector.replica != nil || connector.map != nil }
     /// All addresses that the client would try: those of its settings, and those of the members.
     public var addresses: [String] { connector.addresses.map(\.description) }
 
@@ -54,7 +61,7 @@ public final class RemoteClient: @unchecked Sendable {
     public func connect(timeout: Duration = .seconds(10)) throws(TriremeError) {
         guard try connects(within: timeout) else { throw timedOut(after: timeout) }
     }
-    func connects(within timeout: Duration) throws(TriremeError) -> Bool {
+    package func connects(within timeout: Duration) throws(TriremeError) -> Bool {
         // An event loop may have collected since the last call.
         if !exchange(&isConnecting, with: true) || conversation.isClosed { try admit() }
         guard outstanding == 0, !isCollecting else {
@@ -62,12 +69,12 @@ public final class RemoteClient: @unchecked Sendable {
                 .invalidArgument,
                 "connect was called while \(outstanding) tags are outstanding: call it first, or only collect")
         }
-        run(atMost: timeout) { connector.replica != nil || connector.refusal != nil }
-        isConnecting = connector.replica == nil && connector.refusal == nil
+        run(atMost: timeout) { hasArrived || connector.refusal != nil }
+        isConnecting = !hasArrived && connector.refusal == nil
         if let refusal = connector.refusal { throw refusal }
-        return connector.replica != nil
+        return hasArrived
     }
-    func timedOut(after timeout: Duration) -> TriremeError { connector.timedOut(after: timeout) }
+    package func timedOut(after timeout: Duration) -> TriremeError { connector.timedOut(after: timeout) }
 
     // MARK: Requests
 
@@ -134,6 +141,11 @@ public final class RemoteClient: @unchecked Sendable {
         conversation.unsubscribe(tag: tag)
         bell.ring()
     }
+
+    /// Asks to be told when a subscription has passed a time, also by the next replica. The answer ends a wait in `collect`.
+    package func ask(tag: UInt64, beyond time: UInt64) { conversation.ask(tag: tag, beyond: time) }
+    /// It holds for the entries that `collect` has not handed out yet. `nil` once the subscription has ended.
+    package func progress(of tag: UInt64) -> FeedProgress? { conversation.progress(of: tag) }
 
     private func admit() throws(TriremeError) {
         guard !conversation.isClosed else { throw .clientIsClosed }

@@ -17,6 +17,8 @@ public final class RemoteCluster: Sendable {
     ///
     /// - Throws: as ``RemoteClient/init(_:)`` and ``RemoteClient/connect(timeout:)``, with the settings' timeout.
     public init(_ settings: RemoteSettings) async throws(TriremeError) { thread = try await ClientThread(settings) }
+    /// Returns at once. Requests wait for the connection.
+    init(unconnected settings: RemoteSettings) throws(TriremeError) { thread = try ClientThread(unconnected: settings) }
     deinit { thread.post(.close(.seconds(1), nil)) }
 
     /// The cluster that has answered.

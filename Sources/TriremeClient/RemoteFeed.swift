@@ -22,23 +22,14 @@ public struct RemoteFeed<Value: Sendable>: AsyncSequence, Sendable {
     }
 
     /// Each iterator is one of the client's 64 subscriptions, until it is dropped.
-    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(feed: self, subscription: Subscription(self)) }
-
-    fileprivate final class Subscription {
-        let buffer: FeedBuffer = FeedBuffer()
-        private let thread: ClientThread
-
-        init(_ feed: RemoteFeed) {
-            thread = feed.cluster.thread
-            thread.post(.subscribe(feed.kind, feed.start, buffer))
-        }
-        deinit { thread.post(.unsubscribe(buffer)) }
+    public func makeAsyncIterator() -> AsyncIterator {
+        AsyncIterator(feed: self, subscription: RemoteSubscription(to: kind, from: start, of: cluster))
     }
 
     /// One pass over a feed.
     public struct AsyncIterator: AsyncIteratorProtocol {
         fileprivate let feed: RemoteFeed
-        fileprivate let subscription: Subscription
+        fileprivate let subscription: RemoteSubscription
         fileprivate var entries: ArraySlice<FeedBuffer.Entry> = []
 
         /// The next entry; `nil` when the task is cancelled.
@@ -53,13 +44,7 @@ public struct RemoteFeed<Value: Sendable>: AsyncSequence, Sendable {
                         position: entry.position, timestamp: entry.timestamp, session: entry.session,
                         version: entry.version, value: value)
                 }
-                switch await subscription.buffer.next(isolation: actor) {
-                case .entries(let more, let start):
-                    entries = more[...]
-                    if let start { feed.cluster.thread.post(.subscribe(feed.kind, start, subscription.buffer)) }
-                case .failure(let error): throw error
-                case .cancelled: break
-                }
+                entries = try await subscription.next(isolation: actor).entries[...]
             }
             return nil
         }

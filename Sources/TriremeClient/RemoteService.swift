@@ -31,7 +31,7 @@ public struct RemoteService<Service: ReplicatedService>: Sendable {
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
         let (reply, position) = try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout)
-        return (try Self.decoding { () throws(TriremeError) in try coder.reply(reply, to: bytes) }, position)
+        return (try coder.remoteReply(reply, to: bytes), position)
     }
 
     /// Asks the state at one replica. A query that throws had no effect.
@@ -46,18 +46,7 @@ public struct RemoteService<Service: ReplicatedService>: Sendable {
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
         let bytes = coder.wires.query.encode(query)
         let (answer, position) = try await raw.readWithPosition(bytes, strength, timeout: timeout)
-        return (try Self.decoding { () throws(TriremeError) in try coder.answer(answer, to: bytes) }, position)
-    }
-
-    /// Only a remote client can have other types than its service.
-    private static func decoding<Value>(_ decode: () throws(TriremeError) -> Value) throws(TriremeError) -> Value {
-        do {
-            return try decode()
-        } catch {
-            throw TriremeError(
-                error.code, "the cluster may run another service than this program's \(Service.self); if not, \(error)",
-                cause: error)
-        }
+        return (try coder.remoteAnswer(answer, to: bytes), position)
     }
 
     /// The events after a position, and then each new one. It throws `unsupportedVersion` for an event that this program cannot decode.
@@ -78,4 +67,24 @@ public struct RemoteService<Service: ReplicatedService>: Sendable {
 
     /// Ends the session and the connection.
     public func close(timeout: Duration = .seconds(1)) async { await raw.close(timeout: timeout) }
+}
+
+extension ServiceCoder {
+    func remoteReply(_ bytes: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
+        try Self.decoding { () throws(TriremeError) in try reply(bytes, to: command) }
+    }
+    func remoteAnswer(_ bytes: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {
+        try Self.decoding { () throws(TriremeError) in try answer(bytes, to: query) }
+    }
+
+    /// Only a remote client can have other types than its service.
+    private static func decoding<Value>(_ decode: () throws(TriremeError) -> Value) throws(TriremeError) -> Value {
+        do {
+            return try decode()
+        } catch {
+            throw TriremeError(
+                error.code, "the cluster may run another service than this program's \(Service.self); if not, \(error)",
+                cause: error)
+        }
+    }
 }

@@ -26,7 +26,7 @@ public struct RemoteSettings: Sendable {
     public var secret: String?
     /// `nil`: plaintext.
     public var tls: TLS?
-    /// The client refuses a replica of another cluster. `nil`: it keeps to the cluster that answers first.
+    /// The client refuses a replica of another cluster. With shards it is the ID in the cluster file. `nil`: it keeps to the cluster that answers first.
     public var cluster: ClusterID?
     /// Commands and reads that may be unanswered at a time: 1 to 65,536.
     public var outstanding: Int = 16_384
@@ -38,6 +38,9 @@ public struct RemoteSettings: Sendable {
     public var silenceTimeout: Duration = .seconds(1)
     /// Requests fail once no replica has answered any of their kind for so long. Subscriptions end after so long without a ready replica. `nil`: never.
     public var timeout: Duration? = .seconds(30)
+
+    /// For a client of one shard: ports that can say where that shard is.
+    var guides: [Endpoint] = []
 
     /// The defaults, with the addresses to begin with.
     public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {

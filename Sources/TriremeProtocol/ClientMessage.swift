@@ -17,8 +17,16 @@ package struct CommandHeader: Equatable {
     }
 }
 
+/// What a client has connected for.
+package enum Purpose: Equatable, Sendable {
+    case anyCluster
+    /// A shard serves only a client that names it.
+    case cluster(ClusterID)
+    case map
+}
+
 package enum ClientMessage {
-    case hello(user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32)
+    case hello(user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, Purpose = .anyCluster)
     case commands(CommandHeader, Items)
     case reads(ReadStrength, Items)
     case openSession(idleMicroseconds: UInt64)
@@ -26,14 +34,17 @@ package enum ClientMessage {
     case closeSession(UInt64)
     case subscribe(id: UInt64, FeedKind, FeedStart)
     case unsubscribe(id: UInt64)
+    /// Asks for ``ReplicaMessage/passed(id:time:)`` with a later time.
+    case awaitTime(id: UInt64, time: UInt64)
 
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
         var fields = FieldReader(body)
         switch kind {
-        case 1:
+        case 1, 9, 10:
             self = .hello(
-                user: Array(try fields.sized()), secret: Array(try fields.sized()), statusMilliseconds: try fields.u32()
-            )
+                user: Array(try fields.sized()), secret: Array(try fields.sized()),
+                statusMilliseconds: try fields.u32(),
+                kind == 1 ? .anyCluster : kind == 10 ? .map : .cluster(try fields.cluster()))
         case 2:
             let header = CommandHeader(
                 session: try fields.u64(), number: try fields.u64(), oldestUnanswered: try fields.u64(),
@@ -48,7 +59,8 @@ package enum ClientMessage {
                 id: try fields.u64(), try fields.choice(of: [.events, .commands], "the feed"),
                 FeedStart(try fields.choice(of: FeedStart.Kind.allCases, "the start"), position: try fields.position()))
         case 8: self = .unsubscribe(id: try fields.u64())
-        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 8")
+        case 11: self = .awaitTime(id: try fields.u64(), time: try fields.u64())
+        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 11")
         }
         try fields.finish()
     }
@@ -65,10 +77,11 @@ package enum ClientMessage {
 
     package func write(to out: StreamBuffer) {
         switch self {
-        case .hello(let user, let secret, let status):
-            out.message(1) {
+        case .hello(let user, let secret, let status, let purpose):
+            out.message(purpose == .anyCluster ? 1 : purpose == .map ? 10 : 9) {
                 for field in [user, secret] { field.withUnsafeBytes { out.append(sized: $0) } }
                 out.append(status)
+                if case .cluster(let cluster) = purpose { out.append(cluster) }
             }
         case .commands(let header, let items):
             out.message(2) {
@@ -102,6 +115,11 @@ package enum ClientMessage {
                 out.append(start.position)
             }
         case .unsubscribe(let id): out.message(8) { out.append(id) }
+        case .awaitTime(let id, let time):
+            out.message(11) {
+                out.append(id)
+                out.append(time)
+            }
         }
     }
 }

@@ -3,7 +3,9 @@ import TriremeConfiguration
 import TriremeRequests
 
 package enum ClientProtocol {
-    package static let version: UInt8 = 1
+    package static let version: UInt8 = 2
+    /// It has no shard map and no time marks, and its hello names no cluster.
+    package static let firstVersion: UInt8 = 1
     /// Each end begins with these bytes and a version.
     package static let magic: [UInt8] = Array("TRIREME".utf8)
     package static let greetingBytes: Int = 8
@@ -15,10 +17,13 @@ package enum ClientProtocol {
     package static let requestBytesMaximum: Int = commandBytesMaximum + 64
     package static let itemsMaximum: Int = 16_384
     package static let subscriptionsMaximum: Int = 64
+    package static let membersMaximum: Int = 256
     /// How often a client may ask for a status.
     package static let statusMilliseconds: ClosedRange<UInt32> = 100...1_000
 
-    package static func greet(_ output: StreamBuffer) { (magic + [version]).withUnsafeBytes { output.append($0) } }
+    package static func greet(_ output: StreamBuffer, version: UInt8 = version) {
+        (magic + [version]).withUnsafeBytes { output.append($0) }
+    }
 
     /// Takes the other end's greeting, and returns its version; `nil` while bytes are missing.
     package static func takeGreeting(_ input: StreamBuffer) throws(Malformed) -> UInt8? {
@@ -93,6 +98,16 @@ struct FieldReader {
             throw Malformed("\(name) is \(number), and must be 0 to \(values.count - 1)")
         }
         return values[number]
+    }
+    /// A count, and so many elements.
+    mutating func list<Element>(
+        of name: StaticString, atMost most: Int, _ element: (inout FieldReader) throws(Malformed) -> Element
+    ) throws(Malformed) -> [Element] {
+        let count = try u32()
+        guard count <= most else { throw Malformed("a message lists \(count) \(name), and may list \(most)") }
+        var list: [Element] = []
+        for _ in 0..<count { list.append(try element(&self)) }
+        return list
     }
     mutating func cluster() throws(Malformed) -> ClusterID { ClusterID(high: try u64(), low: try u64()) }
     mutating func position() throws(Malformed) -> FeedPosition {

@@ -28,6 +28,10 @@ package enum ReplicaMessage {
     case entry(id: UInt64, FeedEntry<UnsafeRawBufferPointer>)
     case subscriptionEnded(id: UInt64, TriremeError)
     case goodbye(TriremeError)
+    /// The only answer to a hello for the map.
+    case map(ShardMap)
+    /// No later entry of the subscription has an earlier time.
+    case passed(id: UInt64, time: UInt64)
 
     static let repliesKind: UInt32 = 19
 
@@ -59,7 +63,9 @@ package enum ReplicaMessage {
             if error.code == .trimmed { error.cause = TrimmedFeed(oldest: oldest) }
             self = .subscriptionEnded(id: id, error)
         case 24: self = .goodbye(try fields.error())
-        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 24")
+        case 25: self = .map(try fields.map())
+        case 26: self = .passed(id: try fields.u64(), time: try fields.u64())
+        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 26")
         }
         try fields.finish()
     }
@@ -75,9 +81,7 @@ package enum ReplicaMessage {
         return queue
     }
     private static func members(_ fields: inout FieldReader) throws(Malformed) -> [MemberAddress] {
-        let count = try fields.u32()
-        guard count <= 256 else { throw Malformed("a message lists \(count) members, and may list 256") }
-        return try (0..<count).map { (_) throws(Malformed) in
+        try fields.list(of: "members", atMost: ClientProtocol.membersMaximum) { (fields) throws(Malformed) in
             MemberAddress(id: try fields.u32(), address: try fields.text())
         }
     }
@@ -131,6 +135,12 @@ package enum ReplicaMessage {
                 out.append((error.cause as? TrimmedFeed)?.oldest)
             }
         case .goodbye(let error): out.message(24) { out.append(error) }
+        case .map(let map): out.message(25) { out.append(map) }
+        case .passed(let id, let time):
+            out.message(26) {
+                out.append(id)
+                out.append(time)
+            }
         }
     }
 

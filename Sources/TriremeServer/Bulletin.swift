@@ -13,7 +13,7 @@ struct Bulletin {
     private let host: ReplicaHost
     private let address: String
     private var health: ReplicaHealth = .notReady
-    private var members: [MemberAddress] = []
+    private(set) var members: [MemberAddress] = []
     /// Rises when `members` changes.
     private var edition: Int = 0
 
@@ -21,12 +21,17 @@ struct Bulletin {
 
     func begin() { host.announce(clientAddress: address) }
 
-    mutating func refresh() {
-        let report = host.board.report
-        let present = report.ids.map { id in
-            let told = id == report.me ? address : host.clientAddress(of: id, in: report)
+    /// Any thread.
+    static func members(in report: ReplicaReport, of host: ReplicaHost, ownAddress: String) -> [MemberAddress] {
+        report.ids.map { id in
+            let told = id == report.me ? ownAddress : host.clientAddress(of: id, in: report)
             return MemberAddress(id: UInt32(id), address: told.flatMap { Endpoint($0) }?.description ?? "")
         }
+    }
+
+    mutating func refresh() {
+        let report = host.board.report
+        let present = Self.members(in: report, of: host, ownAddress: address)
         if present != members { (members, edition) = (present, edition + 1) }
         health = report.readiness == .ready ? .ready : report.readiness == .stuck ? .stuck : .notReady
     }

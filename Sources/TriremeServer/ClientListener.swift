@@ -11,9 +11,18 @@ public final class ClientListener: Sendable {
     private let gate: Gate
     private let mailbox: Mailbox
 
-    package init(_ replica: Replica, on place: String, advertising: String?, limits: ListenerLimits = ListenerLimits())
-        throws(TriremeError)
-    {
+    package convenience init(
+        _ replica: Replica, on place: String, advertising: String?, limits: ListenerLimits = ListenerLimits()
+    ) throws(TriremeError) {
+        try self.init(replica, on: place, advertising: advertising, nil, nil, limits)
+        for warning in gate.warnings { replica.host.warn("clients: \(warning)") }
+    }
+
+    /// The shards of a host share a gate and a directory.
+    init(
+        _ replica: Replica, on place: String, advertising: String?, _ sharedGate: Gate?, _ directory: ShardDirectory?,
+        _ limits: ListenerLimits
+    ) throws(TriremeError) {
         guard !replica.host.isWitness else {
             throw TriremeError(
                 .invalidArgument,
@@ -27,21 +36,21 @@ public final class ClientListener: Sendable {
             throw TriremeError(
                 .invalidArgument, "advertising has the host 0.0.0.0: name the address at which clients reach this host")
         }
-        (gate, mailbox) = (try Gate(replica.configuration), try Mailbox())
+        if let sharedGate { gate = sharedGate } else { gate = try Gate(replica.configuration) }
+        mailbox = try Mailbox()
         let socket = try ListeningSocket(place)
         port = Int(socket.port)
         address =
             advertised?.description
             ?? "\(socket.address == 0 ? Self.ownHost(of: replica) : IPv4.description(socket.address)):\(port)"
-        let loop = try ListenerLoop(replica, socket, address: address, gate, mailbox, limits)
-        try detachThread(named: "trireme-clients") { loop.run() }
+        let signpost = Signpost(served: try ServedReplica(replica, address: address, mailbox), directory: directory)
+        try ListenerLoop(signpost, socket, gate, mailbox, limits, warn: replica.host.warn).start()
         if advertised == nil, socket.address >> 24 == 127, !replica.configuration.members.allSatisfy(Self.isOnThisHost)
         {
             replica.host.warn(
                 "clients: this member tells them the address \(address), which only its own host reaches: listen at 0.0.0.0, or advertise another one"
             )
         }
-        for warning in gate.warnings { replica.host.warn("clients: \(warning)") }
     }
 
     private static func isOnThisHost(_ member: Configuration.Member) -> Bool {
@@ -58,15 +67,13 @@ public final class ClientListener: Sendable {
     ///
     /// - Throws: for a file that cannot be used. The listener keeps what it had of that one.
     public func reloadAccess() throws(TriremeError) {
-        defer { mailbox.post { $0.dismissChangedUsers() } }
+        defer { dismissChangedUsers() }
         try gate.reload()
     }
+    func dismissChangedUsers() { mailbox.post { $0.dismissChangedUsers() } }
 
     /// Closes the port and all connections, and waits for that. The clients go on at other members.
-    public func stop() {
-        mailbox.post { $0.stop() }
-        mailbox.waitUntilClosed()
-    }
+    public func stop() { mailbox.stopAndWait() }
 }
 
 extension Replica {

@@ -23,6 +23,8 @@ final class Connection {
     private(set) var stage: Stage = .greeting
     /// When the stage began, or bytes of a large message last came.
     var since: UInt64
+    /// What its hello has asked for.
+    var purpose: Purpose = .anyCluster
     private(set) var caller: Caller = Caller(mayWrite: false)
 
     /// By `RequestQueue.index`.
@@ -78,10 +80,11 @@ final class Connection {
 
     func send(_ message: ReplicaMessage) { message.write(to: stream.output) }
 
-    func dismiss(_ error: TriremeError) {
+    func dismiss(_ error: TriremeError) { leave(with: .goodbye(error)) }
+    func leave(with last: ReplicaMessage) {
         guard stage != .leaving, stage != .closed else { return }
-        if stage == .greeting { ClientProtocol.greet(stream.output) }
-        send(.goodbye(error))
+        if stage == .greeting { ClientProtocol.greet(stream.output, version: ClientProtocol.firstVersion) }
+        send(last)
         enter(.leaving)
     }
 

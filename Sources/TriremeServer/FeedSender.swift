@@ -10,7 +10,7 @@ final class FeedSender: Sendable {
         /// The feeds that have ended after their entries in `messages`.
         var ends: [(id: UInt64, error: TriremeError)] = []
         var waiters: [CheckedContinuation<Void, Never>] = []
-        var tasks: [UInt64: Task<Void, Never>] = [:]
+        var tasks: [UInt64: (task: Task<Void, Never>, request: TimeRequest)] = [:]
     }
     /// An entry's bytes, which stay in place until the feed reads on.
     private struct InPlace: @unchecked Sendable { let bytes: UnsafeRawBufferPointer }
@@ -39,13 +39,19 @@ final class FeedSender: Sendable {
         let newest = start.kind == .newest ? replica.feedBounds(of: kind)?.newest : nil
         let feed = replica.feed(kind, after: newest ?? start.position) { bytes, _, _ in InPlace(bytes: bytes) }
         let isFromOldest = start.kind == .oldestKept || (start.kind == .newest && newest == nil)
-        let task = Task { await self.follow(isFromOldest ? feed.fromOldestKept() : feed, id: id) }
-        state.withLock { $0.tasks[id] = task }
+        let request = TimeRequest(to: replica)
+        let task = Task { await self.follow(isFromOldest ? feed.fromOldestKept() : feed, id: id, request) }
+        state.withLock { $0.tasks[id] = (task, request) }
         return newest
     }
 
+    /// It does nothing for a subscription that has ended.
+    func ask(id: UInt64, beyond time: UInt64) { state.withLock { $0.tasks[id] }?.request.ask(beyond: time) }
+
     func unsubscribe(id: UInt64) {
-        state.withLock { $0.tasks.removeValue(forKey: id) }?.cancel()
+        let ended = state.withLock { $0.tasks.removeValue(forKey: id) }
+        ended?.task.cancel()
+        ended?.request.cancel()
         resumeAll()
     }
     func unsubscribeAll() { for id in state.withLock({ Array($0.tasks.keys) }) { unsubscribe(id: id) } }
@@ -65,11 +71,13 @@ final class FeedSender: Sendable {
 
     // MARK: The tasks
 
-    private func follow(_ feed: Feed<InPlace>, id: UInt64) async {
+    private func follow(_ feed: Feed<InPlace>, id: UInt64, _ request: TimeRequest) async {
         var entries = feed.makeAsyncIterator()
         do {
-            while let entry = try await entries.next() {
-                while !Task.isCancelled, !write(entry, id: id) { await waitForRoom() }
+            while let (entry, passed) = try await request.next(of: &entries) {
+                // One task writes both, so a mark follows all entries before its time ◆.
+                while let entry, !Task.isCancelled, !write(Self.message(entry, id: id)) { await waitForRoom() }
+                while let passed, !Task.isCancelled, !write(.passed(id: id, time: passed)) { await waitForRoom() }
             }
         } catch {
             state.withLock { $0.ends.append((id, error)) }
@@ -77,15 +85,18 @@ final class FeedSender: Sendable {
         }
     }
 
+    private static func message(_ entry: FeedEntry<InPlace>, id: UInt64) -> ReplicaMessage {
+        let entry = FeedEntry(
+            position: entry.position, timestamp: entry.timestamp, session: entry.session, version: entry.version,
+            value: entry.value.bytes)
+        return .entry(id: id, entry)
+    }
+
     /// Returns whether there was room.
-    private func write(_ entry: FeedEntry<InPlace>, id: UInt64) -> Bool {
+    private func write(_ message: ReplicaMessage) -> Bool {
         let before = state.withLock { state in
             let before = state.messages.count
-            guard before < Self.bytesMaximum else { return before }
-            let entry = FeedEntry(
-                position: entry.position, timestamp: entry.timestamp, session: entry.session, version: entry.version,
-                value: entry.value.bytes)
-            ReplicaMessage.entry(id: id, entry).write(to: state.messages)
+            if before < Self.bytesMaximum { message.write(to: state.messages) }
             return before
         }
         if before == 0 { onNews() }

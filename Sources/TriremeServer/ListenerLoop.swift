@@ -4,22 +4,24 @@ import Glibc
 import Trireme
 import TriremeProtocol
 
-/// Only its thread uses it after ``run()``.
+/// Only its thread uses it after ``start()``.
 final class ListenerLoop: @unchecked Sendable {
     /// The ids of connections follow these in epoll's events.
     private static let socketID: UInt64 = 0
     private static let bellID: UInt64 = 1
     private static let tickNanoseconds: UInt64 = UInt64(ClientProtocol.statusMilliseconds.lowerBound) * 1_000_000
     private static let ticksBetweenShrinking: Int = 50
+    /// Between the ticks of a host's or a shard's port without connections. A host may have 65 such ports.
+    private static let idleTickNanoseconds: UInt64 = 1_000_000_000
 
-    private let replica: Replica
     private let mailbox: Mailbox
     private let limits: ListenerLimits
     private let epoll: Int32
     private var socket: ListeningSocket?
-    private var requests: Requests?
+    /// `nil` after the end, which lets the replica go.
+    private var signpost: Signpost?
     private var reception: Reception
-    private var bulletin: Bulletin
+    private var served: ServedReplica? { signpost?.served }
 
     private var connections: [UInt64: Connection] = [:]
     private var nextID: UInt64 = 2
@@ -35,36 +37,42 @@ final class ListenerLoop: @unchecked Sendable {
     private var isStopped: Bool = false
 
     init(
-        _ replica: Replica, _ socket: ListeningSocket, address: String, _ gate: Gate, _ mailbox: Mailbox,
-        _ limits: ListenerLimits
+        _ signpost: Signpost, _ socket: ListeningSocket, _ gate: Gate, _ mailbox: Mailbox, _ limits: ListenerLimits,
+        warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
-        (self.replica, self.socket, self.mailbox, self.limits) = (replica, socket, mailbox, limits)
-        (reception, bulletin) = (
-            Reception(gate, mailbox, limits, warn: replica.host.warn), Bulletin(replica.host, address: address)
-        )
-        requests = try Requests(replica, mailbox)
+        (self.signpost, self.socket, self.mailbox, self.limits) = (signpost, socket, mailbox, limits)
+        reception = Reception(gate, mailbox, limits, warn: warn)
         epoll = try checked(epoll_create1(Int32(EPOLL_CLOEXEC)))
         watch(EPOLL_CTL_ADD, socket.descriptor, id: Self.socketID, EPOLLIN.rawValue)
         watch(EPOLL_CTL_ADD, mailbox.bell.descriptor, id: Self.bellID, EPOLLIN.rawValue)
     }
     deinit { Glibc.close(epoll) }
 
-    func run() {
-        bulletin.begin()
+    func start() throws(TriremeError) {
+        do { try detachThread(named: "trireme-clients") { self.run() } } catch {
+            mailbox.close()
+            throw error
+        }
+    }
+
+    private func run() {
+        served?.bulletin.begin()
         var events = [epoll_event](repeating: epoll_event(), count: 256)
-        var tickAt = monotonicNanoseconds() + Self.tickNanoseconds
-        while !isStopped, let requests {
+        var tickedAt = monotonicNanoseconds()
+        while !isStopped {
+            let isIdle = connections.isEmpty && isAccepting && signpost?.directory != nil
+            let tickAt = tickedAt + (isIdle ? Self.idleTickNanoseconds : Self.tickNanoseconds)
             let wait = touched.isEmpty ? (tickAt - min(tickAt, monotonicNanoseconds())) / 1_000_000 + 1 : 0
             let count = epoll_wait(epoll, &events, Int32(events.count), Int32(wait))
-            for event in events[..<max(0, Int(count))] { handle(event, requests) }
+            for event in events[..<max(0, Int(count))] { handle(event) }
             if case let now = monotonicNanoseconds(), now >= tickAt {
-                tickAt = now + Self.tickNanoseconds
-                takeNews(requests)
+                tickedAt = now
+                takeNews()
                 tick(now)
             }
-            serveTouched(requests)
+            serveTouched()
         }
-        (socket, requests) = (nil, nil)
+        (socket, signpost) = (nil, nil)
         for connection in connections.values {
             connection.dismiss(TriremeError(.unavailable, "it has stopped serving clients"))
             try? connection.stream.flush()
@@ -80,7 +88,7 @@ final class ListenerLoop: @unchecked Sendable {
     func touch(id: UInt64) { connections[id].map(touch) }
     func settle(id: UInt64, _ verdict: Admission) {
         guard let connection = connections[id] else { return }
-        if reception.settle(connection, verdict) { bulletin.welcome(connection) }
+        if reception.settle(connection, verdict, at: signpost) { served?.bulletin.welcome(connection) }
         touch(connection)
     }
     func dismissChangedUsers() {
@@ -93,12 +101,12 @@ final class ListenerLoop: @unchecked Sendable {
 
     // MARK: Events
 
-    private func handle(_ event: epoll_event, _ requests: Requests) {
+    private func handle(_ event: epoll_event) {
         switch event.data.u64 {
         case Self.socketID: accept()
         case Self.bellID:
             _ = mailbox.bell.answer()
-            takeNews(requests)
+            takeNews()
         case let id:
             guard let connection = connections[id] else { return }
             touch(connection)
@@ -115,11 +123,11 @@ final class ListenerLoop: @unchecked Sendable {
         }
     }
 
-    private func takeNews(_ requests: Requests) {
+    private func takeNews() {
         // Asked first, since the last outcomes come before the end.
-        if requests.hasReplicaEnded { isStopped = true }
+        if served?.hasEnded == true { isStopped = true }
         touchHeld()
-        requests.deliver(touch)
+        served?.requests?.deliver(touch)
         for job in mailbox.take() { job(self) }
     }
 
@@ -149,7 +157,7 @@ final class ListenerLoop: @unchecked Sendable {
             outputWasLowAt = now
             return
         }
-        bulletin.refresh()
+        served?.bulletin.refresh()
         for connection in connections.values {
             let stream = connection.stream
             let isLate = now - min(now, connection.since) > limits.timeoutNanoseconds
@@ -167,7 +175,8 @@ final class ListenerLoop: @unchecked Sendable {
             stream.shrink(isBusy: !isIdle)
             connection.newSubscriptions = 0
             if connection.stage == .checking { connection.send(.status(.notReady, clock: 0)) }
-            let isTold = connection.stage == .open && connection.hasOutputRoom && bulletin.update(connection)
+            let isTold =
+                connection.stage == .open && connection.hasOutputRoom && served?.bulletin.update(connection) == true
             if isTold || connection.stage == .checking { touch(connection) }
         }
         relieveOutput(now)
@@ -202,26 +211,26 @@ final class ListenerLoop: @unchecked Sendable {
         held.removeAll(keepingCapacity: true)
     }
 
-    private func serveTouched(_ requests: Requests) {
+    private func serveTouched() {
         // Those that are touched again meanwhile wait for the next turn, so that one busy connection cannot keep the thread.
         let count = touched.count
         for place in 0..<count {
             let connection = touched[place]
             connection.isTouched = false
-            if connection.stage != .closed { serve(connection, requests) }
+            if connection.stage != .closed { serve(connection) }
         }
         touched.removeFirst(count)
         // One more try finds a buffer that came before the reactor saw this.
-        if requests.want(buffers: !held.isEmpty) { touchHeld() }
+        if served?.requests?.want(buffers: !held.isEmpty) == true { touchHeld() }
     }
 
-    private func serve(_ connection: Connection, _ requests: Requests) {
+    private func serve(_ connection: Connection) {
         let stream = connection.stream
         do {
             if connection.stage != .open, let verdict = try reception.read(from: connection) {
                 settle(id: connection.id, verdict)
             }
-            try read(from: connection, requests)
+            if let requests = served?.requests { try read(from: connection, requests) }
         } catch {
             reception.note(.malformed, of: connection, detail: error.reason)
             connection.dismiss(
@@ -232,7 +241,7 @@ final class ListenerLoop: @unchecked Sendable {
             return close(connection)
         }
         let hasMoreEntries = connection.sendEntries()
-        connection.sayGoodbyeIfDue(bulletin)
+        if let served { connection.sayGoodbyeIfDue(served.bulletin) }
         let (hadRoom, sent) = (connection.hasOutputRoom, stream.sent)
         do { try stream.flush() } catch { return close(connection) }
         if stream.isBlocked, stream.sent > sent { connection.drainedAt = monotonicNanoseconds() }

@@ -20,5 +20,8 @@ final class Mailbox: Sendable {
 
     func take() -> [Job] { jobs.withLock { exchange(&$0, with: []) ?? [] } }
     func close() { _ = jobs.withLock { $0.take() } }
-    func waitUntilClosed() { while jobs.withLock({ $0 != nil }) { usleep(1_000) } }
+    func stopAndWait() {
+        post { $0.stop() }
+        while jobs.withLock({ $0 != nil }) { usleep(1_000) }
+    }
 }

@@ -44,7 +44,7 @@ struct Reception {
             }
             guard let version = try ClientProtocol.takeGreeting(input) else { return nil }
             guard version > 0 else { throw Malformed("its version is 0") }
-            ClientProtocol.greet(connection.stream.output)
+            ClientProtocol.greet(connection.stream.output, version: min(version, ClientProtocol.version))
             connection.enter(.hello)
         }
         guard connection.stage == .hello, let frame = Frame(input.bytes) else { return nil }
@@ -52,12 +52,15 @@ struct Reception {
             throw Malformed("the hello has \(frame.bodyBytes) bytes, and may have \(ClientProtocol.helloBytesMaximum)")
         }
         guard let body = frame.body else { return nil }
-        guard case .hello(let user, let secret, let status) = try ClientMessage(kind: frame.kind, body: body) else {
+        guard
+            case .hello(let user, let secret, let status, let purpose) = try ClientMessage(kind: frame.kind, body: body)
+        else {
             throw Malformed("the first message is no hello")
         }
         input.removeFirst(frame.totalBytes)
         let range = ClientProtocol.statusMilliseconds
         connection.statusTicks = max(1, min(status, range.upperBound) / range.lowerBound)
+        connection.purpose = purpose
         connection.enter(.checking)
         return gate.check(user: user, secret: secret) { [mailbox, id = connection.id] verdict in
             mailbox.post { $0.settle(id: id, verdict) }
@@ -67,10 +70,11 @@ struct Reception {
     private static let handshakeRecord: UInt8 = 22
 
     /// Returns whether the connection is open now.
-    mutating func settle(_ connection: Connection, _ verdict: Admission) -> Bool {
+    mutating func settle(_ connection: Connection, _ verdict: Admission, at signpost: Signpost?) -> Bool {
         guard connection.stage == .checking else { return false }
         switch verdict {
         case .admitted(let caller) where caller.isCurrent():
+            guard signpost?.admits(connection) == true else { return false }
             guard admitted.count < limits.connections else {
                 note(.full, of: connection)
                 connection.dismiss(
@@ -101,7 +105,7 @@ struct Reception {
         case .plaintext:
             note(.plaintext, of: connection)
             let words = StreamBuffer()
-            ClientProtocol.greet(words)
+            ClientProtocol.greet(words, version: ClientProtocol.firstVersion)
             ReplicaMessage.goodbye(TriremeError(.unauthenticated, "this port needs TLS: set tls in the client")).write(
                 to: words)
             connection.stream.sendPlain(words)

@@ -80,6 +80,7 @@ final class Requests {
                 connection.send(.subscribed(id: id, after: newest))
             }
         case .unsubscribe(let id): connection.feeds?.unsubscribe(id: id)
+        case .awaitTime(let id, let time): connection.feeds?.ask(id: id, beyond: time)
         }
         return true
     }

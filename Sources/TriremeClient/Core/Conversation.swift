@@ -73,6 +73,10 @@ package final class Conversation {
         if subscriptions.cancel(tag: tag) { settled.append((tag, outcome)) }
     }
 
+    /// Asks the replicas to tell when a subscription has passed a time. ``progress(of:)`` then shows it.
+    package func ask(tag: UInt64, beyond time: UInt64) { subscriptions.ask(tag: tag, beyond: time) }
+    package func progress(of tag: UInt64) -> FeedProgress? { subscriptions.progress(tag: tag) }
+
     /// Writes what the connection has not got yet. Returns whether more is left.
     package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
         subscriptions.write(to: output)
@@ -122,7 +126,7 @@ package final class Conversation {
         return count
     }
 
-    /// Takes a message about requests or subscriptions, and returns how often it has called a closure. ``takeUnread(limit:_:)`` hands replies out.
+    /// Takes a message about requests or subscriptions, and returns how many outcomes, entries and time marks it had. ``takeUnread(limit:_:)`` hands replies out.
     package func take(_ message: ReplicaMessage, of cluster: ClusterID, entries: Entries, _ body: Outcomes)
         throws(Malformed)
         -> Int
@@ -143,14 +147,15 @@ package final class Conversation {
             noteAnswers(in: queue)
             body(tag, outcome, nil)
             return 1
-        case .subscribed(let id, let position): _ = subscriptions.advance(id, to: position)
+        case .subscribed(let id, let position): subscriptions.begin(id, after: position)
+        case .passed(let id, let time): return subscriptions.pass(id, time: time) ? 1 : 0
         case .entry(let id, let entry):
-            guard let tag = subscriptions.advance(id, to: entry.position) else { break }
+            guard let tag = subscriptions.advance(id, to: entry.position, time: entry.timestamp) else { break }
             entries(tag, entry)
             return 1
         case .subscriptionEnded(let id, let error):
             if let tag = subscriptions.remove(id) { settled.append((tag, .refused(error))) }
-        case .welcome, .status, .members, .goodbye: throw Malformed("a message came out of turn")
+        case .welcome, .status, .members, .goodbye, .map: throw Malformed("a message came out of turn")
         }
         return 0
     }

@@ -7,6 +7,9 @@ package struct Route {
     private static let pausesMaximum: Int = 10
 
     private let seeds: [Endpoint]
+    /// Ports that do not serve the client's shard, and can say where it is. They come last in a round, before what they have said.
+    private let guides: [Endpoint]
+    private var hints: [Endpoint] = []
     /// Orders the members differently in each client, so that the clients of a failed replica spread over the others.
     private let salt: UInt64
     private var members: [UInt32: Endpoint] = [:]
@@ -18,9 +21,18 @@ package struct Route {
     private var pausesUntil: UInt64 = 0
     private var wasWelcomed: Bool = false
 
-    package init(seeds: [Endpoint], salt: UInt64) {
-        (self.seeds, self.salt) = (seeds, salt)
-        learn([])
+    package init(seeds: [Endpoint], guides: [Endpoint] = [], salt: UInt64) {
+        (self.seeds, self.guides, self.salt) = (seeds, guides.filter { !seeds.contains($0) }, salt)
+        arrange()
+    }
+
+    /// How many addresses may serve the client.
+    var replicaCount: Int { all.count - guides.count }
+
+    /// A port that does not serve the shard has named its members. That host's file may be old, so the known members stay.
+    package mutating func learn(hints listed: [MemberAddress]) {
+        hints = listed.compactMap { Endpoint($0.address) }
+        arrange()
     }
 
     /// A replica does not know the address of a member that it has not heard since its start, so the client keeps what it knew.
@@ -28,9 +40,14 @@ package struct Route {
         let known = members
         members = [:]
         for member in listed { members[member.id] = Endpoint(member.address) ?? known[member.id] }
+        arrange()
+    }
+
+    private mutating func arrange() {
         func rank(_ id: UInt32) -> UInt64 { ((UInt64(id) ^ salt) &* 0x9E37_79B9_7F4A_7C15) &* (salt | 1) }
         var seen: Set<Endpoint> = []
-        all = (seeds + members.sorted { rank($0.key) < rank($1.key) }.map(\.value)).filter { seen.insert($0).inserted }
+        let ranked = members.sorted { rank($0.key) < rank($1.key) }.map(\.value)
+        all = (seeds + ranked + guides + hints).filter { seen.insert($0).inserted }
         errors = errors.filter { seen.contains($0.key) }
     }
 
@@ -42,7 +59,7 @@ package struct Route {
     }
 
     /// Whether to pass over a replica that is not ready. After a round without a ready one, any is better than none.
-    package var isChoosy: Bool { failures + 1 < all.count }
+    package var isChoosy: Bool { failures + 1 < replicaCount }
 
     package mutating func noteWelcome() { wasWelcomed = true }
     package mutating func noteService() { if failures > 0 { (failures, errors) = (0, [:]) } }

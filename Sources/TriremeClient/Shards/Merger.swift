@@ -134,7 +134,7 @@ final class Merger: Sendable {
 
 extension FeedPosition {
     /// The highest position below this one.
-    fileprivate var justBefore: FeedPosition {
+    package var justBefore: FeedPosition {
         guard number == 0 else { return FeedPosition(cluster: cluster, slot: slot, index: index, number: number - 1) }
         return FeedPosition(
             cluster: cluster, slot: index == 0 ? max(slot, 1) - 1 : slot, index: index &- 1, number: .max)

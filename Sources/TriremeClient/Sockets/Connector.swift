@@ -30,14 +30,18 @@ final class Connector {
     /// For how long no ready replica was heard.
     private var unserved: UInt64 = 0
     private(set) var cluster: ClusterID?
+    private let purpose: Purpose
+    /// The answer to the purpose `map`. The connection ends with it.
+    private(set) var map: ShardMap?
     /// Why every address has refused the client. It tries again for the next request.
     var refusal: TriremeError?
     private var isClosed: Bool = false
     /// The last ``advance(limit:entries:_:)`` has read the socket.
     private var hasLooked: Bool = false
 
-    init(_ settings: RemoteSettings, _ conversation: Conversation) throws(TriremeError) {
-        route = Route(seeds: try settings.checkedAddresses(), salt: .random(in: .min ... .max))
+    init(_ settings: RemoteSettings, _ conversation: Conversation, wantsMap: Bool) throws(TriremeError) {
+        route = Route(seeds: try settings.checkedAddresses(), guides: settings.guides, salt: .random(in: .min ... .max))
+        purpose = wantsMap ? .map : settings.cluster.map(Purpose.cluster) ?? .anyCluster
         (makeTLS, bell) = (try settings.tlsSessions(), try Bell())
         (self.settings, self.conversation, cluster) = (settings, conversation, settings.cluster)
     }
@@ -115,7 +119,7 @@ final class Connector {
         do throws(TriremeError) {
             if let link {
                 try take(from: link, count: &count, limit: limit, entries: entries, body)
-                if count == 0, !isHeldBack {
+                if count == 0, !isHeldBack, !isClosed {
                     // A socket tells its error once, and a flush may have got it.
                     do throws(TriremeError) { try link.receive() } catch { throw failure ?? error }
                     hasLooked = true
@@ -159,14 +163,11 @@ final class Connector {
     /// Returns whether the message was about the replica itself.
     private func takeNews(_ message: ReplicaMessage, from link: Link) throws(TriremeError) -> Bool {
         switch message {
+        case .map(let found) where purpose == .map: try adopt(found)
+        // A replica of the protocol's first version has no shards.
+        case .welcome(let found, _, _, let members) where purpose == .map: try adopt(.whole(found, members: members))
         case .welcome(let found, let health, let clock, let members):
-            if let cluster, cluster != found {
-                throw TriremeError(
-                    .wrongCluster,
-                    "it is a member of cluster \(found), and the client's is \(cluster): correct the address, or make a new client"
-                )
-            }
-            cluster = found
+            try adopt(cluster: found)
             route.noteWelcome()
             route.learn(members)
             guard health == .ready || !route.isChoosy else { throw .notReady }
@@ -181,6 +182,7 @@ final class Connector {
                 route.noteService()
                 unserved = 0
             }
+        case .members(let members) where link.cluster == nil: route.learn(hints: members)
         case .members(let members): route.learn(members)
         case .goodbye(let error): throw error
         case .entry:
@@ -189,6 +191,23 @@ final class Connector {
         default: return false
         }
         return true
+    }
+
+    private func adopt(cluster found: ClusterID) throws(TriremeError) {
+        if let cluster, cluster != found {
+            throw TriremeError(
+                .wrongCluster,
+                "it is a member of cluster \(found), and the client's is \(cluster): correct the address, or make a new client"
+            )
+        }
+        cluster = found
+    }
+    private func adopt(_ found: ShardMap) throws(TriremeError) {
+        try adopt(cluster: found.cluster)
+        // Nothing that follows counts.
+        link?.stream.input.removeFirst(link?.stream.input.count ?? 0)
+        map = found
+        close()
     }
 
     // MARK: Time, and the next replica
@@ -214,7 +233,7 @@ final class Connector {
         guard hasLooked else { return }
         try link?.check(
             passed: passed, progress: conversation.isWaiting ? conversation.progress : nil, silence: silence,
-            stall: route.all.count > 1 ? Self.silencesInStall * silence : nil)
+            stall: route.replicaCount > 1 ? Self.silencesInStall * silence : nil)
     }
 
     private func shrink() {
@@ -246,7 +265,7 @@ final class Connector {
         while link == nil, refusal == nil, !isClosed {
             do throws(TriremeError) {
                 guard let (endpoint, address) = try nextAddress() else { return }
-                link = try Link(to: endpoint, at: address, tls: makeTLS(endpoint), settings)
+                link = try Link(to: endpoint, at: address, tls: makeTLS(endpoint), settings, purpose)
             } catch {
                 leave(error.code == .unavailable ? error : TriremeError(.unavailable, error.message))
             }

@@ -6,7 +6,7 @@ import TriremeProtocol
 final class Link {
     let endpoint: Endpoint
     let stream: SocketStream
-    private let hello: ClientMessage
+    private let hello: (user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, purpose: Purpose)
     private var isGreeted: Bool = false
     /// Set by the welcome.
     var cluster: ClusterID?
@@ -17,15 +17,18 @@ final class Link {
     private var spans: (silent: UInt64, unready: UInt64, stalled: UInt64) = (0, 0, 0)
     private var seen: (received: Int, sent: Int, progress: Int) = (0, 0, 0)
 
-    init(to endpoint: Endpoint, at address: UInt32, tls: TLSSession?, _ settings: RemoteSettings) throws(TriremeError) {
+    init(to endpoint: Endpoint, at address: UInt32, tls: TLSSession?, _ settings: RemoteSettings, _ purpose: Purpose)
+        throws(TriremeError)
+    {
         self.endpoint = endpoint
         stream = SocketStream(descriptor: try makeSocket(), tls: tls)
         // A secret that was read from a file may end with its line.
         var secret = settings.secret ?? ""
         while secret.last?.isNewline == true { secret.removeLast() }
-        hello = .hello(
-            user: Array((settings.user ?? "").utf8), secret: Array(secret.utf8),
-            statusMilliseconds: UInt32(clamping: settings.silenceTimeout.wholeNanoseconds / 3_000_000))
+        hello = (
+            Array((settings.user ?? "").utf8), Array(secret.utf8),
+            UInt32(clamping: settings.silenceTimeout.wholeNanoseconds / 3_000_000), purpose
+        )
         let descriptor = stream.descriptor
         guard
             withSocketAddress(address, endpoint.port, { connect(descriptor, $0, $1) }) == 0 || errno == EINPROGRESS
@@ -47,7 +50,7 @@ final class Link {
     func nextMessage() throws(Malformed) -> ReplicaMessage? {
         if !isGreeted {
             guard let version = try ClientProtocol.takeGreeting(stream.input) else { return nil }
-            guard version == ClientProtocol.version else {
+            guard (ClientProtocol.firstVersion...ClientProtocol.version).contains(version) else {
                 return .goodbye(
                     TriremeError(
                         .unsupportedVersion,
@@ -56,7 +59,10 @@ final class Link {
             }
             // The secret goes only to a replica, and not in plaintext to one that has asked for TLS.
             isGreeted = true
-            hello.write(to: stream.output)
+            ClientMessage.hello(
+                user: hello.user, secret: hello.secret, statusMilliseconds: hello.statusMilliseconds,
+                version == ClientProtocol.firstVersion ? .anyCluster : hello.purpose
+            ).write(to: stream.output)
         }
         guard let frame = Frame(stream.input.bytes), let body = frame.body else { return nil }
         stream.input.removeFirst(frame.totalBytes)

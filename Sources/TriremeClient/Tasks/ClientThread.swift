@@ -8,12 +8,15 @@ final class ClientThread: @unchecked Sendable {
         case call(Call)
         case subscribe(FeedKind, FeedStart, FeedBuffer)
         case unsubscribe(FeedBuffer)
+        /// The buffer wants another time.
+        case ask(FeedBuffer)
         case close(Duration, CheckedContinuation<Void, Never>?)
     }
     struct Facts {
         var cluster: ClusterID?
         var session: SessionID?
         var replica: Endpoint?
+        var map: ShardMap?
     }
 
     /// `nil` once the thread has ended.
@@ -30,16 +33,24 @@ final class ClientThread: @unchecked Sendable {
     /// The earliest timeout of a call.
     private var alarm: UInt64 = .max
 
-    /// Returns once a replica has let the client in.
-    init(_ settings: RemoteSettings) async throws(TriremeError) {
+    /// Returns at once. Requests wait for the connection.
+    init(unconnected settings: RemoteSettings) throws(TriremeError) {
         client = try RemoteClient(settings)
+        try detachThread(named: "trireme-client") { [self] in run() }
+    }
+
+    /// Returns once a replica has let the client in.
+    ///
+    /// - Parameter wantsMap: the thread ends then, and ``facts`` has the map.
+    init(_ settings: RemoteSettings, wantsMap: Bool = false) async throws(TriremeError) {
+        client = try RemoteClient(settings, wantsMap: wantsMap)
         let failure: TriremeError? = await withTaskCancellationHandler {
             await withCheckedContinuation { waiter in
                 do throws(TriremeError) {
                     try detachThread(named: "trireme-client") { [self] in
                         let failure = connect(timeout: settings.timeout)
                         waiter.resume(returning: failure)
-                        if failure == nil { run() }
+                        if failure == nil, !wantsMap { run() }
                     }
                 } catch {
                     waiter.resume(returning: error)
@@ -66,7 +77,7 @@ final class ClientThread: @unchecked Sendable {
         switch job {
         case .call(let call): call.end(.failure(.clientIsClosed))
         case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
-        case .unsubscribe: break
+        case .unsubscribe, .ask: break
         case .close(_, let waiter): waiter?.resume()
         }
     }
@@ -99,6 +110,7 @@ final class ClientThread: @unchecked Sendable {
                     alarm = min(alarm, call.timesOutAt)
                 case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
                 case .unsubscribe(let buffer): feeds.first { $0.value === buffer }.map { unsubscribe($0.key) }
+                case .ask(let buffer): feeds.first { $0.value === buffer }.map { ask($0.key, for: buffer) }
                 case .close(let timeout, _): return close(timeout: timeout, refusing: [job] + jobs)
                 }
             }
@@ -138,11 +150,13 @@ final class ClientThread: @unchecked Sendable {
     private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
         do {
             try client.subscribe(to: feed, from: start, tag: nextTag)
+            ask(nextTag, for: buffer)
             (feeds[nextTag], nextTag) = (buffer, nextTag + 1)
         } catch {
             buffer.fail(error)
         }
     }
+    private func ask(_ tag: UInt64, for buffer: FeedBuffer) { buffer.wanted.map { client.ask(tag: tag, beyond: $0) } }
     private func unsubscribe(_ tag: UInt64) {
         client.unsubscribe(tag: tag)
         feeds.removeValue(forKey: tag)?.announce()
@@ -165,11 +179,14 @@ final class ClientThread: @unchecked Sendable {
         // A task that has its reply sees the session of that reply.
         publish()
         for (call, result) in answered { call.end(result) }
-        for buffer in feeds.values { buffer.announce() }
+        for (tag, buffer) in feeds {
+            client.progress(of: tag).map(buffer.note)
+            buffer.announce()
+        }
     }
 
     private func publish() {
-        let facts = Facts(cluster: client.cluster, session: client.session, replica: client.endpoint)
+        let facts = Facts(cluster: client.cluster, session: client.session, replica: client.endpoint, map: client.map)
         published.withLock { $0 = facts }
     }
 

@@ -7,19 +7,29 @@ final class FeedBuffer: Sendable {
     typealias Entry = FeedEntry<[UInt8]>
     enum News {
         /// With a start, the subscription has to begin again there.
-        case entries([Entry], FeedStart?)
+        case entries([Entry], FeedStart?, passed: UInt64)
         case failure(TriremeError)
         case cancelled
     }
     private struct State {
         var entries: [Entry] = []
         var bytes: Int = 0
+        /// A time mark after the entries that the consumer has not got; 0 for none.
+        var passed: UInt64 = 0
+        var progress: FeedProgress = FeedProgress()
+        var wanted: UInt64?
         var error: TriremeError?
         var waiter: CheckedContinuation<Void, Never>?
     }
 
     private static let bytesMaximum: Int = 8 << 20
     private let state: Mutex<State> = Mutex(State())
+
+    /// The last time that the consumer has asked the feed to pass.
+    var wanted: UInt64? {
+        get { state.withLock { $0.wanted } }
+        set { state.withLock { $0.wanted = newValue } }
+    }
 
     /// Returns whether there is room for more. ``announce()`` tells the consumer.
     func append(_ entry: FeedEntry<UnsafeRawBufferPointer>) -> Bool {
@@ -32,6 +42,16 @@ final class FeedBuffer: Sendable {
             return state.bytes < Self.bytesMaximum
         }
     }
+    /// It holds after the entries that were appended.
+    func note(_ progress: FeedProgress) {
+        state.withLock { state in
+            if progress.passed > state.progress.passed {
+                (state.passed, state.progress.passed) = (progress.passed, progress.passed)
+            }
+            state.progress.origin = state.progress.origin ?? progress.origin
+        }
+    }
+    var origin: FeedPosition? { state.withLock { $0.progress.origin } }
     func announce() { state.withLock { $0.waiter.take() }?.resume() }
 
     func fail(_ error: TriremeError) {
@@ -46,7 +66,7 @@ final class FeedBuffer: Sendable {
                 await withCheckedContinuation { waiter in
                     let hasNews = state.withLock { state in
                         state.waiter = waiter
-                        return !state.entries.isEmpty || state.error != nil
+                        return !state.entries.isEmpty || state.passed > 0 || state.error != nil
                     }
                     if hasNews || Task.isCancelled { announce() }
                 }
@@ -59,9 +79,10 @@ final class FeedBuffer: Sendable {
 
     private func take() -> News? {
         state.withLock { state in
-            guard let last = state.entries.last else { return state.error.map(News.failure) }
+            guard !state.entries.isEmpty || state.passed > 0 else { return state.error.map(News.failure) }
             let wasFull = exchange(&state.bytes, with: 0) >= Self.bytesMaximum
-            return .entries(exchange(&state.entries, with: []), wasFull ? .after(last.position) : nil)
+            let start = wasFull ? FeedStart.after(state.entries.last?.position) : nil
+            return .entries(exchange(&state.entries, with: []), start, passed: exchange(&state.passed, with: 0))
         }
     }
 }

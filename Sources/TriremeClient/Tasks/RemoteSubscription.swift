@@ -1,0 +1,36 @@
+// One subscription of a task's client, for a feed or for a merge.
+
+/// It keeps its client open, and ends when nobody refers to it.
+final class RemoteSubscription: ShardSource {
+    private let buffer: FeedBuffer = FeedBuffer()
+    private let cluster: RemoteCluster
+    private let kind: FeedKind
+
+    init(to kind: FeedKind, from start: FeedStart, of cluster: RemoteCluster) {
+        (self.kind, self.cluster) = (kind, cluster)
+        cluster.thread.post(.subscribe(kind, start, buffer))
+    }
+    deinit { cluster.thread.post(.unsubscribe(buffer)) }
+
+    func next() async throws(TriremeError) -> (entries: [FeedBuffer.Entry], passed: UInt64) {
+        try await next(isolation: nil)
+    }
+    func next(isolation: isolated (any Actor)?) async throws(TriremeError)
+        -> (entries: [FeedBuffer.Entry], passed: UInt64)
+    {
+        switch await buffer.next(isolation: isolation) {
+        case .entries(let entries, let start, let passed):
+            if let start { cluster.thread.post(.subscribe(kind, start, buffer)) }
+            return (entries, passed)
+        case .failure(let error): throw error
+        case .cancelled: return ([], 0)
+        }
+    }
+
+    var origin: FeedPosition? { buffer.origin }
+
+    func want(beyond time: UInt64) {
+        buffer.wanted = time
+        cluster.thread.post(.ask(buffer))
+    }
+}
