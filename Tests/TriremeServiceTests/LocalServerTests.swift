@@ -24,7 +24,7 @@ private func run(_ program: String, _ arguments: [String], input: String = "") t
 }
 
 /// A connection without a library behind it.
-private final class Socket {
+final class Socket {
     let descriptor = socket(AF_INET, streamSocket, 0)
 
     init(port: Int) throws {
@@ -42,6 +42,13 @@ private final class Socket {
     deinit { close(descriptor) }
 
     func send(_ text: String) { #expect(write(descriptor, text, text.utf8.count) == text.utf8.count) }
+
+    /// What one read gives.
+    func receive(_ count: Int) -> String {
+        var buffer = [UInt8](repeating: 0, count: count)
+        let received = read(descriptor, &buffer, count)
+        return String(decoding: buffer.prefix(max(0, received)), as: UTF8.self)
+    }
 
     /// Everything up to the end of the connection.
     func receiveAll() -> String {

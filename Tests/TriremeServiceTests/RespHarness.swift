@@ -112,11 +112,14 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
 /// One server's event loop with some clients.
 final class RespHarness {
     let sink: HandSink
-    let eventLoop = EmbeddedEventLoop()
+    let eventLoop: EmbeddedEventLoop
     let loop: RespLoop
 
-    init(_ configuration: RespConfiguration = RespConfiguration(), _ sink: HandSink = HandSink()) {
-        self.sink = sink
+    init(
+        _ configuration: RespConfiguration = RespConfiguration(), _ sink: HandSink = HandSink(),
+        eventLoop: EmbeddedEventLoop = EmbeddedEventLoop()
+    ) {
+        (self.sink, self.eventLoop) = (sink, eventLoop)
         loop = RespLoop(eventLoop, sink, configuration, RespShared(), Logger(label: "test"))
     }
 

@@ -43,12 +43,17 @@ package struct ReplicaClients: RespClientProvider {
     package var copies: ClosedRange<Int> { presentCopies() }
     private let presentCopies: @Sendable () -> ClosedRange<Int>
     private let gateway: ClientGateway
+    private let replyBytes: Int
+    package static var usualReplyBytes: Int { 4 << 20 }
 
-    /// - Parameter copies: evaluated for each use, since the members may change.
+    /// - Parameters:
+    ///   - copies: evaluated for each use, since the members may change.
+    ///   - replyBytes: of a client's ring of replies, a power of two.
     package init(
         _ gateway: ClientGateway, commandBytesMaximum: Int, queryBytesMaximum: Int,
-        copies: @autoclosure @escaping @Sendable () -> ClosedRange<Int>
+        copies: @autoclosure @escaping @Sendable () -> ClosedRange<Int>, replyBytes: Int? = nil
     ) {
+        self.replyBytes = replyBytes ?? Self.usualReplyBytes
         self.gateway = gateway
         self.commandBytesMaximum = commandBytesMaximum
         self.queryBytesMaximum = queryBytesMaximum
@@ -59,7 +64,7 @@ package struct ReplicaClients: RespClientProvider {
 
     package func makeClient(copies: Int, onOutcomes: @escaping @Sendable () -> Void) -> any RespClient {
         // More commands than some dozen connections with long pipelines have in flight; a few where copies are waited for.
-        let (capacity, replyBytes) = copies == 0 ? (65_536, 4 << 20) : (64, 64 << 10)
+        let (capacity, replyBytes) = copies == 0 ? (65_536, replyBytes) : (64, 64 << 10)
         // A wake-up for each free buffer would be a second one for each batch. A loop without room has a timer instead.
         let port = gateway.makePort(
             capacity: capacity, copies: copies, replyBytes: replyBytes, wantsBuffers: false, onReplies: onOutcomes)

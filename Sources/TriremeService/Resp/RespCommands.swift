@@ -10,6 +10,7 @@ struct RespCommandTable: ~Copyable {
         var arity: Int8 = 0
         var operation = KeyValueOperation.get
         var options: KeyValueFlags = []
+        var keys: RespSpec.Keys = .none
         var permission: Permission = .administer
 
         var spec: RespSpec { RespSpec.all[Int(place)] }
@@ -18,20 +19,22 @@ struct RespCommandTable: ~Copyable {
         }
     }
     private static let slots = 256
+    let specs: [RespSpec]
     private let words: UnsafeMutablePointer<UInt64>
     private let found: UnsafeMutablePointer<Found>
     /// Names of up to sixteen bytes, in two words.
     private var long: [(first: UInt64, second: UInt64, found: Found)] = []
 
-    init() {
+    init(hasShards: Bool) {
+        specs = hasShards ? RespSpec.all : RespSpec.standalone
         words = .allocate(capacity: Self.slots)
         words.initialize(repeating: 0, count: Self.slots)
         found = .allocate(capacity: Self.slots)
         found.initialize(repeating: Found(), count: Self.slots)
-        for (index, spec) in RespSpec.all.enumerated() {
+        for (index, spec) in specs.enumerated() {
             let entry = Found(
                 place: UInt8(index), verb: spec.action.verb, arity: Int8(spec.arity), operation: spec.action.operation,
-                options: spec.action.options, permission: spec.permission)
+                options: spec.action.options, keys: spec.keys, permission: spec.permission)
             Array(spec.name.utf8).withUnsafeBytes { name in
                 guard name.count <= 8 else {
                     let (first, second) = Self.twoWords(name)

@@ -7,6 +7,8 @@ package struct RespConfiguration: Sendable {
     package var connectionsMaximum = 10_000
     /// Users and TLS. `nil`: everybody is admitted, in plaintext.
     package var access: (any RespAccess)?
+    /// Set where the replica is one of a shard, and so a node of a Redis Cluster.
+    package var node: RespClusterNode?
     package var admission: RespAdmissionLimits = RespAdmissionLimits()
     var restrictsAccess: Bool { access.map { $0.needsUsers || $0.serverTLS != nil } ?? false }
     /// Commands of one connection that are on their way; then its socket is not read until some have been answered. More than
@@ -53,4 +55,14 @@ package struct RespConfiguration: Sendable {
     ]
 
     package init() {}
+
+    /// With the node's part of the memory that all nodes of its host may hold for clients. Two of the largest commands still fit.
+    var divided: RespConfiguration {
+        guard let nodes = node?.host.nodeCount else { return self }
+        func part(_ bytes: Int) -> Int { max(bytes / nodes, min(bytes, 128 << 20)) }
+        var divided = self
+        divided.unreadBytesOfAllMaximum = part(unreadBytesOfAllMaximum)
+        divided.largeInputBytesMaximum = part(largeInputBytesMaximum)
+        return divided
+    }
 }

@@ -17,6 +17,7 @@ extension RespConnection {
             return refuseWhole(Array(RespError.wrongArity(found.spec.name).utf8))
         }
         loop.commands &+= 1
+        if loop.hasShards, redirects(found) { return true }
         return isInTransaction ? enqueue(found) : perform(found)
     }
 

@@ -2,16 +2,17 @@
 
 extension RespConnection {
     func command() {
-        if argumentCount == 1 { return describe(RespSpec.all) }
+        let specs = loop.table.specs
+        if argumentCount == 1 { return describe(specs) }
         switch word(1) {
-        case RespOption.count where argumentCount == 2: reply(":\(RespSpec.all.count)\r\n")
-        case RespOption.docs: document(argumentCount == 2 ? RespSpec.all : (2..<argumentCount).compactMap { spec($0) })
+        case RespOption.count where argumentCount == 2: reply(":\(specs.count)\r\n")
+        case RespOption.docs: document(argumentCount == 2 ? specs : (2..<argumentCount).compactMap { spec($0) })
         case RespOption.list:
             reply {
-                $0.array(RespSpec.all.count)
-                for spec in RespSpec.all { $0.bulk(spec.name) }
+                $0.array(specs.count)
+                for spec in specs { $0.bulk(spec.name) }
             }
-        case RespOption.info: describe(argumentCount == 2 ? RespSpec.all : (2..<argumentCount).map { spec($0) })
+        case RespOption.info: describe(argumentCount == 2 ? specs : (2..<argumentCount).map { spec($0) })
         case RespOption.getkeys where argumentCount > 2: keys()
         default: refuseSubcommand(RespError.unknownSubcommand("COMMAND", argument(1)))
         }
@@ -32,9 +33,9 @@ extension RespConnection {
                 $0.bulk(spec.name)
                 $0.integer(spec.arity)
                 $0.set(spec.flags)
-                $0.integer(spec.keys.first)
-                $0.integer(spec.keys.last)
-                $0.integer(spec.keys.step)
+                $0.integer(spec.keys.places.first)
+                $0.integer(spec.keys.places.last)
+                $0.integer(spec.keys.places.step)
                 $0.set(spec.categories)
                 for _ in 0..<3 { $0.array(0) }
             }
@@ -74,17 +75,13 @@ extension RespConnection {
 
     /// COMMAND GETKEYS.
     private func keys() {
-        guard let spec = spec(2) else { return reply(RespError.invalidCommand) }
-        let count = argumentCount - 2
-        guard spec.arity >= 0 ? count == spec.arity : count >= -spec.arity else {
-            return reply(RespError.invalidArguments)
-        }
-        guard spec.keys.step > 0 else { return reply(RespError.noKeys) }
-        let last = spec.keys.last < 0 ? count + spec.keys.last : spec.keys.last
-        let places = Array(stride(from: spec.keys.first, through: last, by: spec.keys.step))
+        guard let found = loop.table.find(argument(2)) else { return reply(RespError.invalidCommand) }
+        guard found.takes(argumentCount - 2) else { return reply(RespError.invalidArguments) }
+        let places = Array(keyPlaces(of: found, at: 2))
+        guard !places.isEmpty else { return reply(RespError.noKeys) }
         reply {
             $0.array(places.count)
-            for place in places { $0.bulk(argument(2 + place)) }
+            for place in places { $0.bulk(argument(place)) }
         }
     }
 }

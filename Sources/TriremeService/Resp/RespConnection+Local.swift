@@ -27,6 +27,8 @@ extension RespConnection {
         case .readOnly, .readWrite:
             route.isLocal = verb == .readOnly
             reply("+OK\r\n" as StaticString)
+        case .cluster: cluster()
+        case .asking: reply("+OK\r\n" as StaticString)
         case .time: time()
         case .role:
             reply {
@@ -145,7 +147,7 @@ extension RespConnection {
             $0.bulk("id")
             $0.integer(Int(id))
             $0.bulk("mode")
-            $0.bulk("standalone")
+            $0.bulk(loop.mode)
             $0.bulk("role")
             $0.bulk("master")
             $0.bulk("modules")

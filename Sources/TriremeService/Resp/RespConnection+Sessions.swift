@@ -43,7 +43,7 @@ extension RespConnection {
         }
         // A cluster that has begun with a backup gives the numbers of later sessions again.
         guard id.cluster == loop.configuration.cluster else {
-            reply(RespError.foreignSession(id, here: loop.configuration.cluster))
+            reply(otherShardsError(id) ?? RespError.foreignSession(id, here: loop.configuration.cluster))
             return nil
         }
         var envelope = Envelope()

@@ -69,6 +69,8 @@ package final class RespConnection: ChannelInboundHandler {
     @exclusivity(unchecked) var sessions = RespSessions()
     @exclusivity(unchecked) var waiting = RespWaiting()
     @exclusivity(unchecked) var login: RespLogin = RespLogin()
+    /// A reply waits for another thread, which checks a secret or probes nodes. The commands after it wait.
+    @exclusivity(unchecked) var isPaused: Bool = false
 
     /// Whether the loop has it on its list of connections that wait for room in the sink.
     var isWaitingForSink = false
@@ -160,7 +162,7 @@ package final class RespConnection: ChannelInboundHandler {
         }
         var consumed = 0
         input.withUnsafeReadableBytes { bytes in
-            while consumed < bytes.count, !isEnding, !waiting.isUnderWay, !login.isChecking {
+            while consumed < bytes.count, !isEnding, !waiting.isUnderWay, !isPaused {
                 guard hasRoom else {
                     stop = .client
                     break
@@ -228,7 +230,7 @@ package final class RespConnection: ChannelInboundHandler {
             isWaitingForSink = true
             loop.waitForSink(self)
         }
-        guard stop == .none, !isEnding, !waiting.isUnderWay, !login.isChecking else { return }
+        guard stop == .none, !isEnding, !waiting.isUnderWay, !isPaused else { return }
         if isRetiring, outstanding == 0, !hasInput { return end() }
         if !isInputClosed { read() } else if outstanding == 0 { end() }
     }

@@ -17,6 +17,7 @@ final class RespCopies: @unchecked Sendable {
     @exclusivity(unchecked) private var client: (any RespClient)!
     private var encoder: KeyValueEncoder
     private var isUnderWay = false
+    private var isClosed: Bool = false
     /// Who waits for the one that is under way, and for the next, by their connections' numbers.
     @exclusivity(unchecked) private var present: [UInt64: Waiter] = [:]
     @exclusivity(unchecked) private var next: [UInt64: Waiter] = [:]
@@ -43,9 +44,13 @@ final class RespCopies: @unchecked Sendable {
         present[connection.id] = nil
         next[connection.id] = nil
     }
-    func close() { wakeUp.close() }
+    func close() {
+        isClosed = true
+        wakeUp.close()
+    }
 
     private func submit() {
+        guard !isClosed else { return }
         isUnderWay = true
         guard let refusal = client.submit(encoder.command, tag: 0) else { return }
         switch refusal {

@@ -2,6 +2,9 @@
 import Glibc
 
 extension RespLoop {
+    /// As INFO and HELLO name it.
+    var mode: String { hasShards ? "cluster" : "standalone" }
+
     /// The text of INFO. A section is shown when it is asked for by name or with `all`, `everything` or `default`.
     func information(sections: [String]) -> String {
         countCommands()
@@ -23,7 +26,7 @@ extension RespLoop {
                 "Server",
                 [
                     ("redis_version", RespServer.redisVersion), ("server_name", "trireme"),
-                    ("redis_mode", "standalone"), ("arch_bits", "64"),
+                    ("redis_mode", mode), ("arch_bits", "64"),
                     ("process_id", "\(getpid())"), ("tcp_port", "\(shared.port.load(ordering: .relaxed))"),
                     ("uptime_in_seconds", "\(seconds)"), ("uptime_in_days", "\(seconds / 86_400)"),
                 ]
@@ -53,7 +56,7 @@ extension RespLoop {
                 ]
             ),
             ("Replication", [("role", "master"), ("connected_slaves", "0")]),
-            ("Cluster", [("cluster_enabled", "0")]),
+            ("Cluster", [("cluster_enabled", hasShards ? "1" : "0")]),
             ("Keyspace", keys == 0 ? [] : [("db0", "keys=\(keys),expires=\(expiring),avg_ttl=0")]),
             ("Trireme", configuration.information()),
         ]

@@ -21,7 +21,9 @@ package final class RespLoop: @unchecked Sendable {
 
     @exclusivity(unchecked) var parser: RespParser
     @exclusivity(unchecked) var encoder: KeyValueEncoder
-    let table = RespCommandTable()
+    let table: RespCommandTable
+    let hasShards: Bool
+    let ownRanges: RespOwnRanges
     var scripts = RespScripts()
     @exclusivity(unchecked) var clock = RespClock()
     /// Commands taken from sockets that ``RespShared/commands`` does not count yet.
@@ -56,6 +58,9 @@ package final class RespLoop: @unchecked Sendable {
         self.configuration = configuration
         self.shared = shared
         self.logger = logger
+        hasShards = configuration.node != nil
+        table = RespCommandTable(hasShards: hasShards)
+        ownRanges = RespOwnRanges(configuration.node?.ranges ?? [])
         refusals = RefusalLog("RESP") { logger.warning("\($0)") }
         admission = RespAdmission(configuration, eventLoop, refusals)
         commandBytesMaximum = provider.commandBytesMaximum
@@ -78,6 +83,7 @@ package final class RespLoop: @unchecked Sendable {
     /// Gives a new channel its handlers.
     package func accept(_ channel: any Channel, id: UInt64) throws {
         let pipeline = channel.pipeline.syncOperations
+        if let node = configuration.node { try pipeline.addHandler(RespProbe.Answerer(node)) }
         guard let admission else {
             return try pipeline.addHandler(takePlace() ? makeConnection(id: id) : RespRefusal())
         }
@@ -125,6 +131,8 @@ package final class RespLoop: @unchecked Sendable {
         wakeUp.close()
         admission?.close()
         for (_, waits) in copies { waits.close() }
+        // The event loop of a node goes on for the other nodes.
+        if hasShards { for connection in openConnections { connection.endNow() } }
     }
 
     // MARK: To the replica

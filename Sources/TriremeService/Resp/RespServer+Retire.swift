@@ -34,6 +34,6 @@ extension RespLoop {
     /// Connections, and those on which something is under way.
     var connectionCounts: (open: Int, busy: Int) {
         let open = connections.compactMap { $0?.isClosed == false ? $0 : nil }
-        return (open.count, open.count { $0.outstanding > 0 || $0.hasInput })
+        return (open.count, open.count { $0.outstanding > 0 || $0.hasInput || $0.isPaused })
     }
 }

@@ -27,7 +27,9 @@ package final class RespServer: Sendable {
     /// The version of Redis whose words and replies these are.
     static let redisVersion = "7.0.15"
 
-    private let group: MultiThreadedEventLoopGroup
+    /// `nil` for a node, which uses an event loop of its host.
+    private let ownThreads: MultiThreadedEventLoopGroup?
+    private let node: RespClusterNode?
     let listener: any Channel
     let loops: [RespLoop]
     /// The port that it listens on.
@@ -39,14 +41,16 @@ package final class RespServer: Sendable {
     ///   - port: 0 takes a free one; see ``port``.
     ///   - patienceMilliseconds: how long a port is waited for that another process has: a replica that was just told to end may
     ///     still answer its last clients.
-    ///   - threads: event loops, each with a client of its own.
+    ///   - threads: event loops, each with a client of its own. A node has one.
     package init(
         host: String, port: Int, threads: Int = 1, provider: any RespClientProvider,
         configuration: RespConfiguration = RespConfiguration(), logger: Logger, patienceMilliseconds: Int = 5_000
     ) async throws {
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: threads)
+        let node = configuration.node
+        let group: any EventLoopGroup = node?.eventLoop ?? MultiThreadedEventLoopGroup(numberOfThreads: threads)
+        let ownThreads = group as? MultiThreadedEventLoopGroup
         let shared = RespShared()
-        let configuration = RespDescriptors.fitted(configuration, threads: threads, logger)
+        let configuration = RespDescriptors.fitted(configuration.divided, threads: node == nil ? threads : 1, logger)
         var loops: [ObjectIdentifier: RespLoop] = [:]
         for eventLoop in group.makeIterator() {
             loops[ObjectIdentifier(eventLoop)] = try await eventLoop.submit {
@@ -96,10 +100,11 @@ package final class RespServer: Sendable {
         } catch {
             // The replica must not wake a loop that has ended.
             for loop in loops.values { try? await loop.eventLoop.submit { loop.close() }.get() }
-            try? await group.shutdownGracefully()
+            node?.leave()
+            try? await ownThreads?.shutdownGracefully()
             throw error
         }
-        self.group = group
+        (self.ownThreads, self.node) = (ownThreads, node)
         self.loops = Array(loops.values)
         self.port = listener.localAddress?.port ?? port
         shared.port.store(self.port, ordering: .relaxed)
@@ -131,7 +136,8 @@ package final class RespServer: Sendable {
     package func stop() async {
         try? await listener.close()
         for loop in loops { try? await loop.eventLoop.submit { loop.close() }.get() }
-        try? await group.shutdownGracefully()
+        node?.leave()
+        try? await ownThreads?.shutdownGracefully()
     }
 }
 

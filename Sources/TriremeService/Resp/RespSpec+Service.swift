@@ -15,10 +15,10 @@ extension RespSpec {
 
     static let scripts: [RespSpec] = [
         RespSpec(
-            "eval", .special(.eval), -3, "noscript movablekeys", .none, since: "2.6.0",
+            "eval", .special(.eval), -3, "noscript movablekeys", .counted, since: "2.6.0",
             "script numkeys [key…] [argument…]", "Releases or extends a lock, if that is what the script does"),
         RespSpec(
-            "evalsha", .special(.eval, .short), -3, "noscript movablekeys", .none, since: "2.6.0",
+            "evalsha", .special(.eval, .short), -3, "noscript movablekeys", .counted, since: "2.6.0",
             "sha1 numkeys [key…] [argument…]", "The same by the script's hash"),
         RespSpec(
             "script", .special(.script), -2, "noscript", .none, since: "2.6.0", "LOAD|EXISTS|FLUSH [argument…]",
@@ -31,7 +31,7 @@ extension RespSpec {
             "session.open", .special(.openSession), 2, "write noscript", .none, since: "1.0.0", "idle-milliseconds",
             "Opens a session, whose commands are executed once"),
         RespSpec(
-            "session.run", .special(.runInSession), -5, "write noscript", .none, since: "1.0.0",
+            "session.run", .special(.runInSession), -5, "write noscript movablekeys", .inner, since: "1.0.0",
             "id number oldest-unanswered command [argument…]",
             "Executes a command, unless the session has executed that number"),
         RespSpec(
@@ -62,6 +62,15 @@ extension RespSpec {
         RespSpec(
             "client", .special(.client), -2, "admin", .none, since: "2.4.0",
             "ID|INFO|LIST|KILL|GETNAME|SETNAME|SETINFO [argument…]", "Connections"),
+    ]
+
+    static let cluster: [RespSpec] = [
+        RespSpec(
+            "cluster", .special(.cluster), -2, "", .none, since: "3.0.0",
+            "SLOTS|SHARDS|NODES|INFO|KEYSLOT|MYID|MYSHARDID [key]", "The shards, their keys and their nodes"),
+        RespSpec(
+            "asking", .special(.asking), 1, "fast", .none, since: "3.0.0", "", "Does nothing, since no node answers ASK"
+        ),
     ]
 
     static let server: [RespSpec] = [

@@ -8,7 +8,7 @@ enum RespVerb: UInt8 {
     case expire, scan, scanFields, flush, deleteIf, eval
     case multi, exec, discard, watch, unwatch
     case ping, echo, select, command, config, info, client, hello, quit, reset, auth, acl, script, time, role
-    case readOnly, readWrite
+    case readOnly, readWrite, cluster, asking
     case wait
     case openSession, runInSession, closeSession
 
@@ -17,16 +17,24 @@ enum RespVerb: UInt8 {
 
 /// A command in the form in which Redis describes its own (`COMMAND`, `COMMAND DOCS`).
 struct RespSpec {
-    /// Places of the keys: first, last (negative: from the end), step.
-    struct Keys {
-        var first = 0
-        var last = 0
-        var step = 0
-        static let none = Keys()
-        static let one = Keys(first: 1, last: 1, step: 1)
-        static let two = Keys(first: 1, last: 2, step: 1)
-        static let all = Keys(first: 1, last: -1, step: 1)
-        static let pairs = Keys(first: 1, last: -1, step: 2)
+    /// Which arguments are keys.
+    enum Keys: UInt8 {
+        case none, one, two, all, pairs
+        /// The second argument says how many follow it.
+        case counted
+        /// Those of the command that begins at the fourth argument.
+        case inner
+
+        /// As COMMAND tells them. A negative one counts from the end; all are 0 where the places are not fixed.
+        var places: (first: Int, last: Int, step: Int) {
+            switch self {
+            case .none, .counted, .inner: (0, 0, 0)
+            case .one: (1, 1, 1)
+            case .two: (1, 2, 1)
+            case .all: (1, -1, 1)
+            case .pairs: (1, -1, 2)
+            }
+        }
     }
 
     struct Action {
@@ -76,7 +84,9 @@ struct RespSpec {
             return spec
         }
     }
-    static let all =
+    /// Those of a cluster without shards.
+    static let standalone: [RespSpec] =
         group("string", strings) + group("generic", keys) + group("hash", hashes) + group("transactions", transactions)
         + group("scripting", scripts) + group("connection", connections) + group("server", server + sessions)
+    static let all: [RespSpec] = standalone + group("cluster", cluster)
 }

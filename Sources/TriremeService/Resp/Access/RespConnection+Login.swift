@@ -7,8 +7,6 @@ import TriremeAccess
 struct RespLogin {
     /// Commands need a check: the connection has not authenticated, or its user may not administer.
     fileprivate(set) var isRestricted: Bool = false
-    /// A secret is being checked. The commands after it wait.
-    fileprivate(set) var isChecking: Bool = false
     /// The connection counts toward `connectionsMaximum`.
     fileprivate(set) var hasPlace: Bool = true
     fileprivate(set) var user: User?
@@ -81,12 +79,12 @@ extension RespConnection {
         // The commands that are queued were checked for the present user.
         guard !isGathering else { return refuseSubcommand(Array(RespError.notInTransaction.utf8)) }
         let verdict = admission.check(name: name, secret: secret, id: id) { verdict in
-            self.login.isChecking = false
+            self.isPaused = false
             guard !self.isClosed else { return }
             self.finishLogin(verdict, admission, succeed)
             self.resume()
         }
-        if let verdict { finishLogin(verdict, admission, succeed) } else { login.isChecking = true }
+        if let verdict { finishLogin(verdict, admission, succeed) } else { isPaused = true }
     }
 
     private func finishLogin(_ verdict: Access.Verdict, _ admission: RespAdmission, _ succeed: () -> Void) {

@@ -10,7 +10,7 @@ extension RespSpec {
         // The commands of a transaction are checked as they are queued.
         case .multi, .exec, .discard, .watch, .unwatch: .read
         case .auth, .hello, .quit, .reset, .ping, .echo, .select, .readOnly, .readWrite: .read
-        case .command, .info, .time, .role: .read
+        case .command, .info, .time, .role, .cluster, .asking: .read
         default: flags.contains("admin") ? .administer : flaggedPermission
         }
     }
