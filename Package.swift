@@ -144,7 +144,9 @@ let package = Package(
                 + ["NIOCore", "NIOHTTP1", "NIOPosix"].map {
                     .product(name: $0, package: "swift-nio", condition: .when(traits: ["Admin"]))
                 },
-            resources: [.embedInCode("Page/page.html"), .embedInCode("Page/page.css"), .embedInCode("Page/page.js")],
+            resources: ["page.html", "page.css", "page.js", "common.js", "host.html", "host.js"].map {
+                .embedInCode("Page/" + $0)
+            },
             swiftSettings: settings),
         .target(
             name: "TriremeTesting",

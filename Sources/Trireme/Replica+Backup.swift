@@ -245,9 +245,10 @@ extension ReplicaHost {
         return errand
     }
 
+    /// - Parameter checksum: that the backup must have, where the clusterID does not end with it: a shard's does not.
     package static func restore(
         _ configuration: Configuration, replica: Int, dataDirectory: String, from place: BackupPlace,
-        progress: Backup.Progress = { _, _ in true }
+        checksum: UInt32? = nil, progress: Backup.Progress = { _, _ in true }
     ) throws(TriremeError) -> BackupDescription {
         guard configuration.durability == .disk else {
             throw TriremeError(
@@ -262,7 +263,7 @@ extension ReplicaHost {
             return try Backup.restore(
                 place, to: dataDirectory, identity: options.identity, geometry: options.geometry,
                 epoch: options.engine.core.epoch, partitions: configuration.partitions, logDevice: options.logDevice,
-                progress: progress)
+                checksum: checksum, progress: progress)
         } catch {
             throw TriremeError(RuntimeError(error))
         }

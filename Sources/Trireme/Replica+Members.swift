@@ -246,14 +246,7 @@ extension ReplicaHost {
 
     /// Its paths are absolute, so that they mean the same in a file elsewhere.
     package var configurationInForce: Configuration {
-        var result = configuration.inForce(board.report, hostName: hostName, adminAddress: adminAddress)
-        (result.keyFile, result.usersFile) = (result.keyFile.map(absolute), result.usersFile.map(absolute))
-        result.tls = result.tls.map {
-            Configuration.TLS(
-                certificate: absolute($0.certificate), privateKey: absolute($0.privateKey),
-                authority: $0.authority.map(absolute), clientAuthority: $0.clientAuthority.map(absolute))
-        }
-        return result
+        configuration.inForce(board.report, hostName: hostName, adminAddress: adminAddress).withAbsolutePaths
     }
 
     /// Why the cluster would not go on without a member; `nil` where it would.

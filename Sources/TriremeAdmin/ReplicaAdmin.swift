@@ -1,4 +1,4 @@
-// The admin server of one replica, embedded or in the daemon.
+// The admin server of one replica or of a host's shards, embedded or in the daemon.
 import Trireme
 
 /// An HTTP server that shows a replica to browsers, Prometheus and load balancers. It changes nothing.
@@ -11,7 +11,7 @@ public final class ReplicaAdmin: Sendable {
     private let sampling: Task<Void, Never>
 
     /// - Throws: the system's error where nothing can listen at the address.
-    package init(_ site: AdminSite, at address: HostPort) async throws {
+    package init(_ site: some AdminPages, at address: HostPort) async throws {
         server = try await AdminServer(at: address, gate: site.gate) { await site.answer($0) }
         gate = site.gate
         site.listens(at: server.address)

@@ -1,4 +1,4 @@
-// `trireme serve`: one replica with the key-value service, until it is told to end.
+// `trireme serve`: one replica with the key-value service, or the shards of one host, until it is told to end.
 import ArgumentParser
 import CTrireme
 import Dispatch
@@ -10,14 +10,13 @@ import TriremeAdmin
 import TriremeCLISupport
 import TriremeCore
 import TriremeRuntime
-import TriremeService
 import TriremeStorage
 import TriremeTerminal
 import TriremeTuning
 
 struct Serve: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run one replica with the key-value service.",
+        abstract: "Run one replica with the key-value service, or all shards of one host.",
         discussion: """
             Answers RESP2 and RESP3 (redis-cli, redis-benchmark, any Redis client) at the address and respPort that the cluster file \
             gives this member, each command after it was executed in order. Ends on Ctrl-C or SIGTERM. `trireme status DIR` \
@@ -30,6 +29,9 @@ struct Serve: ParsableCommand {
 
             After `trireme member add`, start the new machine with --join and the admin address of any member. It fetches the cluster \
             file, and keeps it in its directory: later starts need only --data.
+
+            Where the cluster file has shards, --replica is a host, and this process runs all its shards. A shard that fails stops no \
+            other. --join then concerns only the shards whose directories are empty.
             """)
 
     @Option(help: ArgumentHelp("The cluster's JSON file, the same at every replica.", valueName: "file"))
@@ -67,13 +69,15 @@ struct Serve: ParsableCommand {
         let signals = SignalWatch()
         // A replica started by `trireme cluster` does not outlive it.
         if let parent, trm_end_with_parent(parent, SIGTERM) != 0 { throw ExitCode(1) }
-        var id = replica
+        var subject = replica.map { ": replica \($0)" } ?? ""
         do {
             let (member, joins) = try chosenMember()
-            id = member.id
-            try serve(member, joins: joins, signals)
+            let hasShards = !member.configuration.shards.isEmpty
+            subject = ": \(hasShards ? "host" : "replica") \(member.id)"
+            if format { try member.configuration.checkFounds() }
+            if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }
         } catch {
-            throw fail("serve" + (id.map { ": replica \($0)" } ?? ""), error)
+            throw fail("serve" + subject, error)
         }
     }
 
@@ -99,121 +103,115 @@ struct Serve: ParsableCommand {
     /// A service manager repeats its command, so `--join` is an ordinary start where it has run before and kept its file.
     private func chosenMember() throws -> (ServedMember, joins: Bool) {
         let mayRepeat = joinAddress != nil || (join && ServedMember.isKept(in: data))
-        let hasRun = try mayRepeat && [.founded, .memory].contains(DirectoryStage(of: data))
+        let hasRun =
+            try mayRepeat
+            && (HostDirectory.record(at: data) != nil || [.founded, .memory].contains(DirectoryStage(of: data)))
         var member =
             if let joinAddress, !hasRun || !ServedMember.isKept(in: data) {
                 try ServedMember(joining: joinAddress, id: replica, credentials)
             } else {
                 try ServedMember(file: config, id: replica, directory: data, joins: join && !hasRun)
             }
-        if let joinAddress, hasRun { try member.checkCluster(at: joinAddress, directory: data, credentials) }
+        if let joinAddress, hasRun { try member.compare(with: joinAddress, directory: data, credentials) }
         try member.apply(own)
+        member.prepare(skipsLost: skipLost)
         return (member, join && !hasRun)
+    }
+
+    private var announcer: Announcer { Announcer(isQuiet: quiet) }
+    private var logger: Logger {
+        var logger = Logger(label: "trireme")
+        // The lines about remote changes are notices.
+        if quiet { logger.logLevel = .notice }
+        return logger
+    }
+
+    /// Checks what a replica and a host both need, and reads the users and certificates.
+    private func access(for member: ServedMember, hasClients: Bool) throws -> Access {
+        guard member.entry.respPort != nil || !hasClients else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "\(member.source): members.\(member.id).respPort is missing; serve needs the TCP port for this replica's clients, there or as --resp-port"
+            )
+        }
+        let access = try Access(member.configuration)
+        warn(member.configuration)
+        access.warnings.forEach(Announcer.warn)
+        return access
     }
 
     private func serve(_ member: ServedMember, joins: Bool, _ signals: SignalWatch) throws {
         var configuration = member.configuration
-        let replica = member.id
-        if format { try configuration.checkFounds() }
-        configuration.skipsLostCommands = skipLost
-        configuration.onDivergence = .refuse
-        // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
-        // Those below level 9 lack version 4.
-        if let level = configuration.level, level < 9 { configuration.offeredVersion = level < 7 ? 2 : 3 }
-        guard member.entry.respPort != nil || member.entry.role == .witness else {
-            throw TriremeError(
-                .invalidConfiguration,
-                "\(member.source): members.\(replica).respPort is missing; serve needs the TCP port for this replica's clients, there or as --resp-port"
-            )
-        }
-        let access = try Access(configuration)
-        warn(configuration)
-        access.warnings.forEach(tell)
+        let access = try access(for: member, hasClients: member.entry.role != .witness)
         let placement = try chosenPlacement(&configuration)
-        let manager = ServiceManager.ofThisProcess
-        var logger = Logger(label: "trireme")
-        // The lines about remote changes are notices.
-        if quiet { logger.logLevel = .notice }
-        let admin = try startAdmin(configuration, replica: replica, access, &logger)
+        var logger = logger
+        let admin = try startAdmin(configuration, replica: member.id, access, &logger)
         defer { if let server = admin?.server { blocking { await server.stop() } } }
-        let signals = ServeSignals(signals, configuration, access: access, isManaged: manager.isPresent, logger: logger)
-        var watch = StartWatch(replica: replica, manager: manager, isQuiet: quiet)
-        let figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
-        let host: ReplicaHost
-        do {
-            host = try ReplicaHost.start(
-                configuration, replica: replica, dataDirectory: data, format: format, joins: joins,
-                machine: .keyValue(configuration, figures), load: nil, countersPath: data + "/counters",
-                placement: placement, logger: logger, goesOn: { watch.goesOn($0, signals) })
-        } catch {
-            guard watch.isEnded, error.code == .stopped else { throw error }
-            if !quiet { Terminal.say("replica \(replica) was told to end while it started; nothing is lost") }
-            return
+        let keys = KeyReload(logger: logger)
+        let signals = ServeSignals(
+            signals, configuration, access: access, isManaged: announcer.manager.isPresent, logger: logger
+        ) { [keys] }
+        var supervisor = SoleSupervisor(member, directory: data, signals: signals, keys: keys, announcer: announcer)
+        try ServedReplica(
+            configuration: configuration, id: member.id, directory: data, source: member.source,
+            mode: format ? .format : joins ? .join : .open, placement: placement, access: access, logger: logger,
+            site: admin?.site
+        ).run(under: &supervisor)
+    }
+
+    private func serveShards(_ member: ServedMember, _ signals: SignalWatch) throws {
+        let host = try prepareHost(member)
+        let (file, served) = (member.configuration, host.served)
+        let admin = try member.entry.adminAddress.flatMap(HostPort.init).flatMap {
+            try ReplicaAdmin.start(served.site, at: $0, mustListen: !quiet)
         }
-        defer { host.stop() }
-        tell(member.keep(in: data))
-        signals.attach(host)
-        admin?.site.attach(host)
-        let address = IPv4.description(host.board.report.members[replica].address)
-        let server = try member.entry.respPort.map { port in
-            var settings = RespConfiguration()
-            (settings.access, settings.figures) = (access, figures)
-            return try listen(at: address, port, for: host, member, settings, logger)
-        }
-        defer { if let server { blocking { await server.stop() } } }
-        // Not before clients can connect. Whoever waits for this unit may then use it.
-        let place = server.map { "\(address):\($0.port)" }
-        tell(manager.ready(status: "replica \(replica) " + (place.map { "serves RESP at \($0)" } ?? "is a witness")))
-        defer { tell(manager.stopping()) }
-        if !quiet { Terminal.say("replica \(replica) pid \(getpid()) " + (place.map { "resp \($0)" } ?? "witness")) }
-        let control = ReplicaControl(host, configuration, directory: data, logger: logger)
-        admin?.site.control.attach(control)
-        while signals.goesOn() {
+        defer { if let admin { blocking { await admin.stop() } } }
+        Announcer.warn(member.keep(in: data))
+        let signals = ServeSignals(
+            signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger
+        ) { served.shards.filter { $0.failure == nil }.map(\.keys) }
+        let control = HostControl(served, directory: data)
+        for part in host.plan.parts { served.start(part, of: file, joins: join) }
+        served.site.control.attach(control)
+        var watch = HostWatch(host: member.id, announcer)
+        var anyRuns: Bool { served.shards.contains { $0.failure == nil } }
+        while anyRuns, signals.goesOn() {
             control.serve(milliseconds: 100)
-            guard let failure = host.failure else { continue }
-            control.finish()
-            throw TriremeError(.stopped, failure)
+            watch.review(served.shards)
         }
-        blocking { () async -> Void in
-            await host.letGo(milliseconds: 1_000)
-            // On a busy machine a client may stand still for a while between an answer and its next command.
-            await server?.retire(idleMilliseconds: 250, milliseconds: 2_000)
+        let hasFailed = !anyRuns
+        Announcer.warn(announcer.manager.stopping())
+        let stuck = served.end()
+        if hasFailed, let first = served.shards.first {
+            throw CLIError("no shard runs; shard \(first.id): \(first.failure ?? "")")
         }
+        guard !stuck.isEmpty else { return }
+        throw CLIError("\(Configuration.list("shard", stuck)) did not end in time: check the disk")
     }
 
-    private func listen(
-        at address: String, _ port: UInt16, for host: ReplicaHost, _ member: ServedMember,
-        _ settings: RespConfiguration,
-        _ logger: Logger
-    ) throws -> RespServer {
-        guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
-        let (configuration, replica, source) = (host.configuration, member.id, member.source)
-        var settings = settings
-        (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
-        settings.agreedTime = { host.agreedTime }
-        settings.information = {
-            [
-                ("cluster", "\(configuration.clusterID)"), ("replica", "\(replica)"),
-                ("durability", configuration.durability.rawValue),
-            ]
+    private func prepareHost(_ member: ServedMember) throws -> (served: ServedHost, plan: HostPlan, access: Access) {
+        guard placement == nil else {
+            throw CLIError("--placement is for one replica, and a host places its shards itself: leave it out")
         }
-        let provider = ReplicaClients(
-            clients, commandBytesMaximum: configuration.maximumCommandBytes,
-            queryBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
-        return try blocking { [settings] in
-            do {
-                return try await RespServer(
-                    host: address, port: Int(port), provider: provider, configuration: settings, logger: logger)
-            } catch {
-                throw TriremeError(
-                    .network,
-                    "RESP cannot listen at \(address):\(port): \(error); free the port, or change respPort in \(source), or give --resp-port",
-                    cause: error)
-            }
+        let plan = try HostPlan(member.configuration, host: member.id, dataDirectory: data)
+        guard !plan.parts.isEmpty else {
+            throw CLIError(
+                "no shard in \(member.source) has this host among its members: add it to one with trireme member add")
         }
+        let hasClients = plan.parts.contains { $0.configuration.member($0.member)?.role != .witness }
+        let access = try access(for: member, hasClients: hasClients)
+        let served = try ServedHost(
+            member, plan: plan, path: data, format: format, access: access, announcer: announcer, logger: logger
+        ) { [config, data, own, skipLost] in
+            var again = try ServedMember(file: config, id: member.id, directory: data, joins: false)
+            try again.apply(own)
+            again.prepare(skipsLost: skipLost)
+            return again.configuration
+        }
+        return (served, plan, access)
     }
 
-    /// Where the cluster's file gives this member an address for it.
+    /// Where the cluster file gives this member an address for it.
     private func startAdmin(
         _ configuration: Configuration, replica: Int, _ access: Access, _ logger: inout Logger
     ) throws -> (site: AdminSite, server: ReplicaAdmin)? {
@@ -235,13 +233,8 @@ struct Serve: ParsableCommand {
         if let execution = wanted.execution.flatMap({ Configuration.Execution(rawValue: $0.rawValue) }) {
             configuration.execution = execution
         }
-        tell(chosen.warning(processors: processors, quota: ContainerLimits.here.processors))
+        Announcer.warn(chosen.warning(processors: processors, quota: ContainerLimits.here.processors))
         return chosen
-    }
-
-    /// Something that is no reason to end.
-    private func tell(_ sentence: String?) {
-        if let sentence { Terminal.complain("trireme serve: \(sentence)") }
     }
 
     /// What an operator should know before trusting it.

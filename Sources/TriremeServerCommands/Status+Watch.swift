@@ -6,33 +6,26 @@ import TriremeRuntime
 import TriremeTerminal
 
 extension Status {
-    func showForEver(_ read: () throws -> [StatusPage]) throws {
+    func showForEver(_ source: StatusSource) throws {
         // In a file or a pipe one picture follows the other.
         let isTerminal = isatty(STDOUT_FILENO) == 1
-        var earlier: [String: (executed: UInt64, reads: UInt64)] = [:]
+        var rates = Rates()
+        var hasAnswered = false
         while true {
             var lines: [String]
             do {
-                let pages = try read()
-                lines = Self.reportLines(pages) + pages.flatMap(\.warnings)
-                if pages.isEmpty { lines = ["no replica has run here yet"] }
-                for page in pages {
-                    let (executed, reads) = (page["executedCommands"], page["readsAnswered"])
-                    if let before = earlier[page.subject], before.executed <= executed, before.reads <= reads,
-                        page.isLive
-                    {
-                        lines.append(
-                            "\(page.subject) executes \(Format.grouped(executed - before.executed)) commands/s "
-                                + "and answers \(Format.grouped(reads - before.reads)) reads/s")
+                lines =
+                    switch try source.read() {
+                    case .replicas(let pages): rates.lines(pages)
+                    case .hosts(let hosts, _): hosts.flatMap { rates.lines($0) + [""] }.dropLast()
                     }
-                    earlier[page.subject] = (executed, reads)
-                }
+                hasAnswered = true
             } catch let error as CountersPageError {
                 lines = [error.description]
             } catch let error as RemoteReplica.NoAnswer {
                 guard !error.isInterruption else { return }
                 // An address that has never answered is probably wrong.
-                guard !earlier.isEmpty else { throw error }
+                guard hasAnswered else { throw error }
                 lines = [error.description]
             }
             let text = lines.joined(separator: "\n") + "\n"
@@ -41,6 +34,43 @@ extension Status {
             // The network's library ignores SIGPIPE.
             var output = pollfd(fd: STDOUT_FILENO, events: 0, revents: 0)
             guard poll(&output, 1, 1_000) <= 0 else { return }
+        }
+    }
+
+    /// Adds what was executed since the picture before.
+    private struct Rates {
+        private var earlier: [String: (executed: UInt64, reads: UInt64)] = [:]
+
+        mutating func lines(_ pages: [StatusPage]) -> [String] {
+            guard !pages.isEmpty else { return ["no replica has run here yet"] }
+            var lines = Status.reportLines(pages) + pages.flatMap(\.warnings)
+            for page in pages {
+                guard let rise = rise(of: page.subject, page["executedCommands"], page["readsAnswered"]), page.isLive
+                else { continue }
+                lines.append(
+                    "\(page.subject) executes \(Format.grouped(rise.executed)) commands/s and answers \(Format.grouped(rise.reads)) reads/s"
+                )
+            }
+            return lines
+        }
+
+        mutating func lines(_ host: HostStatus) -> [String] {
+            var lines = host.lines
+            for (place, shard) in host.shards.enumerated() {
+                guard let rise = shard.executedCommands.flatMap({ rise(of: "\(host.host) \(shard.shard)", $0, 0) })
+                else { continue }
+                lines[place] += ": \(Format.grouped(rise.executed)) commands/s"
+            }
+            return lines
+        }
+
+        private mutating func rise(of subject: String, _ executed: UInt64, _ reads: UInt64) -> (
+            executed: UInt64, reads: UInt64
+        )? {
+            guard let before = earlier.updateValue((executed, reads), forKey: subject), before.executed <= executed,
+                before.reads <= reads
+            else { return nil }
+            return (executed - before.executed, reads - before.reads)
         }
     }
 }

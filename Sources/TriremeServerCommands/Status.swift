@@ -18,6 +18,8 @@ struct Status: ParsableCommand {
             the replica serves its clients, or why not, who orders, and how the other members look from there. Then come its \
             counters; a replica that has ended leaves its last ones. For a replica that runs, the last table says what the stages \
             of its turns did since the start. --json has all of this. With --at it asks one replica at its admin address.
+
+            A host with shards has one line for each of them. --shard shows all the rest for one shard.
             """)
 
     @Argument(help: ArgumentHelp("A replica's or a cluster's directory.", valueName: "dir"))
@@ -33,9 +35,11 @@ struct Status: ParsableCommand {
     var ready = false
     @Flag(help: "Show the first lines and update them each second, until Ctrl-C.")
     var watch = false
+    @OptionGroup var shard: ShardOption
     @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
     func validate() throws {
+        try remote.checkHasAddress()
         if directory.isEmpty && remote.at == nil && !explain {
             throw ValidationError("a replica's or a cluster's directory is missing: trireme status DIR")
         }
@@ -54,28 +58,47 @@ struct Status: ParsableCommand {
             return
         }
         do {
-            let replica = try remote.at.map { _ in try remote.link(otherwise: nil) }
-            func read() throws -> [StatusPage] { try replica.map { [try $0.page()] } ?? Self.pages(in: directory) }
-            if watch { return try showForEver(read) }
-            let pages = try read()
-            if ready && !json {
-                for line in Self.reportLines(pages) { Terminal.say(line) }
-            } else if json {
-                let all = pages.map { JSON.object($0.json) }
-                Terminal.say((all.count == 1 && pages[0].name == nil ? all[0] : .array(all)).text)
-            } else {
-                for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
-                for line in Self.lines(pages) { Terminal.say(line) }
-                for line in pages.flatMap(\.warnings) { Terminal.say(line) }
-                for line in Self.stageLines(pages) { Terminal.say(line) }
-            }
-            guard ready, pages.isEmpty || pages.contains(where: { $0.report?.readiness != .ready }) else { return }
-            throw ExitCode(1)
+            let source = StatusSource(
+                directory: directory, shard: shard.id,
+                remote: try remote.at.map { _ in try remote.link(otherwise: nil, shard: shard.id) })
+            if watch { return try showForEver(source) }
+            let isReady =
+                switch try source.read() {
+                case .replicas(let pages): show(pages)
+                case .hosts(let hosts, let isCluster): show(hosts, isCluster: isCluster)
+                }
+            if ready, !isReady { throw ExitCode(1) }
         } catch let code as ExitCode {
             throw code
         } catch {
             throw fail("status", error)
         }
+    }
+
+    /// Returns whether all are ready.
+    private func show(_ hosts: [HostStatus], isCluster: Bool) -> Bool {
+        if json {
+            let all = hosts.map { JSON.object($0.json) }
+            Terminal.say((isCluster ? .array(all) : all[0]).text)
+        } else {
+            Terminal.say(hosts.map { $0.lines.joined(separator: "\n") }.joined(separator: "\n\n"))
+        }
+        return hosts.allSatisfy(\.isReady)
+    }
+
+    private func show(_ pages: [StatusPage]) -> Bool {
+        if ready && !json {
+            for line in Self.reportLines(pages) { Terminal.say(line) }
+        } else if json {
+            let all = pages.map { JSON.object($0.json) }
+            Terminal.say((all.count == 1 && pages[0].name == nil ? all[0] : .array(all)).text)
+        } else {
+            for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
+            for line in Self.lines(pages) { Terminal.say(line) }
+            for line in pages.flatMap(\.warnings) { Terminal.say(line) }
+            for line in Self.stageLines(pages) { Terminal.say(line) }
+        }
+        return !pages.isEmpty && pages.allSatisfy { $0.report?.readiness == .ready }
     }
 
     static func pages(in directory: String) throws -> [StatusPage] {

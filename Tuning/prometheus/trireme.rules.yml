@@ -17,7 +17,7 @@ groups:
           summary: "Replica {{ $labels.instance }} does not serve its clients."
           description: "/readyz there says why."
       - alert: TriremeNoSequencer
-        expr: sum by (job) (trireme_is_sequencer) == 0
+        expr: sum by (job, shard) (trireme_is_sequencer) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -43,14 +43,14 @@ groups:
           summary: "Replica {{ $labels.instance }} finds another state at member {{ $labels.member }}."
           description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."
       - alert: TriremeClockWrong
-        expr: max by (job, member) (abs(trireme_member_clock_offset_seconds)) > 1
+        expr: max by (job, shard, member) (abs(trireme_member_clock_offset_seconds)) > 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "The clock of member {{ $labels.member }} is more than a second off the members' median."
           description: "Correct it before a second clock goes wrong: a majority moves the agreed time."
       - alert: TriremeTimeAhead
-        expr: max by (job) (trireme_time_lead_seconds) > 1
+        expr: max by (job, shard) (trireme_time_lead_seconds) > 1
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -63,21 +63,21 @@ groups:
           summary: "The disk of replica {{ $labels.instance }} has lost data."
           description: "What is lost is fetched from the other members. Replace the disk."
       - alert: TriremeDiskSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(trireme_disk_write_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (instance, shard, le) (rate(trireme_disk_write_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "One in a hundred writes of replica {{ $labels.instance }} takes longer than 100 ms."
           description: "Clients wait for a quorum of disks. trireme tune check names settings that slow a disk down."
       - alert: TriremeAnswersSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(trireme_command_seconds_bucket[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (instance, shard, le) (rate(trireme_command_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "One in a hundred commands at replica {{ $labels.instance }} takes longer than 250 ms."
           description: "The page of that replica names the bottleneck."
       - alert: TriremeMemberSilent
-        expr: max by (job, member) (trireme_member_silent_seconds) > 60
+        expr: max by (job, shard, member) (trireme_member_silent_seconds) > 60
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -27,6 +27,18 @@ extension Configuration {
         return next
     }
 
+    /// Its paths mean the same in a file elsewhere.
+    package var withAbsolutePaths: Configuration {
+        var result = self
+        (result.keyFile, result.usersFile) = (keyFile.map(absolute), usersFile.map(absolute))
+        result.tls = tls.map {
+            TLS(
+                certificate: absolute($0.certificate), privateKey: absolute($0.privateKey),
+                authority: $0.authority.map(absolute), clientAuthority: $0.clientAuthority.map(absolute))
+        }
+        return result
+    }
+
     private func entry(of id: Int, _ report: ReplicaReport, name: String?, told: HostPort?) -> Member {
         let found = report.members[id]
         var entry = Member(id: id, address: IPv4.description(found.address))

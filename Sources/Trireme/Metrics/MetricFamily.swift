@@ -50,16 +50,11 @@ package struct MetricFamily: Sendable, Equatable {
                 ? entry.name.wholeMatch(of: /member(\d+)Role/).map { Label("member", String($0.1)) } : nil
         }
         for entry in entries {
-            guard let (family, sample) = metric(entry.name, entry.value),
+            guard case (var family, let sample)? = metric(entry.name, entry.value),
                 !sample.labels.contains(where: vacant.contains)
             else { continue }
-            if let place = places[family.name] {
-                families[place].samples.append(sample)
-            } else {
-                places[family.name] = families.count
-                families.append(family)
-                families[families.count - 1].samples = [sample]
-            }
+            family.samples = [sample]
+            add(family, to: &families, &places)
         }
         return families
     }
@@ -130,6 +125,33 @@ package struct MetricFamily: Sendable, Equatable {
         name.reduce(into: "") { text, letter in
             if letter.isUppercase { text += "_" }
             text += letter.lowercased()
+        }
+    }
+
+    // MARK: Shards
+
+    /// Each family once, with the samples of all shards. Their first label is `shard`.
+    package static func merged(_ shards: [(shard: Int, families: [MetricFamily])]) -> [MetricFamily] {
+        var merged: [MetricFamily] = []
+        var places: [String: Int] = [:]
+        for (shard, families) in shards {
+            for var family in families {
+                for place in family.samples.indices {
+                    family.samples[place].labels.insert(Label("shard", "\(shard)"), at: 0)
+                }
+                add(family, to: &merged, &places)
+            }
+        }
+        return merged
+    }
+
+    /// - Parameter places: of the families, by name.
+    private static func add(_ family: MetricFamily, to families: inout [MetricFamily], _ places: inout [String: Int]) {
+        if let place = places[family.name] {
+            families[place].samples += family.samples
+        } else {
+            places[family.name] = families.count
+            families.append(family)
         }
     }
 

@@ -26,6 +26,15 @@ package final class ControlRoute: Sendable {
         self.absence = absence
     }
 
+    convenience init(gate: AdminGate, wording: Wording) {
+        let absence =
+            switch wording {
+            case .command: "the replica is starting or ending: try again when it is ready"
+            case .library: "an embedded replica takes no commands here: its service calls the methods of Replica"
+            }
+        self.init(gate: gate, absence: absence)
+    }
+
     /// It does not keep `control` alive.
     package func attach(_ control: any AdminControl) { state.withLock { $0.control = control } }
 

@@ -54,7 +54,8 @@ final class AdminHandler: ChannelInboundHandler {
     private func answer(after verdict: AdminGate.Verdict) {
         guard let channel, channel.isActive, let head = head.take() else { return }
         let peer = channel.remoteAddress?.ipAddress
-        let path = String(head.uri.prefix { $0 != "?" })
+        let wholePath = String(head.uri.prefix { $0 != "?" })
+        let (shard, path) = AdminProtocol.split(wholePath)
         var caller: AdminCaller?
         var refusal: AdminAnswer?
         var line: RefusalLog.Kind?
@@ -74,11 +75,11 @@ final class AdminHandler: ChannelInboundHandler {
         // After a reload the next handshake checks the client's certificate again.
         isClosing = caller == nil || !head.isKeepAlive || !gate.isCurrent(tls: tls)
         let request = AdminRequest(
-            path: path, headers: head.headers, body: body, caller: caller, peer: peer ?? "")
+            shard: shard, path: path, headers: head.headers, body: body, caller: caller, peer: peer ?? "")
         let writer = AnswerWriter(channel: channel, request: head, closes: isClosing)
         Task { [gate, site, refusal] in
             let found = if let refusal { refusal } else { await site(request) }
-            let answer = found ?? .text("there is no page \(path); / lists what there is\n", status: 404)
+            let answer = found ?? .text("there is no page \(wholePath); / lists what there is\n", status: 404)
             await writer.write(answer) { request.caller.map(gate.isCurrent) ?? false }
         }
     }

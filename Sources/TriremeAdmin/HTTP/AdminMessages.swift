@@ -5,7 +5,9 @@ package struct AdminRequest: Sendable {
     /// A longer body is refused.
     static let bodyBytesMaximum: Int = 1_024
 
-    /// Without its query.
+    /// The N of a path below /shards/N.
+    let shard: Int?
+    /// Without its query, and without /shards/N.
     package let path: String
     package let headers: HTTPHeaders
     package let body: [UInt8]
@@ -62,6 +64,16 @@ package enum AdminProtocol {
     /// of an earlier answer.
     package static let controlHeader: String = "Trireme-Control"
     package static let anyProcess: String = "any"
+    /// What the paths of a shard begin with.
+    package static func prefix(ofShard shard: Int?) -> String { shard.map { "/shards/\($0)" } ?? "" }
+    /// Takes that prefix off a path.
+    static func split(_ path: String) -> (shard: Int?, path: String) {
+        let parts = path.split(separator: "/", maxSplits: 3, omittingEmptySubsequences: false)
+        guard parts.count >= 3, parts[0].isEmpty, parts[1] == "shards", let shard = UInt16(parts[2]) else {
+            return (nil, path)
+        }
+        return (Int(shard), "/" + (parts.count == 4 ? parts[3] : ""))
+    }
     /// A trailer that says why a stream has ended early.
     static let failureTrailer: String = "Trireme-Failure"
 }

@@ -1,25 +1,22 @@
-// Asks the replica that serves this page how the cluster fares, once a second. All text goes in as text, never as HTML.
-"use strict";
+// Asks the replica that serves this page how the cluster fares, once a second.
 
 const HISTORY = 120;
 const history = new Map();
 let latest = [];
 
-const byId = (id) => document.getElementById(id);
-function element(name, text, kind) {
-  const made = document.createElement(name);
-  if (text !== undefined) made.textContent = text;
-  if (kind) made.className = kind;
-  return made;
+// The page of a shard is below /shards/N.
+const [base, shard] = location.pathname.match(/^\/shards\/(\d+)/) ?? [""];
+if (base) {
+  byId("host").hidden = false;
+  for (const link of document.querySelectorAll("#routes a")) link.pathname = base + link.pathname;
 }
-const whole = (value) => Math.round(value).toLocaleString("en");
+
 function duration(microseconds) {
   if (microseconds === null || microseconds === undefined) return "–";
   if (microseconds < 1000) return `${microseconds.toPrecision(3)} µs`;
   if (microseconds < 1e6) return `${(microseconds / 1000).toPrecision(3)} ms`;
   return `${(microseconds / 1e6).toPrecision(3)} s`;
 }
-const clock = (seconds) => new Date(seconds * 1000).toLocaleTimeString();
 
 // Commands a second of the last two minutes.
 function spark(id) {
@@ -133,7 +130,8 @@ function show(cluster) {
   // A witness has no clients.
   const state = members.some((member) => member.role === "witness") ? "are ready" : "serve their clients";
   byId("headline").textContent =
-    ready === members.length ? `All ${members.length} replicas ${state}` : `${ready} of ${members.length} replicas ${state}`;
+    (base ? `Shard ${shard}: ` : "") +
+    (ready === members.length ? `All ${members.length} replicas ${state}` : `${ready} of ${members.length} replicas ${state}`);
   byId("survival").textContent = cluster.survival;
   byId("source").textContent = `Cluster ${cluster.clusterID}, as replica ${cluster.replica} sees it at ${clock(Date.now() / 1000)}`;
   document.title = `${ready}/${members.length} Trireme`;
@@ -154,7 +152,7 @@ function lost() {
   const note = byId("survival");
   note.textContent = "The other replicas may go on without it. ";
   for (const member of latest) {
-    if (!member.page || member.page === location.origin) continue;
+    if (!member.page || member.page === location.origin + base) continue;
     const link = element("a", `Ask replica ${member.id}. `);
     link.href = member.page;
     note.append(link);
@@ -167,15 +165,4 @@ function refused() {
   byId("survival").textContent = "Reload the page to log in again.";
 }
 
-async function ask() {
-  try {
-    // A browser refuses a relative address on a page whose own address has a user in it.
-    const answer = await fetch(`${location.origin}/cluster`, { signal: AbortSignal.timeout(3000) });
-    if (answer.status === 401 || answer.status === 403) return refused();
-    show(await answer.json());
-  } catch {
-    lost();
-  }
-  setTimeout(ask, 1000);
-}
-ask();
+follow(`${base}/cluster`, show, lost, refused);

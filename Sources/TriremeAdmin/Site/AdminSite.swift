@@ -7,10 +7,11 @@ import TriremeRuntime
 import TriremeTerminal
 
 /// Answers from before the replica has started until after it has ended. It does not keep the replica alive.
-package final class AdminSite: Sendable {
+package final class AdminSite: AdminPages {
     private struct State {
         weak var host: ReplicaHost?
         var hasStarted = false
+        var failure: String?
         var ownAddress: HostPort?
         var samples: [LiveSample] = []
     }
@@ -21,23 +22,21 @@ package final class AdminSite: Sendable {
     private let others: OtherMembers
     private let configuration: Configuration
     private let replica: Int
+    private let shard: Int?
     private let directory: String
     private let log: RecentLogLines
     private let wording: Wording
     private let state = Mutex(State())
 
+    /// - Parameter shard: where the replica is one shard of a ``HostSite``.
     package init(
         _ configuration: Configuration, replica: Int, directory: String, log: RecentLogLines, wording: Wording,
-        gate: AdminGate
+        gate: AdminGate, shard: Int? = nil
     ) {
         self.gate = gate
-        others = OtherMembers(gate: gate)
-        let absence =
-            switch wording {
-            case .command: "the replica is starting or ending: try again when it is ready"
-            case .library: "an embedded replica takes no commands here: its service calls the methods of Replica"
-            }
-        control = ControlRoute(gate: gate, absence: absence)
+        self.shard = shard
+        others = OtherMembers(gate: gate, shard: shard)
+        control = ControlRoute(gate: gate, wording: wording)
         self.log = log
         self.wording = wording
         self.configuration = configuration
@@ -47,13 +46,23 @@ package final class AdminSite: Sendable {
 
     /// From now on there are latencies, too.
     package func attach(_ host: ReplicaHost) { state.withLock { ($0.host, $0.hasStarted) = (host, true) } }
-    func listens(at address: HostPort) { state.withLock { $0.ownAddress = address } }
-    private var host: ReplicaHost? { state.withLock { $0.host } }
+    /// The replica has ended or could not start, and its process goes on.
+    package func note(failure: String) { state.withLock { ($0.failure, $0.hasStarted) = (failure, true) } }
+    private var failure: String? { state.withLock { $0.failure } ?? host?.failure.map(wording.of) }
+    var hasEnded: Bool { failure != nil || host?.hasEnded ?? isGone }
+    package func listens(at address: HostPort) { state.withLock { $0.ownAddress = address } }
+    var host: ReplicaHost? { state.withLock { $0.host } }
     /// Whether the replica has ended, and nobody refers to it any more. The reference leaves the lock, since the last one stops the replica.
     private var isGone: Bool { state.withLock { $0.hasStarted } && host == nil }
 
-    func answer(_ request: AdminRequest) async -> AdminAnswer? {
-        switch (request.path, request.caller) {
+    package func answer(_ request: AdminRequest) async -> AdminAnswer? {
+        guard request.shard == shard else { return .text("this replica's cluster has no shards\n", status: 404) }
+        if shard != nil, request.caller != nil, let failure, report == nil,
+            [AdminProtocol.countersPath, AdminProtocol.controlPath].contains(request.path)
+        {
+            return .text("this shard does not run: \(failure)\n", status: 503)
+        }
+        return switch (request.path, request.caller) {
         case ("/healthz", let caller): health(isKnown: caller != nil)
         case ("/readyz", let caller): readiness(isKnown: caller != nil)
         case (_, nil): nil
@@ -64,12 +73,8 @@ package final class AdminSite: Sendable {
 
     private func answer(_ path: String, to caller: AdminCaller) async -> AdminAnswer? {
         switch path {
-        case "/": AdminAnswer(type: "text/html; charset=utf-8", body: PackageResources.page_html)
-        case "/page.css":
-            AdminAnswer(type: "text/css; charset=utf-8", body: Array(HTMLStyle.text.utf8) + PackageResources.page_css)
-        case "/page.js": AdminAnswer(type: "text/javascript; charset=utf-8", body: PackageResources.page_js)
-        case "/metrics":
-            AdminAnswer(type: "text/plain; version=0.0.4; charset=utf-8", body: Array(MetricFamily.text(metrics).utf8))
+        case "/": .html(PackageResources.page_html)
+        case "/metrics": .metrics(metrics + [gate.certificateMetric])
         case AdminProtocol.countersPath:
             page.map { AdminAnswer(type: "application/json", body: $0.bytesToSend) }
                 ?? .text("the replica has no counters page: it is starting, or its disk is full\n", status: 503)
@@ -78,7 +83,7 @@ package final class AdminSite: Sendable {
         case AdminProtocol.clusterFilePath:
             host.map { .json(ClusterFileText.json($0.configurationInForce).text + "\n") }
                 ?? .text("the replica is starting or has ended: ask another member\n", status: 503)
-        default: nil
+        default: .asset(path)
         }
     }
 
@@ -86,10 +91,11 @@ package final class AdminSite: Sendable {
 
     /// A reason may name paths and members, so an unknown caller gets none.
     private func health(isKnown: Bool) -> AdminAnswer {
-        guard let host else { return isGone ? .text("the replica has ended\n", status: 503) : .text("ok\n") }
-        guard host.hasEnded else { return .text("ok\n") }
-        guard isKnown else { return .text("the replica has ended\n", status: 503) }
-        return .text("the replica has ended: \(host.failure.map(wording.of) ?? "it was told to")\n", status: 503)
+        guard hasEnded else { return .text("ok\n") }
+        guard isKnown, let reason = failure ?? host.map({ _ in "it was told to" }) else {
+            return .text("the replica has ended\n", status: 503)
+        }
+        return .text("the replica has ended: \(reason)\n", status: 503)
     }
     private func readiness(isKnown: Bool) -> AdminAnswer {
         let report = report
@@ -101,7 +107,7 @@ package final class AdminSite: Sendable {
     /// `nil` until the replica has started, and once it is gone. The counters page may still be that of the process before.
     private var report: ReplicaReport? { host?.board.report }
     private var reasonWithoutReport: String {
-        guard !isGone else { return Readiness.ended.sentence }
+        guard !isGone else { return Readiness.ended.sentence + (failure.map { ": " + $0 } ?? "") }
         guard let report = page?.report, report.readiness == .starting else { return "it is starting" }
         return "it is starting; "
             + StartProgress(readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes).sentence
@@ -111,7 +117,7 @@ package final class AdminSite: Sendable {
 
     private var page: StatusPage? { try? StatusPage(name: nil, path: directory) }
 
-    private var metrics: [MetricFamily] {
+    var metrics: [MetricFamily] {
         let families = host?.metrics ?? []
         let labels = [
             MetricFamily.Label("version", TriremeVersion.text),
@@ -124,15 +130,10 @@ package final class AdminSite: Sendable {
             MetricFamily(
                 name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
                 samples: [.init(value: report?.readiness == .ready ? 1 : 0)]),
-            MetricFamily(
-                name: "trireme_certificate_remaining_seconds",
-                help: "Until this replica's TLS certificate expires; infinite without TLS.", kind: .gauge,
-                samples: [.init(value: gate.certificateSecondsLeft.map { Double($0) } ?? .infinity)]),
         ] + families
     }
 
-    /// Called once a second.
-    func sample() {
+    package func sample() {
         guard let entries = try? CountersReader(path: directory + "/counters").entries, let host else { return }
         let sample = LiveSample(
             nanoseconds: trm_monotonic_nanoseconds(),
@@ -144,15 +145,36 @@ package final class AdminSite: Sendable {
         }
     }
 
+    private var live: LiveFigures {
+        let samples = state.withLock { $0.samples }
+        guard let first = samples.first, let last = samples.last else { return LiveFigures() }
+        return LiveFigures(from: first, to: last)
+    }
+
+    /// This replica's line on its host's page.
+    func status(asShard shard: Int, ranges: String) -> ShardStatus {
+        var status: ShardStatus
+        if hasEnded {
+            status = .ended(shard, ranges: ranges, because: failure ?? "it was told to end")
+        } else if let report {
+            status = ShardStatus(shard: shard, ranges: ranges, report, page: page)
+            (status.summary, status.warnings) = (wording.of(status.summary), status.warnings.map(wording.of))
+            status.executedCommandsPerSecond = live.executedPerSecond
+        } else {
+            status = ShardStatus(
+                shard: shard, ranges: ranges, state: .starting, summary: "is not ready: \(reasonWithoutReport)")
+        }
+        status.page = AdminProtocol.prefix(ofShard: shard) + "/"
+        return status
+    }
+
     private var status: JSON {
         guard let report, let page else {
             return .members([
                 "replica": .integer(replica), "isReady": .bool(false), "reason": .string(reasonWithoutReport),
             ])
         }
-        let samples = state.withLock { $0.samples }
-        var live = LiveFigures()
-        if let first = samples.first, let last = samples.last { live = LiveFigures(from: first, to: last) }
+        let live = live
         var members = page.json
         members.insert(.init(name: "replica", value: .integer(replica)), at: 0)
         // Where the disk has no room for the counters page, the replica serves all the same.
@@ -173,12 +195,7 @@ package final class AdminSite: Sendable {
             .init(name: "warnings", value: .array(page.warnings.map(JSON.string))),
         ]
         for place in members.indices { members[place].value = worded(members[place].value) }
-        let events = log.lines.map { line -> JSON in
-            .members([
-                "seconds": .integer(line.seconds), "isWarning": .bool(line.isWarning), "text": .string(line.text),
-            ])
-        }
-        return .object(members + [.init(name: "events", value: .array(events))])
+        return .object(members + [.init(name: "events", value: log.json)])
     }
     /// A sentence, or a list of them, with an embedder's calls instead of the daemon's flags.
     private func worded(_ value: JSON) -> JSON {
@@ -221,7 +238,8 @@ package final class AdminSite: Sendable {
             let isHeard = found?.isHeard ?? false
             return .members([
                 "id": .integer(member.id), "role": .string(found?.roleText ?? member.role.rawValue),
-                "page": address(member).map { .string("\(gate.scheme)://\($0)") } ?? .null,
+                "page": address(member).map { .string("\(gate.scheme)://\($0)\(AdminProtocol.prefix(ofShard: shard))") }
+                    ?? .null,
                 "reason": .string(status == nil ? reason(member, isHeard: isHeard, failure: failure) : "it answers"),
                 "status": status ?? .null,
             ])

@@ -35,11 +35,13 @@ package final class OtherMembers: Sendable {
     private static let intervalNanoseconds: UInt64 = 800_000_000
 
     private let gate: AdminGate
+    private let statusPath: String
     private let timeoutMilliseconds: Int64
     /// The last look of each user, or the one in flight: however many browsers ask, the members are asked once a second.
     private let looks: Mutex<[String?: (look: Look, at: UInt64)]> = Mutex([:])
 
-    package init(gate: AdminGate, timeoutMilliseconds: Int64? = nil) {
+    package init(gate: AdminGate, shard: Int? = nil, timeoutMilliseconds: Int64? = nil) {
+        statusPath = AdminProtocol.prefix(ofShard: shard) + "/status"
         self.gate = gate
         self.timeoutMilliseconds = timeoutMilliseconds ?? (gate.usesTLS ? 1_200 : 500)
     }
@@ -74,7 +76,7 @@ package final class OtherMembers: Sendable {
         client.timeoutMilliseconds = timeoutMilliseconds
         if place.isListed { client.credentials = credentials }
         do {
-            let response = try await client.send("/status")
+            let response = try await client.send(statusPath)
             switch response.status {
             case 200: return Self.status(of: place.id, in: response.body).map(Finding.status) ?? .failure(Self.silence)
             case 400 where !gate.usesTLS: return .failure("uses TLS, and this replica has no tls setting")

@@ -35,7 +35,7 @@ package enum ReportText {
         }
     }
 
-    private static func alarms(_ report: ReplicaReport) -> [String] {
+    static func alarms(_ report: ReplicaReport) -> [String] {
         Alarm.all(members: report.members.count).filter { $0.isRaised(in: report) }.map { $0.sentence(report) }
     }
 

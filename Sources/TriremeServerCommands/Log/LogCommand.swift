@@ -16,8 +16,9 @@ struct LogCommand: ParsableCommand {
 }
 
 struct LogTarget: ParsableArguments {
-    @Argument(help: ArgumentHelp("A replica's data directory.", valueName: "dir"))
-    var directory: String
+    @Argument(help: ArgumentHelp("A replica's data directory, or with --shard a host's.", valueName: "dir"))
+    var named: String
+    @OptionGroup var shard: ShardOption
     @Option(
         help: ArgumentHelp(
             "The raw device with the log, if its name has changed since the replica's last start.", valueName: "path"))
@@ -25,10 +26,16 @@ struct LogTarget: ParsableArguments {
     @Flag(help: "Print JSON.")
     var json = false
 
+    /// The replica's.
+    var directory: String { (try? ShardOption.directory(named, shard: shard.id).path) ?? named }
+
     /// Opens the directory and looks; ends with code 2 where it cannot be read.
     func look<Result>(
         _ subcommand: String, _ body: (inout LogInspection<ReadOnlyDirectory>) throws -> Result
     ) throws -> Result {
+        do { _ = try ShardOption.directory(named, shard: shard.id) } catch {
+            throw fail("log \(subcommand)", error, code: 2)
+        }
         do {
             return try opened(body)
         } catch let error as StorageError {

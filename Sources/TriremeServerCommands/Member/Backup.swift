@@ -14,10 +14,14 @@ struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Write one consistent state of a running cluster to a file.",
         usage:
-            "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--allow-stale] [--key <file>]\ntrireme backup verify <file> [--key <file>]",
+            "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--shard <n>] [--allow-stale] [--key <file>]\n"
+            + "trireme backup verify <file> [--key <file>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
         discussion: """
             Asks a running replica for a snapshot, and copies it with its checksums. It holds every command that was acknowledged before. The \
             cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it.
+
+            Of a cluster with shards it makes a directory with all of them, or with --shard the file of one. Shards on other hosts come \
+            through their admin addresses, with --user. trireme backup collect makes such a directory of files named shard-0, shard-1, ….
             """)
 
     @Argument(help: ArgumentHelp("The file to make, or to verify; - is standard output or input.", valueName: "file"))
@@ -28,23 +32,59 @@ struct BackupCommand: ParsableCommand {
     var allowStale = false
     @Option(help: ArgumentHelp("Encrypt the backup with this key file, or verify an encrypted one.", valueName: "file"))
     var key: String?
+    @OptionGroup var shard: ShardOption
+    @Option(help: ArgumentHelp("For collect: the file of the cluster that the backups are from.", valueName: "file"))
+    var config: String?
     @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
-    private var verifies: Bool { words.count == 2 && words[0] == "verify" }
+    /// "verify" or "collect".
+    private var verb: String? { words.count == 2 && ["verify", "collect"].contains(words[0]) ? words[0] : nil }
 
     func validate() throws {
         let replicas = [data, remote.at].count { $0 != nil }
-        guard verifies ? replicas == 0 && !allowStale : words.count == 1 && replicas == 1 else {
+        guard verb != nil ? replicas == 0 && !allowStale && shard.id == nil : words.count == 1 && replicas == 1 else {
             throw ValidationError("name one file and --data or --at, or verify and one file")
+        }
+        guard (verb == "collect") == (config != nil) else {
+            throw ValidationError("collect and --config belong together: give both, or neither")
+        }
+        // A host's directory leads to the shards of other hosts.
+        if shard.id != nil || data.flatMap({ try? HostDirectory.record(at: $0) }) == nil {
+            try remote.checkHasAddress()
         }
     }
 
     func run() throws {
         do {
-            if verifies { try verify() } else { try write() }
+            if let config {
+                try collect(try ClusterFile.load(config))
+            } else if verb == nil {
+                try write()
+            } else if BackupSet.isDirectory(words[1]) {
+                let set = try BackupSet(in: words[1])
+                try set.verify(in: words[1], key: key)
+                describe(set)
+            } else {
+                try verify()
+            }
         } catch {
-            throw fail(verifies ? "backup verify" : "backup", error)
+            throw fail("backup" + (verb.map { " " + $0 } ?? ""), error)
         }
+    }
+
+    private func collect(_ cluster: Configuration) throws {
+        guard !cluster.shards.isEmpty else {
+            throw CLIError("the cluster file has no shards, so one file is its whole backup: restore that")
+        }
+        let set = try BackupSet(of: cluster) { try BackupSet.check(shard: $0.id, in: words[1], key: key) }
+        try set.write(to: words[1])
+        describe(set)
+    }
+
+    private func describe(_ set: BackupSet) {
+        Terminal.say("\(words[1]) is whole: it has all \(set.shards.count) shards of the cluster \(set.clusterID)")
+        let rows = set.shards.map { ["\($0.shard)", "\($0.slot)", utcText(microseconds: $0.timestamp)] }
+        Format.table([["shard", "slot", "time"]] + rows).forEach(Terminal.say)
     }
 
     private func verify() throws {
@@ -68,38 +108,16 @@ struct BackupCommand: ParsableCommand {
         if !isStream { try Backup.checkNew(words[0]) }
         let target: BackupPlace = isStream ? .stream(STDOUT_FILENO, name: "standard output") : .file(words[0])
         let place = try target.encrypted(withKeyFile: key)
-        var progress = ByteProgress()
-        let replica = try remote.link(otherwise: data)
-        func wait(_ question: String, _ what: String) throws {
-            while try replica.ask(question) != "yes" {
-                progress.wait(what)
-                usleep(20_000)
-            }
+        let replica = try remote.link(otherwise: data, shard: shard.id)
+        let copier = SnapshotCopier(allowsStale: allowStale)
+        let found: BackupDescription
+        do { found = try copier.copy(from: replica, to: place) } catch {
+            guard shard.id == nil, ShardOption.isMissing(error) else { throw error }
+            return try SetBackup(copier: copier, key: key, credentials: remote.credentials, host: replica).write(
+                to: words[0])
         }
-        if !allowStale, let barrier = try beginBarrier(replica) {
-            try wait("barrier-passed \(barrier)", "waiting for a quorum, and for the replica to catch up")
-        }
-        let request = try replica.ask("snapshot")
-        try wait("snapshot-taken \(request)", "waiting for the replica's snapshot")
-        // A file with a name of its own is removed before this process ends.
-        let signals = isStream ? nil : SignalWatch()
-        func goesOn(_ done: UInt64, _ total: UInt64) -> Bool {
-            progress.tell("copying the snapshot", done, of: total)
-            return signals.map { $0.wait(milliseconds: 0) == SignalWatch.Event.none } ?? true
-        }
-        let image = request.hasPrefix("image ") ? request.dropFirst(6) : nil
-        let found = try replica.copySnapshot(image: image, to: place, progress: goesOn)
         let tell = isStream ? Terminal.complain : Terminal.say
         tell("\(place) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
-    }
-
-    /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.
-    private func beginBarrier(_ replica: any ReplicaLink) throws -> String? {
-        do { return try replica.ask("barrier") } catch {
-            guard "\(error)".hasSuffix("is not understood by this program") else { throw error }
-            guard let report = try replica.page().report, report.readiness != .ready else { return nil }
-            throw CLIError("the replica is not ready: \(report.reason); ask another one, or add --allow-stale")
-        }
     }
 }
 
@@ -119,6 +137,8 @@ struct RestoreCommand: ParsableCommand {
             Run it for every member of the new cluster, with the same backup, before any of them starts. Then start them with trireme \
             serve, without --format. The new cluster's file needs a clusterID of its own: a first run with the old file names one. \
             Members of the old cluster are unknown senders to it, and no member can found it empty.
+
+            For a cluster with shards, name the backup's directory, and a host with --replica. The new cluster needs the same shards and ranges.
             """)
 
     @Argument(help: ArgumentHelp("What trireme backup has written; - is standard input.", valueName: "file"))
@@ -131,11 +151,21 @@ struct RestoreCommand: ParsableCommand {
     var data: String
     @Option(help: ArgumentHelp("The key file of an encrypted backup.", valueName: "file"))
     var key: String?
+    @OptionGroup var shard: ShardOption
 
     func run() throws {
         do {
             var progress = ByteProgress()
             let configuration = try ClusterFile.load(config)
+            guard configuration.shards.isEmpty else {
+                return try SetRestore(configuration, host: replica, data: data).restore(
+                    from: file, only: shard.id, key: key)
+            }
+            guard shard.id == nil, !BackupSet.isDirectory(file) else {
+                throw CLIError(
+                    "\(config) has no shards, so it takes one backup file and no --shard: name that file, or list the backup's shards"
+                )
+            }
             let found = try ReplicaHost.restore(
                 configuration, replica: replica, dataDirectory: data,
                 from: try BackupPlace(reading: file).encrypted(withKeyFile: key)

@@ -12,11 +12,12 @@ struct Member: ParsableCommand {
         abstract:
             "Show the members of a cluster, add, remove or replace one, or change roles and quorums.",
         discussion:
-            "Asks a running replica through a socket in its data directory, as the user who runs it, or with --at through its admin address.",
+            "Asks a running replica through a socket in its data directory, as the user who runs it, or with --at through its admin address. "
+            + "In a cluster with shards, each shard has its own members: name one with --shard.",
         subcommands: [
             MemberList.self, MemberFile.self, MemberAdd.self, MemberRemove.self, MemberSetRole.self, MemberQuorums.self,
             MemberReplace.self, MemberMove.self, MemberHandOver.self, MemberReadmit.self,
-            MemberResync.self, MemberOkToStop.self,
+            MemberResync.self, MemberOkToStop.self, MemberStart.self,
         ])
 }
 
@@ -44,17 +45,41 @@ struct MemberList: ParsableCommand {
 struct MemberFile: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "file", abstract: "Print the cluster file with the members, roles and quorums in force.",
-        discussion: "All other settings are those of the replica that is asked.")
+        discussion: """
+            All other settings are those of the replica that is asked. A host with shards prints the whole file, and knows the changes of \
+            its own shards. --config collects those of several hosts.
+            """)
 
     @OptionGroup var replica: RunningReplica
+    @Option(
+        help: ArgumentHelp(
+            "Print this file with shards instead, with the shard that --shard names, or with all that have a later epoch.",
+            valueName: "file"))
+    var config: String?
 
     func run() throws {
         do {
             let configuration = try ClusterFile.parse(try replica.link().ask("file").utf8)
-            Terminal.say(ClusterFileText.json(configuration).text)
+            Terminal.say(
+                ClusterFileText.json(try config.map { try merge(configuration, into: $0) } ?? configuration).text)
         } catch {
             throw fail("member file", error)
         }
+    }
+
+    private func merge(_ inForce: Configuration, into path: String) throws -> Configuration {
+        var file = try ClusterFile.load(path)
+        guard !file.shards.isEmpty, file.clusterID == inForce.clusterID else {
+            throw CLIError(
+                "\(path) has no shards, or is of another cluster: name this cluster's file, or leave --config out")
+        }
+        for shard in inForce.shards {
+            guard replica.shard.id.map({ $0 == shard.id }) ?? (shard.epoch > file.shard(shard.id)?.epoch ?? .max) else {
+                continue
+            }
+            try file.update(shard: shard.id, from: inForce, model: file.members[0].id)
+        }
+        return file.withAbsolutePaths
     }
 }
 

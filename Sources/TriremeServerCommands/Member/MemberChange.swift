@@ -24,9 +24,15 @@ struct MemberReplace: ParsableCommand {
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run(.init("replace", member, try change.word(address: address))) { _, _ in
+        try change.run(.init("replace", member, try change.word(address: address))) { replica, _ in
+            let done = "Member \(member) was replaced: all others refuse its former data directory from now on.\n\n"
+            if let file = try? ClusterFile.parse(replica.ask("file").utf8),
+                let start = change.replica.startOfHost(member: member, in: file)
+            {
+                return Terminal.say(done + start)
+            }
             Terminal.say(
-                "Member \(member) was replaced: all others refuse its former data directory from now on.\n\nStart the new machine, with "
+                done + "Start the new machine, with "
                     + (address.map { "\"\($0)\" as its address in its copy of the cluster file, and " }
                         ?? "")
                     + "an empty directory:\n\n    trireme serve --config cluster.json --replica \(member) --data DIR --join"
@@ -155,7 +161,9 @@ struct ChangeOptions: ParsableArguments {
 struct MemberOkToStop: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ok-to-stop",
-        abstract: "Say by the exit code whether the others elect and decide without a member: 0 if they do.")
+        abstract: "Say by the exit code whether the others elect and decide without a member: 0 if they do.",
+        discussion: "At a host with shards and without --shard, the number is that of a host, and all its shards count."
+    )
 
     @Argument(help: ArgumentHelp("The member that is to be stopped.", valueName: "id"))
     var member: Int

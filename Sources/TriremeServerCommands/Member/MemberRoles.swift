@@ -30,7 +30,7 @@ struct MemberAdd: ParsableCommand {
             guard let file = try? ClusterFile.parse(try replica.ask("file").utf8) else {
                 return Terminal.say("\nMember \(id) was added. Repeat this command to see how to start it.")
             }
-            Terminal.say("\n" + start(id, file, asked: page.me))
+            Terminal.say("\n" + (change.replica.startOfHost(member: id, in: file) ?? start(id, file, asked: page.me)))
         }
     }
 
@@ -40,11 +40,10 @@ struct MemberAdd: ParsableCommand {
         var text = copies.isEmpty ? "" : "Copy \(copies.joined(separator: ", ")) to the new machine. "
         if let tls = file.tls { text += "Give it its own \(tls.certificate) and \(tls.privateKey). " }
         let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
-        guard let admin = members.lazy.compactMap({ reachable($0) }).first else {
-            let source = change.replica.data.map { "--data \($0)" } ?? "--at \(change.replica.remote.at ?? "")"
+        guard let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
             return text
                 + "No member has an adminAddress that the new machine reaches, so write the cluster file here:\n\n"
-                + "    trireme member file \(source) >cluster.json\n\nCopy it to \(address), and start member \(id) there with an empty directory:\n\n"
+                + "    trireme member file \(change.replica.words) >cluster.json\n\nCopy it to \(address), and start member \(id) there with an empty directory:\n\n"
                 + "    \(serve) --config cluster.json --join"
         }
         var login = ""
@@ -55,13 +54,6 @@ struct MemberAdd: ParsableCommand {
         }
         return text + "Start member \(id) at \(address), with an empty directory:\n\n"
             + "    \(serve) --join \(file.tls == nil ? "http" : "https")://\(admin)\(login)"
-    }
-
-    /// A member's admin address, as the new machine would name it.
-    private func reachable(_ member: Configuration.Member) -> String? {
-        guard let admin = member.adminAddress.flatMap(HostPort.init) else { return nil }
-        guard admin.address != 0 else { return "\(member.address):\(admin.port)" }
-        return admin.address >> 24 != 127 || member.address.hasPrefix("127.") ? "\(admin)" : nil
     }
 }
 

@@ -32,6 +32,7 @@ struct RecoverCommand: ParsableCommand {
     var acceptLoss = false
     @Option(help: ArgumentHelp("Leave out this slot and all later ones.", valueName: "slot"))
     var beforeSlot: UInt64?
+    @OptionGroup var shard: ShardOption
 
     func validate() throws {
         guard !acceptLoss || file != nil else {
@@ -46,10 +47,13 @@ struct RecoverCommand: ParsableCommand {
             guard self.config != nil || access(config, F_OK) == 0 else {
                 throw CLIError("there is no \(config): name the old cluster's file with --config")
             }
-            let configuration = try ClusterFile.load(config)
+            let configuration = try shard.configuration(in: ClusterFile.load(config), named: config)
+            // --from may name the shard's own directory, too.
+            let isHost = try HostDirectory.record(at: from) != nil
+            let directory = isHost ? try ShardOption.directory(from, shard: shard.id).path : from
             var progress = ByteProgress()
             let found = try ReplicaHost.recover(
-                configuration, dataDirectory: from, machine: .keyValue(configuration), to: file ?? "",
+                configuration, dataDirectory: directory, machine: .keyValue(configuration), to: file ?? "",
                 beforeSlot: beforeSlot,
                 progress: { progress.tell($0, $1, of: $2) },
                 acceptsLoss: {
@@ -68,6 +72,7 @@ struct RecoverCommand: ParsableCommand {
             Terminal.say(
                 "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover instead."
             )
+            if let shard = shard.id { return tellCommands(shard: shard, config, file) }
             tellCommands(configuration, config, file, clusterID: found.drawClusterID())
         } catch let code as ExitCode {
             throw code
@@ -113,6 +118,20 @@ struct RecoverCommand: ParsableCommand {
         }
     }
     private static func slots(_ count: UInt64) -> String { count == 1 ? "slot" : "\(count) slots" }
+
+    private func tellCommands(shard: Int, _ config: String, _ file: String) {
+        Terminal.say(
+            """
+
+            A new cluster needs all shards. Stop the clients, and collect one file for each shard in a new directory:
+
+                mkdir set && mv \(Self.quoted(file)) \(BackupSet.file(ofShard: shard, in: "set"))
+                trireme backup set/shard-N --shard N --data DIR    # for every other shard, on one of its hosts
+                trireme backup collect set --config \(Self.quoted(config))
+
+            Then run trireme restore with that directory for every host of the new cluster.
+            """)
+    }
 
     /// To be typed as they are, on one machine; on several, each where its member shall live.
     private func tellCommands(_ configuration: Configuration, _ config: String, _ file: String, clusterID: String) {

@@ -20,6 +20,7 @@ final class ReplicaControl: @unchecked Sendable {
     private let configuration: Configuration
     private let directory: String
     private let logger: Logger
+    private let fileInForce: (@Sendable () -> Configuration)?
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
     private var changes = Tickets<MemberErrand>()
     /// Whether a command waits to hear how its change has ended.
@@ -27,17 +28,17 @@ final class ReplicaControl: @unchecked Sendable {
     private var barriers = Tickets<BarrierErrand>()
     private var images = Tickets<ImageErrand>()
 
-    init(_ host: ReplicaHost, _ configuration: Configuration, directory: String, logger: Logger) {
+    /// - Parameter fileInForce: of a shard: the whole cluster file.
+    init(
+        _ host: ReplicaHost, _ configuration: Configuration, directory: String, logger: Logger,
+        fileInForce: (@Sendable () -> Configuration)?
+    ) {
+        self.fileInForce = fileInForce
         self.host = host
         self.directory = directory
         self.logger = logger
         self.configuration = configuration
-        do {
-            socket = try ControlSocket(in: directory)
-        } catch {
-            Terminal.complain("trireme serve: trireme member and trireme backup cannot reach this replica: \(error)")
-            socket = nil
-        }
+        socket = ControlSocket.forServing(in: directory)
     }
 
     /// Answers a request that comes within so long.
@@ -127,7 +128,7 @@ final class ReplicaControl: @unchecked Sendable {
             var before = Resync.Counts()
             (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
             return try host.hasResynced(since: before) ? "yes" : "no"
-        case "file": return ClusterFileText.json(host.configurationInForce).line
+        case "file": return ClusterFileText.json(fileInForce?() ?? host.configurationInForce).line
         case "plan", "change":
             guard let change = ChangeWords(Array(words.dropFirst())) else { break }
             return try words[0] == "plan" ? plan(change) : begin(change)

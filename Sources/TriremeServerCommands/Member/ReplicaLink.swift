@@ -3,12 +3,17 @@ import ArgumentParser
 import Trireme
 import TriremeAdmin
 import TriremeStorage
+import TriremeTerminal
 
 /// ``ReplicaControl`` answers the requests on both ways.
 protocol ReplicaLink {
     /// - Throws: what the replica refuses with, too.
     func ask(_ request: String) throws -> String
     func page() throws -> StatusPage
+    /// Of a host with shards.
+    func hostStatus() throws -> HostStatus
+    /// From a link to a host.
+    func link(toShard shard: Int) throws -> any ReplicaLink
     /// Checks every block on its way.
     /// - Parameter image: the ticket of a snapshot in memory; `nil` for the newest one on disk.
     func copySnapshot(image: Substring?, to place: BackupPlace, progress: Backup.Progress) throws -> BackupDescription
@@ -17,22 +22,51 @@ protocol ReplicaLink {
 struct RunningReplica: ParsableArguments {
     @Option(help: ArgumentHelp("The data directory of a running replica.", valueName: "dir"))
     var data: String?
+    @OptionGroup var shard: ShardOption
     @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
     func validate() throws {
+        try remote.checkHasAddress()
         guard (data == nil) != (remote.at == nil) else {
             throw ValidationError("name one running replica: --data <dir> on its host, or --at <host:port>")
         }
     }
 
-    func link() throws -> any ReplicaLink { try remote.link(otherwise: data) }
+    func link() throws -> any ReplicaLink { try remote.link(otherwise: data, shard: shard.id) }
+
+    /// The options that name the replica's process again.
+    var words: String { data.map { "--data \($0)" } ?? "--at \(remote.at ?? "")" }
 }
 
 struct LocalReplica: ReplicaLink {
-    let data: String
+    private let data: String
+    /// Of a shard that does not run.
+    private var failure: String?
+
+    /// Without a shard, the directory is that of a replica, or of a whole host.
+    init(data: String, shard: Int? = nil) throws {
+        guard let shard else {
+            self.data = data
+            return
+        }
+        let found = try ShardOption.directory(data, shard: shard)
+        self.data = found.path
+        failure = found.failure.map { "shard \(shard) does not run: \($0)" }
+    }
+
+    func link(toShard shard: Int) throws -> any ReplicaLink { try LocalReplica(data: data, shard: shard) }
+
+    func hostStatus() throws -> HostStatus {
+        guard let status = try HostStatus(directory: data) else {
+            throw CLIError("\(data) is not the directory of a host with shards: name the --data of one")
+        }
+        return status
+    }
 
     func ask(_ request: String) throws -> String { try ask(request) { answer, _ in answer } }
-    func page() throws -> StatusPage { try StatusPage(name: nil, path: data) }
+    func page() throws -> StatusPage {
+        do { return try StatusPage(name: nil, path: data) } catch { throw failure.map(CLIError.init) ?? error }
+    }
 
     func copySnapshot(image: Substring?, to place: BackupPlace, progress: Backup.Progress) throws -> BackupDescription {
         guard let image else { return try Backup.writeNewest(of: data, to: place, progress: progress) }
@@ -44,8 +78,8 @@ struct LocalReplica: ReplicaLink {
     private func ask<Value>(_ request: String, rest: (String, Int32) throws -> Value) throws -> Value {
         try ControlSocket.ask(
             request, in: data,
-            absent:
-                "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
+            absent: failure
+                ?? "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
             rest: rest)
     }
 }

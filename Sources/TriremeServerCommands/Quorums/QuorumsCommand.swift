@@ -25,6 +25,7 @@ struct QuorumsCommand: ParsableCommand {
 
     @Argument(help: ArgumentHelp("A cluster file; its quorums, or the default ones.", valueName: "config"))
     var config: String?
+    @OptionGroup var shard: ShardOption
     @Option(help: ArgumentHelp("Replicas, 1 to 15 (default: 3, or as many as the quorums name).", valueName: "n"))
     var replicas: Int?
     @OptionGroup var quorums: QuorumOptions
@@ -50,6 +51,7 @@ struct QuorumsCommand: ParsableCommand {
             throw ValidationError(
                 "a cluster file already names its members and quorums: give either the file or these options, not both")
         }
+        if config == nil, shard.id != nil { throw ValidationError("--shard is for a cluster file: name one") }
         _ = try quorums.system()
     }
 
@@ -79,7 +81,7 @@ struct QuorumsCommand: ParsableCommand {
     /// The system as it was said and as it was checked, and how many members a round names.
     private func chosen() throws -> (Configuration.QuorumSystem, Quorums, announced: Int) {
         if let config {
-            let configuration = try ClusterFile.load(config)
+            let configuration = try shard.configuration(in: ClusterFile.load(config), named: config)
             if configuration.founded == nil, let member = configuration.members.first(where: { $0.respPort == nil }) {
                 Terminal.complain(
                     "trireme quorums: \(config): members.\(member.id).respPort is missing; `trireme serve` will need it there"

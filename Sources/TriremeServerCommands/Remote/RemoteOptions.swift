@@ -14,18 +14,18 @@ struct RemoteOptions: ParsableArguments {
     var at: String?
     @OptionGroup var credentials: RemoteCredentials
 
-    func validate() throws {
-        guard let at else {
-            guard !credentials.isEmpty else { return }
-            throw ValidationError("users and certificates are for a replica on another host: name it with --at")
-        }
-        try credentials.check(for: RemoteAddress(at))
+    func validate() throws { if let at { try credentials.check(for: RemoteAddress(at)) } }
+
+    func checkHasAddress() throws {
+        guard at == nil, !credentials.isEmpty else { return }
+        throw ValidationError("users and certificates are for a replica on another host: name it with --at")
     }
 
     /// - Parameter data: the replica's directory, where there is no `--at`.
-    func link(otherwise data: String?) throws -> any ReplicaLink {
-        guard let at else { return LocalReplica(data: data ?? "") }
-        return try credentials.link(to: RemoteAddress(at))
+    func link(otherwise data: String?, shard: Int? = nil) throws -> any ReplicaLink {
+        let whole: any ReplicaLink =
+            try at.map { try credentials.link(to: RemoteAddress($0)) } ?? LocalReplica(data: data ?? "")
+        return try shard.map(whole.link) ?? whole
     }
 }
 
@@ -64,7 +64,11 @@ struct RemoteCredentials: ParsableArguments {
         throw ValidationError("users and certificates need TLS, since no secret is sent in plaintext: use https")
     }
 
-    func link(to address: RemoteAddress, timeoutSeconds: Int64 = RemoteReplica.timeoutSeconds) throws -> RemoteReplica {
+    /// - Parameter earlier: a link that has the user's secret already.
+    func link(
+        to address: RemoteAddress, timeoutSeconds: Int64 = RemoteReplica.timeoutSeconds,
+        like earlier: RemoteReplica? = nil
+    ) throws -> RemoteReplica {
         var client = AdminClient(host: address.host, port: address.port)
         if !address.isPlain {
             let identity = certificate.map { (certificate: $0, privateKey: privateKey ?? "") }
@@ -76,7 +80,10 @@ struct RemoteCredentials: ParsableArguments {
             client = AdminClient(host: address.host, port: address.port, tls: context)
         }
         Interruption.hold()
-        if let user { client.credentials = BasicCredentials(name: user, secret: Array(try secret(of: user).utf8)) }
+        if let user {
+            client.credentials =
+                try earlier?.credentials ?? BasicCredentials(name: user, secret: Array(secret(of: user).utf8))
+        }
         return RemoteReplica(client, at: address, timeoutSeconds: timeoutSeconds)
     }
 

@@ -24,6 +24,8 @@ final class RemoteReplica: ReplicaLink {
 
     private let client: AdminClient
     private let address: RemoteAddress
+    /// What the paths begin with.
+    private var prefix: String = ""
     private var process: String = AdminProtocol.anyProcess
     private var lastRequest: String?
 
@@ -32,6 +34,21 @@ final class RemoteReplica: ReplicaLink {
         client.timeoutMilliseconds = timeoutSeconds * 1_000
         self.client = client
         self.address = address
+    }
+
+    var credentials: BasicCredentials? { client.credentials }
+
+    func link(toShard shard: Int) -> any ReplicaLink {
+        let link = RemoteReplica(client, at: address)
+        link.prefix = AdminProtocol.prefix(ofShard: shard)
+        return link
+    }
+
+    func hostStatus() throws -> HostStatus {
+        guard let status = HostStatus(received: try wait(for: try start(nil, at: "/status")).body) else {
+            throw CLIError("\(address) is not the admin address of a host with shards: name that of one")
+        }
+        return status
     }
 
     func ask(_ request: String) throws -> String {
@@ -134,14 +151,14 @@ final class RemoteReplica: ReplicaLink {
     {
         guard !Interruption.isPending else { throw NoAnswer(description: "it was interrupted", isInterruption: true) }
         let call = Call()
-        Task.detached { [client, process] in
+        Task.detached { [client, process, prefix] in
             var sink: AdminClient.Sink?
             if let pair { sink = { try pair.write($0) } }
             let outcome: Outcome
             do throws(AdminFailure) {
                 outcome = .success(
                     try await client.send(
-                        request == nil ? path : AdminProtocol.controlPath,
+                        prefix + (request == nil ? path : AdminProtocol.controlPath),
                         headers: [AdminProtocol.controlHeader: process], body: request, into: sink))
             } catch {
                 outcome = .failure(error)

@@ -2,7 +2,7 @@
 import ArgumentParser
 import Trireme
 
-struct OwnSettings: ParsableArguments {
+struct OwnSettings: ParsableArguments, Sendable {
     static let title: String = "Where this machine differs from the cluster file"
 
     @Option(help: ArgumentHelp("The TCP port for this replica's clients.", valueName: "port"))

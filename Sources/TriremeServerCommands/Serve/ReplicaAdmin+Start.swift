@@ -6,7 +6,7 @@ import TriremeTerminal
 extension ReplicaAdmin {
     /// - Parameter mustListen: whoever started this replica has no other use for the address.
     static func start(
-        _ site: AdminSite, at address: HostPort, mustListen: Bool
+        _ site: some AdminPages, at address: HostPort, mustListen: Bool
     ) throws(TriremeError) -> ReplicaAdmin? {
         do {
             return try blocking { try await ReplicaAdmin(site, at: address) }

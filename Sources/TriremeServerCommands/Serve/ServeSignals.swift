@@ -11,12 +11,16 @@ final class ServeSignals {
     private let logger: Logger
     private let reloads: Bool
     private let hasKeys: Bool
-    /// Nil while the replica starts. A SIGHUP of that time is not lost: the key file is read when the start is over.
-    private var host: ReplicaHost?
-    private var areKeysDue: Bool = false
+    private let keys: () -> [KeyReload]
 
-    /// - Parameter isManaged: a service manager has started the process. Its "reload" must never end a replica.
-    init(_ signals: SignalWatch, _ configuration: Configuration, access: Access, isManaged: Bool, logger: Logger) {
+    /// - Parameters:
+    ///   - isManaged: a service manager has started the process. Its "reload" must never end a replica.
+    ///   - keys: of the replicas in this process.
+    init(
+        _ signals: SignalWatch, _ configuration: Configuration, access: Access, isManaged: Bool, logger: Logger,
+        keys: @escaping () -> [KeyReload]
+    ) {
+        self.keys = keys
         self.signals = signals
         self.access = access
         self.logger = logger
@@ -25,26 +29,11 @@ final class ServeSignals {
             isManaged || configuration.keyFile != nil || configuration.tls != nil || configuration.usersFile != nil
     }
 
-    func attach(_ host: ReplicaHost) {
-        self.host = host
-        if areKeysDue { _ = reloadKeys() }
-    }
-
     /// Handles a signal that has arrived. Returns false if the process shall end.
     func goesOn() -> Bool {
         guard case .end(let signal) = signals.wait(milliseconds: 0) else { return true }
         guard signal == SIGHUP, reloads else { return false }
-        reloadAccess(keysAreRead: !hasKeys || reloadKeys())
-        return true
-    }
-
-    /// Returns false if the replica has refused the file.
-    private func reloadKeys() -> Bool {
-        areKeysDue = host == nil
-        do { try host?.reloadKeys() } catch {
-            logger.error("SIGHUP: \(error.message); the secrets that were read before stay in use")
-            return false
-        }
+        reloadAccess(keysAreRead: !hasKeys || !keys().map { $0.reload() }.contains(false))
         return true
     }
 

@@ -5,7 +5,8 @@ import Trireme
 import TriremeRuntime
 import TriremeTerminal
 
-struct ServedMember {
+/// In a cluster with shards, the member is a host.
+struct ServedMember: Sendable {
     private(set) var configuration: Configuration
     let id: Int
     /// Where the file is, for messages.
@@ -14,7 +15,7 @@ struct ServedMember {
     private var keepsFile: Bool = false
 
     var entry: Configuration.Member { configuration.members[place] }
-    private let place: Int
+    private var place: Int { configuration.members.firstIndex { $0.id == id }! }
 
     static func keptFile(in directory: String) -> String { directory + "/cluster.json" }
     private static func keptNumber(in directory: String) -> SmallFile { SmallFile(path: directory + "/member") }
@@ -24,7 +25,7 @@ struct ServedMember {
         guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
             throw CLIError("--replica is \(id); the members in \(source) are \(configuration.memberIDs)")
         }
-        (self.configuration, self.id, self.source, self.place) = (configuration, id, source, place)
+        (self.configuration, self.id, self.source) = (configuration, id, source)
         // The cluster does not record the ports of a member that was added.
         guard configuration.founded != nil, entry.respPort == nil, entry.role != .witness,
             let model = configuration.members.first(where: { $0.respPort != nil })
@@ -68,7 +69,7 @@ struct ServedMember {
         let source = "the cluster file of \(address)"
         let configuration: Configuration
         do { configuration = try ClusterFile.parse(file) } catch { throw CLIError("\(source): \(error)") }
-        let report = try link.page().report
+        let report = configuration.shards.isEmpty ? try link.page().report : nil
         let id = try id ?? Self.ownNumber(configuration, source: source, report)
         guard configuration.member(id) != nil else {
             throw CLIError(
@@ -80,18 +81,36 @@ struct ServedMember {
         adaptToThisMachine(model: report.flatMap { configuration.member($0.me) })
     }
 
-    /// Refuses a directory of another cluster than the one at this admin address. An address that does not answer holds no start up for long.
-    func checkCluster(at address: String, directory: String, _ credentials: RemoteCredentials) throws {
+    /// Refuses a directory of another cluster than the one at this admin address, and takes the shards that have changed since the kept file.
+    /// An address that does not answer holds no start up for long.
+    mutating func compare(with address: String, directory: String, _ credentials: RemoteCredentials) throws {
         guard let file = try? Self.fetch(from: address, credentials, timeoutSeconds: 1).0,
-            let other = try? ClusterFile.parse(file).clusterID,
-            other != configuration.clusterID
+            let other = try? ClusterFile.parse(file)
         else { return }
-        throw CLIError(
-            "\(directory) belongs to the cluster \(configuration.clusterID), and \(address) to the cluster \(other): give --data an empty "
-                + "directory, or leave --join out")
+        guard other.clusterID == configuration.clusterID else {
+            throw CLIError(
+                "\(directory) belongs to the cluster \(configuration.clusterID), and \(address) to the cluster \(other.clusterID): give --data "
+                    + "an empty directory, or leave --join out")
+        }
+        for shard in other.shards where shard.epoch > configuration.shard(shard.id)?.epoch ?? .max {
+            try configuration.update(shard: shard.id, from: other, model: id)
+            keepsFile = true
+        }
     }
 
-    mutating func apply(_ settings: OwnSettings) throws { try settings.apply(to: &configuration, at: place) }
+    /// What `trireme serve` sets in every cluster.
+    mutating func prepare(skipsLost: Bool) {
+        configuration.skipsLostCommands = skipsLost
+        configuration.onDivergence = .refuse
+        // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
+        // Those below level 9 lack version 4.
+        if let level = configuration.level, level < 9 { configuration.offeredVersion = level < 7 ? 2 : 3 }
+    }
+
+    mutating func apply(_ settings: OwnSettings) throws {
+        let place = place
+        try settings.apply(to: &configuration, at: place)
+    }
 
     /// Stores the file of a member that has joined, so that later starts need only the directory. Returns what went wrong.
     func keep(in directory: String) -> String? {
@@ -144,13 +163,9 @@ struct ServedMember {
     /// Takes the admin port of the member that was asked, and the interface that has this member's address.
     private mutating func adaptToThisMachine(model: Configuration.Member?) {
         guard let address = try? HostName.onlyAddress(entry.address, "") else { return }
-        if entry.adminAddress == nil, let model, let admin = model.adminAddress.flatMap(HostPort.init),
-            let port = port(like: admin.port, of: model)
-        {
-            // It listens everywhere, or for its own machine only, where the other member does.
-            let keepsHost = admin.address == 0 || (admin.address >> 24 == 127 && address >> 24 != 127)
-            configuration.members[place].adminAddress =
-                "\(HostPort(address: keepsHost ? admin.address : address, port: port))"
+        if entry.adminAddress == nil, let model {
+            let admin = model.adminAddress(at: IPv4.description(address)) { port(like: $0, of: model) }
+            configuration.members[place].adminAddress = admin
         }
         var found = trm_interface()
         var message = [CChar](repeating: 0, count: 512)

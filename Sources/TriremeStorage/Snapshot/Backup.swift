@@ -125,9 +125,10 @@ public enum Backup {
     /// - Parameters:
     ///   - path: absent or empty. Until the state is whole there, no replica starts in it.
     ///   - logDevice: a blank raw device for the log.
+    ///   - checksum: that the backup must have; `nil`: the one with which the identity ends.
     public static func restore(
         _ backup: BackupPlace, to path: String, identity: LogIdentity, geometry: LogGeometry, epoch: UInt32,
-        partitions: Int, logDevice: String? = nil, progress: Progress
+        partitions: Int, logDevice: String? = nil, checksum: UInt32? = nil, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
         let header = try reader.header()
@@ -141,7 +142,7 @@ public enum Backup {
                 .foreign, "the new cluster has the clusterID of the one that \(backup) is from: \(advice)")
         }
         // So members that begin with different backups are strangers to each other, whatever else goes wrong.
-        guard UInt32(truncatingIfNeeded: identity.clusterLow) == source.description.checksum else {
+        guard checksum ?? UInt32(truncatingIfNeeded: identity.clusterLow) == source.description.checksum else {
             throw StorageError(
                 .foreign,
                 "the new cluster's clusterID does not belong to \(backup), and a member could begin with another backup: \(advice)"

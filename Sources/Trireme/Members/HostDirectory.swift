@@ -1,0 +1,204 @@
+// The data directory of a host with shards. It decides which shard is formatted, which joins, and which starts as it is.
+import CTrireme
+import Glibc
+import Synchronization
+import TriremeStorage
+
+/// Holds the directory's lock, and keeps its ``HostRecord``.
+package final class HostDirectory: Sendable {
+    /// What a start does with a shard's directory.
+    package enum Mode: Sendable { case open, format, join }
+
+    private static let lockTimeout: Duration = .seconds(5)
+
+    private let path: String
+    private let lock: Int32
+    private let record: Mutex<HostRecord>
+    private let warn: @Sendable (String) -> Void
+
+    /// - Parameters:
+    ///   - directories: of this host's shards, by shard.
+    ///   - format: the operator says that this host has never run, or that its first start was interrupted.
+    ///   - warn: is told when the record cannot be written. The shards run without it.
+    package init(
+        at path: String, _ configuration: Configuration, host: Int, directories: [Int: String], format: Bool,
+        warn: @escaping @Sendable (String) -> Void
+    ) throws(TriremeError) {
+        try Self.prepare(path)
+        let lock = try Self.takeLock(path)
+        var record: HostRecord
+        do throws(TriremeError) {
+            record = try Self.record(at: path) ?? HostRecord(cluster: configuration.clusterID, host: host)
+            try Self.adopt(&record, configuration.clusterID, path: path)
+            record.host = host
+            for (shard, directory) in directories { Self.list(shard, at: directory, configuration, in: &record, path) }
+            if format { try Self.beginFounding(&record, directories, path: path) }
+            if let problem = Self.write(record, in: path) {
+                guard !format else { throw TriremeError(.storage, problem) }
+                warn(problem)
+            }
+        } catch {
+            close(lock)
+            throw error
+        }
+        (self.path, self.lock, self.warn) = (path, lock, warn)
+        self.record = Mutex(record)
+    }
+    deinit { close(lock) }
+
+    /// Lists a shard that the host gets while it runs, or whose directory has changed.
+    package func list(_ shard: Int, at directory: String, _ configuration: Configuration) {
+        change { Self.list(shard, at: directory, configuration, in: &$0, path) }
+    }
+
+    /// A directory that has run is never formatted and never joins, whatever the flags say.
+    package func mode(of shard: Int, at directory: String, format: Bool, joins: Bool) throws(TriremeError) -> Mode {
+        guard Self.isEmpty(directory) else { return .open }
+        guard !joins else { return .join }
+        let (cluster, entries) = record.withLock { ($0.cluster, $0.entries) }
+        let identity = LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: .init(0))
+        if let refusal = identity.refusalOfEmptyStart(at: directory, format: format) {
+            throw TriremeError(.dataDirectory, "\(refusal)")
+        }
+        // ◆ An empty directory beside shards that have run may be a lost disk, with votes that others rely on.
+        let isFounding = entries.contains { $0.shard == shard && $0.stage == .founding }
+        if format, isFounding { return .format }
+        guard isFounding || entries.allSatisfy({ $0.stage != .started }) && !format else {
+            throw TriremeError(
+                .dataDirectory,
+                "data directory \(directory): it is empty, and this host has run before. If its disk is not mounted, mount it. If the disk "
+                    + "was lost, or the host is new to this shard, start it once with --join")
+        }
+        return .open
+    }
+
+    /// From now on the shard is never formatted here.
+    package func noteStarted(_ shard: Int) {
+        change {
+            $0[shard]?.stage = .started
+            $0[shard]?.failure = nil
+        }
+    }
+    package func noteFailure(_ failure: String, of shard: Int) { change { $0[shard]?.failure = failure } }
+
+    private func change(_ body: (inout HostRecord) -> Void) {
+        let problem: String? = record.withLock { record in
+            let before = record
+            body(&record)
+            return record == before ? nil : Self.write(record, in: path)
+        }
+        problem.map(warn)
+    }
+
+    // MARK: Reading
+
+    private static func file(in path: String) -> String { path + "/shards" }
+
+    /// `nil` where no host with shards has started.
+    package static func record(at path: String) throws(TriremeError) -> HostRecord? {
+        guard access(file(in: path), F_OK) == 0 else { return nil }
+        guard let record = HostRecord(text: String(decoding: SmallFile(path: file(in: path)).read(), as: UTF8.self))
+        else {
+            throw TriremeError(
+                .dataDirectory,
+                "\(file(in: path)) cannot be read, or is damaged: check its owner, or remove it, and start the host without --format"
+            )
+        }
+        return record
+    }
+
+    package static func directory(of entry: HostRecord.Entry, in path: String) -> String {
+        entry.directory.hasPrefix("/") ? entry.directory : "\(path)/\(entry.directory)"
+    }
+
+    /// Whether a host has not finished its first start.
+    package static func awaitsFormat(at path: String) throws(TriremeError) -> Bool {
+        let stages = try record(at: path)?.entries.map(\.stage) ?? []
+        return stages.contains(.founding) || !stages.contains(.started)
+    }
+
+    /// Whether nothing was promised there. What cannot be read is left to the replica's start, which says why.
+    private static func isEmpty(_ directory: String) -> Bool {
+        [.new, .unfinished, .prepared].contains(try? DirectoryStage(of: directory))
+    }
+    private static func hasRun(_ directory: String) -> Bool {
+        switch try? DirectoryStage(of: directory) {
+        case .founded, .memory, .restoring, .withoutSuperblock: true
+        case .new, .unfinished, .prepared, .foreign, nil: false
+        }
+    }
+
+    // MARK: Opening
+
+    private static func prepare(_ path: String) throws(TriremeError) {
+        guard mkdir(path, 0o700) == 0 || errno == EEXIST else {
+            throw TriremeError(
+                .dataDirectory,
+                "data directory \(path): it cannot be made (\(String(cString: strerror(errno)))); its parent must be there and writable"
+            )
+        }
+        guard hasRun(path) else { return }
+        throw TriremeError(
+            .dataDirectory,
+            "data directory \(path): it is that of one replica, and the cluster file has shards: name the host's directory, or an empty one"
+        )
+    }
+
+    /// -1 where the directory takes no file: shards on other disks still run, and each has a lock of its own.
+    private static func takeLock(_ path: String) throws(TriremeError) -> Int32 {
+        let lock = open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        let deadline = ContinuousClock.now + lockTimeout
+        while lock >= 0, flock(lock, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK {
+            guard ContinuousClock.now < deadline else {
+                close(lock)
+                throw TriremeError(.locked, "data directory \(path): a host runs there already; stop that one first")
+            }
+            usleep(20_000)
+        }
+        return lock
+    }
+
+    private static func adopt(_ record: inout HostRecord, _ cluster: ClusterID, path: String) throws(TriremeError) {
+        guard record.cluster != cluster else { return }
+        guard record.entries.allSatisfy({ $0.stage == .listed }) else {
+            throw TriremeError(
+                .wrongCluster,
+                "data directory \(path): it belongs to the cluster \(record.cluster), and the cluster file says \(cluster): name that cluster's "
+                    + "file, or another directory")
+        }
+        record = HostRecord(cluster: cluster, host: record.host)
+    }
+
+    private static func list(
+        _ shard: Int, at directory: String, _ configuration: Configuration, in record: inout HostRecord, _ path: String
+    ) {
+        // The data directory may be moved with the shards in it.
+        let (whole, inside) = (absolute(directory), absolute(path) + "/")
+        let stored = whole.hasPrefix(inside) ? String(whole.dropFirst(inside.count).drop { $0 == "/" }) : whole
+        record[shard] = HostRecord.Entry(
+            shard: shard, stage: record[shard]?.stage ?? .listed, ranges: configuration.rangeWords(ofShard: shard),
+            directory: stored.filter { !$0.isNewline })
+    }
+
+    private static func beginFounding(
+        _ record: inout HostRecord, _ directories: [Int: String], path: String
+    ) throws(TriremeError) {
+        guard !directories.keys.contains(where: { record[$0]?.stage == .founding }) else { return }
+        // ◆ Either may be lost with a disk: the record, or the shards' directories.
+        guard record.entries.allSatisfy({ $0.stage == .listed }), !directories.values.contains(where: hasRun) else {
+            throw TriremeError(
+                .dataDirectory,
+                "data directory \(path): this host is formatted already; start without --format, or with --join if it has lost a disk or "
+                    + "is new to a shard")
+        }
+        for shard in directories.keys { record[shard]?.stage = .founding }
+    }
+
+    /// Returns what went wrong.
+    private static func write(_ record: HostRecord, in path: String) -> String? {
+        guard !SmallFile(path: file(in: path)).write(Array(record.text.utf8)) || trm_directory_sync(path) != 0 else {
+            return nil
+        }
+        return "\(file(in: path)) cannot be written: check the owner of \(path), and the room on its disk"
+    }
+}

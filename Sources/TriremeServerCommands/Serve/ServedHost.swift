@@ -1,0 +1,108 @@
+// The shards of one host in `trireme serve`: it starts each, starts one again on request, and ends them.
+import Glibc
+import Logging
+import Synchronization
+import Trireme
+import TriremeAccess
+import TriremeAdmin
+import TriremeTerminal
+
+final class ServedHost: Sendable {
+    /// After so long a shard that does not end is left behind. A replica itself waits 5 s for its disk's last writes.
+    private static let endTimeout: Duration = .seconds(20)
+
+    let id: Int
+    let site: HostSite
+    /// Its lines are on the host's page.
+    let logger: Logger
+    private let path: String
+    private let source: String
+    private let format: Bool
+    private let directory: HostDirectory
+    private let access: Access
+    private let announcer: Announcer
+    private let baseLogger: Logger
+    private let readFile: @Sendable () throws -> Configuration
+    private let running: Mutex<[Int: ServedShard]> = Mutex([:])
+    private let isEnding: Atomic<Bool> = Atomic(false)
+
+    /// - Parameter readFile: reads the cluster file again.
+    init(
+        _ member: ServedMember, plan: HostPlan, path: String, format: Bool, access: Access, announcer: Announcer,
+        logger: Logger, readFile: @escaping @Sendable () throws -> Configuration
+    ) throws {
+        let log = RecentLogLines()
+        let listening = log.listening(to: logger)
+        (id, source, self.path, self.format) = (member.id, member.source, path, format)
+        (self.access, self.announcer, self.readFile) = (access, announcer, readFile)
+        (self.logger, baseLogger) = (listening, logger)
+        directory = try HostDirectory(
+            at: path, member.configuration, host: member.id,
+            directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format
+        ) { listening.warning("\($0)") }
+        site = HostSite(
+            member.configuration, host: member.id, log: log, wording: .command,
+            gate: AdminGate(access) { listening.warning("\($0)") })
+    }
+
+    /// By rising number.
+    var shards: [ServedShard] { running.withLock { $0.values.sorted { $0.id < $1.id } } }
+
+    /// It returns at once.
+    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool) {
+        let log = RecentLogLines()
+        let logger = part.logger(log.listening(to: baseLogger))
+        let page = AdminSite(
+            file.withAdminAddresses(part.configuration, ofShard: part.shard), replica: part.member,
+            directory: part.directory, log: log, wording: .command, gate: site.gate, shard: part.shard)
+        let shard = ServedShard(
+            part, site: page, of: site, keys: KeyReload(logger: logger), directory: directory, announcer: announcer,
+            logger: self.logger)
+        site.add(page, asShard: part.shard, of: file)
+        running.withLock { $0[part.shard] = shard }
+        shard.start(part, adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init)) { [self] in
+            ServedReplica(
+                configuration: part.configuration, id: part.member, directory: part.directory, source: source,
+                mode: try directory.mode(of: part.shard, at: part.directory, format: format, joins: joins),
+                placement: part.placement, access: access, logger: logger, site: page,
+                shard: ServedReplica.Shard(id: part.shard) { [site] in site.configurationInForce })
+        }
+    }
+
+    /// Starts a shard that does not run, as the cluster file describes it now. Calls come one at a time.
+    func start(shard: Int, joins: Bool) throws {
+        guard !isEnding.load(ordering: .relaxed) else { throw CLIError("host \(id) is ending") }
+        if let former = running.withLock({ $0[shard] }), !former.isFinished {
+            throw CLIError(
+                former.failure == nil
+                    ? "shard \(shard) runs here already"
+                    : "shard \(shard) has not closed its files yet: try again, or restart the host if its disk hangs")
+        }
+        let (file, present) = (try readFile(), site.configurationInForce)
+        guard file.clusterID == present.clusterID, file.shards.map(\.id) == present.shards.map(\.id),
+            file.shards.map(\.ranges) == present.shards.map(\.ranges)
+        else {
+            throw CLIError("\(source) has another clusterID or other ranges than when this host started: correct it")
+        }
+        let parts = try HostPlan(file, host: id, dataDirectory: path).parts
+        guard let part = parts.first(where: { $0.shard == shard }) else {
+            throw CLIError(
+                "\(source) does not give host \(id) a shard \(shard): run trireme member add, and write the result of trireme member file there"
+            )
+        }
+        directory.list(shard, at: part.directory, file)
+        start(part, of: file, joins: joins)
+    }
+
+    /// Ends all shards side by side. Returns those that are stuck.
+    func end() -> [Int] {
+        isEnding.store(true, ordering: .relaxed)
+        let deadline = ContinuousClock.now + Self.endTimeout
+        while true {
+            let left = shards.filter { !$0.isFinished }
+            guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
+            for shard in left { shard.end() }
+            usleep(10_000)
+        }
+    }
+}

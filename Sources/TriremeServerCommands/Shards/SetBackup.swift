@@ -1,0 +1,88 @@
+// `trireme backup` of a whole cluster with shards. The directory gets its name when every shard is in it.
+import CTrireme
+import Glibc
+import Trireme
+import TriremeStorage
+import TriremeTerminal
+
+struct SetBackup {
+    let copier: SnapshotCopier
+    let key: String?
+    let credentials: RemoteCredentials
+    /// The host that the operator has named.
+    let host: any ReplicaLink
+
+    func write(to name: String) throws {
+        guard name != "-" else {
+            throw CLIError("a backup of all shards is a directory: name a new one, or one shard with --shard")
+        }
+        let target = String(name.dropLast(name.reversed().prefix { $0 == "/" }.count))
+        let file = try ClusterFile.parse(try host.ask("file").utf8)
+        let asked = try host.hostStatus().host
+        var sources = Sources(backup: self, file: file, asked: asked, earlier: host as? RemoteReplica)
+        // From here on a signal lets this process remove what it has written.
+        Interruption.hold()
+        let partial = "\(target).partial-\(getpid())"
+        guard mkdir(partial, 0o700) == 0 else {
+            throw CLIError("\(partial) cannot be made (\(String(cString: strerror(errno))))")
+        }
+        do {
+            let set = try BackupSet(of: file) { shard in
+                try sources.copy(shard, to: .file(BackupSet.file(ofShard: shard.id, in: partial)))
+            }
+            try set.write(to: partial)
+            try Backup.checkNew(target)
+            guard rename(partial, target) == 0, trm_directory_sync(target + "/..") == 0 else {
+                throw CLIError("\(target) cannot be made (\(String(cString: strerror(errno))))")
+            }
+        } catch {
+            for entry in (try? DirectoryEntries.names(in: partial)) ?? [] { unlink("\(partial)/\(entry)") }
+            rmdir(partial)
+            throw CLIError("\(error); no backup was written")
+        }
+        Terminal.say("\(target) has all \(file.shards.count) shards")
+    }
+
+    /// The hosts that can give a shard's state.
+    private struct Sources {
+        let backup: SetBackup
+        let file: Configuration
+        let asked: Int
+        /// Has the user's secret, which is asked for once.
+        var earlier: RemoteReplica?
+
+        /// Tries the host that was named first, and then the shard's other hosts.
+        mutating func copy(_ shard: Configuration.Shard, to place: BackupPlace) throws -> BackupDescription {
+            let place = try place.encrypted(withKeyFile: backup.key)
+            let hosts = shard.members.filter { $0.role != .witness }.map(\.host)
+            var refusals: [String] = []
+            for host in hosts.filter({ $0 == asked }) + hosts.filter({ $0 != asked }) {
+                do {
+                    let found = try backup.copier.copy(from: try link(to: shard.id, at: host), to: place)
+                    Terminal.say(
+                        "shard \(shard.id): the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes, from host \(host)"
+                    )
+                    return found
+                } catch {
+                    guard !Interruption.isPending else { throw SnapshotCopier.Interrupted() }
+                    refusals.append("host \(host): \(error)")
+                }
+            }
+            throw CLIError("no host gives shard \(shard.id) (\(refusals.joined(separator: "; ")))")
+        }
+
+        private mutating func link(to shard: Int, at host: Int) throws -> any ReplicaLink {
+            guard host != asked else { return try backup.host.link(toShard: shard) }
+            guard file.tls != nil, file.usersFile != nil else {
+                throw CLIError("another host gives a backup only with tls and usersFile in the cluster file")
+            }
+            guard let address = file.member(host)?.reachableAdminAddress else {
+                throw CLIError("it has no adminAddress that this machine reaches")
+            }
+            try backup.credentials.check(for: RemoteAddress(address))
+            let link = try backup.credentials.link(to: RemoteAddress(address), like: earlier)
+            earlier = link
+            return link.link(toShard: shard)
+        }
+    }
+}

@@ -1,0 +1,69 @@
+// `trireme restore` of one host of a new cluster with shards.
+import Glibc
+import Trireme
+import TriremeStorage
+import TriremeTerminal
+
+package struct SetRestore {
+    private let configuration: Configuration
+    private let host: Int
+    private let data: String
+
+    package init(_ configuration: Configuration, host: Int, data: String) {
+        (self.configuration, self.host, self.data) = (configuration, host, data)
+    }
+
+    /// Checks the whole set and all directories before it writes anything.
+    ///
+    /// - Parameter only: restores this shard alone.
+    package func restore(from directory: String, only: Int? = nil, key: String? = nil) throws {
+        guard BackupSet.isDirectory(directory) else {
+            throw CLIError(
+                "the new cluster has shards, and \(directory) is not a directory: name the one that trireme backup has written without --shard"
+            )
+        }
+        let set = try BackupSet(in: directory)
+        try set.check(founding: configuration)
+        let parts = try HostPlan(configuration, host: host, dataDirectory: data).parts.filter {
+            only ?? $0.shard == $0.shard
+        }
+        guard !parts.isEmpty else {
+            throw CLIError(
+                only.map { configuration.absence(ofShard: $0, at: host) } ?? "host \(host) has no shard to restore")
+        }
+        try parts.forEach(checkIsNew)
+        try set.verify(in: directory, key: key)
+        guard mkdir(data, 0o700) == 0 || errno == EEXIST else {
+            throw CLIError("\(data) cannot be made (\(String(cString: strerror(errno))))")
+        }
+        for part in parts {
+            var progress = ByteProgress()
+            let place = try BackupPlace.file(BackupSet.file(ofShard: part.shard, in: directory)).encrypted(
+                withKeyFile: key)
+            do {
+                let found = try ReplicaHost.restore(
+                    part.configuration, replica: part.member, dataDirectory: part.directory, from: place,
+                    checksum: set.shards.first { $0.shard == part.shard }?.checksum
+                ) { progress.tell("writing the state", $0, of: $1) }
+                Terminal.say("shard \(part.shard): \(part.directory) begins with the state at slot \(found.slot)")
+            } catch {
+                throw CLIError(
+                    "shard \(part.shard): \(error); then restore it, and each later shard of this host, with --shard")
+            }
+        }
+    }
+
+    private func checkIsNew(_ part: HostPlan.Part) throws {
+        // A backup knows none of the votes that this host has cast since.
+        if let record = try HostDirectory.record(at: data), record[part.shard]?.stage == .started {
+            throw CLIError(
+                "shard \(part.shard) has run in \(data): for a new cluster name an empty directory; if its disk was lost, start the host with --join"
+            )
+        }
+        let stage = try DirectoryStage(of: part.directory)
+        guard stage != .restoring, stage.refusalOfFormat(part.directory) != nil else { return }
+        throw CLIError(
+            "\(part.directory) is not empty: name an empty directory, or finish an interrupted restore shard by shard with --shard"
+        )
+    }
+}
