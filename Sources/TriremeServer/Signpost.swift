@@ -39,8 +39,8 @@ struct Signpost {
 
     /// Sends the addresses of the shard that the client wants, and returns its goodbye.
     private func redirect(_ connection: Connection, to wanted: ClusterID) -> TriremeError {
-        guard wanted != directory?.cluster else { return .needsRouter }
         guard let entry = directory?.shard(with: wanted) else {
+            guard wanted != directory?.cluster else { return .needsRouter }
             return TriremeError(
                 .wrongCluster,
                 "it has no shard with the ID \(wanted), so its clusterID or its ranges differ from the client's map: give all hosts "

@@ -20,14 +20,20 @@ let exampleClientMessages = written { buffer, items in
         .commands(CommandHeader(session: 1, number: 2, oldestUnanswered: 1, deadline: 0), items),
         .reads(.local, items), .openSession(idleMicroseconds: 50_000), .keepAlive(session: 1, oldestUnanswered: 2),
         .closeSession(1),
-        .subscribe(id: 1, .events, .after(position)), .unsubscribe(id: 1),
+        .subscribe(id: 1, .events, .after(position)), .unsubscribe(id: 1), .awaitTime(id: 1, time: 7),
+        .hello(user: [], secret: [], statusMilliseconds: 0, .map),
+        .hello(user: [], secret: [], statusMilliseconds: 0, .cluster(position.cluster)),
     ]
     for message in messages { message.write(to: buffer) }
 }
 
 let exampleReplicaMessages = written { buffer, items in
     let entry = FeedEntry(position: position, timestamp: 1, session: 2, version: 1, value: items.bytes)
+    let halves = [0...99, 100...16_383].enumerated().map {
+        ShardMap.Entry(id: $0, cluster: position.cluster, ranges: [$1], addresses: ["a:1", "b:2"])
+    }
     let messages: [ReplicaMessage] = [
+        .map(try! ShardMap(cluster: position.cluster, shards: halves)), .passed(id: 0, time: 1),
         .status(.ready, clock: 5), .members([MemberAddress(id: 0, address: "a:1")]),
         .replies(.commands, slot: 1, index: 0, items),
         .replies(.local, slot: 1, index: 0, items),
@@ -71,7 +77,14 @@ func takeReplicaMessages(_ bytes: [UInt8]) {
     let note: Conversation.Outcomes = { tag, _, _ in tags.append(tag) }
     func take(_ message: ReplicaMessage) throws {
         defer { _ = conversation.write(to: StreamBuffer(), now: 1 << 40, clock: clock) }
-        if case .members(let members) = message { return route.learn(members) }
+        if case .members(let members) = message {
+            route.learn(hints: members)
+            return route.learn(members)
+        }
+        if case .map(let map) = message {
+            let owner = map.shards[map.place(ofRange: KeyRange.count - 1)]
+            return precondition(RemoteSettings(addresses: ["a:1"]).ofShard(owner).cluster == owner.cluster)
+        }
         if case .status(_, let time) = message { return clock.note(time, now: 1_000) }
         _ = try conversation.take(message, of: position.cluster, entries: { _, _ in }, note)
         _ = conversation.takeUnread(limit: .max, note)
@@ -80,7 +93,8 @@ func takeReplicaMessages(_ bytes: [UInt8]) {
         _ = try? conversation.add(
             eight, count: 8, RequestTerms(deadline: Deadline(word: Deadline.localBit | 99)), tag: 0)
         _ = try? conversation.add(eight, count: 8, RequestTerms(strength: .local), tag: 8)
-        try? conversation.subscribe(to: .events, from: .first, tag: 16)
+        try? conversation.subscribe(to: .events, from: .oldestKept, tag: 16)
+        conversation.ask(tag: 16, beyond: 5)
         _ = conversation.write(to: StreamBuffer(), now: 1 << 40, clock: clock)
         try? take(.replies(.session, slot: 0, index: 0, Items(count: 1, each: 8, bytes: eight)))
     }

@@ -69,13 +69,18 @@ final class ListeningCluster {
 
 final class BareConnection: @unchecked Sendable {
     let stream: SocketStream
-    private var isGreeted = false
+    /// What the replica's greeting has said.
+    private(set) var version: UInt8?
 
-    init(_ listener: ClientListener, greets: Bool = true) throws {
+    convenience init(_ listener: ClientListener, greets: Bool = true) throws {
+        try self.init(port: listener.port, version: greets ? ClientProtocol.version : nil)
+    }
+    /// - Parameter version: `nil` for no greeting.
+    init(port: Int, version: UInt8?) throws {
         stream = SocketStream(descriptor: try makeSocket(), tls: nil)
-        _ = withSocketAddress(0x7F00_0001, UInt16(listener.port)) { connect(stream.descriptor, $0, $1) }
-        guard greets else { return }
-        ClientProtocol.greet(stream.output)
+        _ = withSocketAddress(0x7F00_0001, UInt16(port)) { connect(stream.descriptor, $0, $1) }
+        guard let version else { return }
+        ClientProtocol.greet(stream.output, version: version)
         ClientMessage.hello(user: [], secret: [], statusMilliseconds: 0).write(to: stream.output)
     }
 
@@ -89,8 +94,8 @@ final class BareConnection: @unchecked Sendable {
     /// Sends, and reads until `isLast` says so. Returns false if the connection ends before that.
     func exchange(until isLast: (ReplicaMessage) -> Bool) async throws -> Bool {
         while true {
-            if !isGreeted { isGreeted = try ClientProtocol.takeGreeting(stream.input) != nil }
-            while isGreeted, let frame = Frame(stream.input.bytes), let body = frame.body {
+            if version == nil { version = try ClientProtocol.takeGreeting(stream.input) }
+            while version != nil, let frame = Frame(stream.input.bytes), let body = frame.body {
                 stream.input.removeFirst(frame.totalBytes)
                 if isLast(try ReplicaMessage(kind: frame.kind, body: body)) { return true }
             }

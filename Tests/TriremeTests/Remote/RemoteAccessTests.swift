@@ -79,6 +79,25 @@ import TriremeClient
         await expectRefusal("Hostname mismatch") { try await connect(host: "localhost") }
     }
 
+    @Test func theMapAndAllShardsNeedTheSameUser() async throws {
+        try await start()
+        let shards = ListeningShards([[0], [0]])
+        (shards.file.usersFile, shards.file.tls) = (
+            cluster.base.configuration.usersFile, cluster.base.configuration.tls
+        )
+        var settings = try await shards.start().settings()
+        await expectRefusal("needs TLS") { try await RemoteShards(settings) }
+        settings.tls = .init(authority: folder + "/member.pem")
+        await expectRefusal("missing or wrong") { try await RemoteShards(settings) }
+        (settings.user, settings.secret) = ("writer", "writerwriter")
+        let (remote, key) = (try await RemoteShards(settings), try shards.key(in: 1))
+        #expect(tally(try await remote.submit([], key: key)) == 1)
+        try addUser("writer", .write, secret: "anotheranother", replacing: true)
+        try shards.hosts[0]?.reloadAccess()
+        try await eventually { (try? await remote.read([], key: key)) == nil }
+        withExtendedLifetime(shards) {}
+    }
+
     @Test func aClientWithTLSRefusesAPortWithout() async throws {
         try await start(tls: false)
         await expectRefusal("speaks no TLS") { try await connect() }

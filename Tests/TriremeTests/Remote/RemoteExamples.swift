@@ -22,6 +22,36 @@ import TriremeServer
         #expect(balance == -5 && sameBalance == -5)
     }
 
+    struct Votes: ShardedService {
+        typealias Event = String
+        var counts: [String: Int] = [:]
+
+        static func key(of name: String) -> ShardKey { ShardKey(name) }
+        static func key(ofQuery name: String) -> ShardKey { ShardKey(name) }
+        mutating func execute(_ name: String, in context: inout Context) -> Int {
+            counts[name, default: 0] += 1
+            context.emit(name)
+            return answer(name)
+        }
+        func answer(_ name: String) -> Int { counts[name] ?? 0 }
+    }
+
+    @Test func aShardedServiceIsReachedByKey() async throws {
+        let shards = try await ListeningShards([[0], [0]]).start {
+            try await $0.start($1, format: true, service: Votes())
+        }
+        let addresses = [shards.address()]
+        let votes = try await RemoteShardedService<Votes>(RemoteSettings(addresses: addresses))
+        try await votes.submit("ada")
+        let count = try await votes.query("ada")
+        var feed = votes.events(after: nil).makeAsyncIterator()
+        let first = try await feed.next()
+        let stored = feed.cursor.description
+        await votes.close()
+        let shard = try shards.file.shardMap.shard(of: "ada")
+        #expect(count == 1 && first?.value == "ada" && ShardCursor(stored)?.positions == [shard: first!.position])
+    }
+
     @Test func theFastClientSubmitsAndCollects() async throws {
         try await cluster.start(0, format: true, Turnstile())
         let settings = RemoteSettings(addresses: [try cluster.replicas[0]!.listen(on: "127.0.0.1:0").address])
