@@ -58,6 +58,14 @@ uint64_t trm_raise_locked_memory_limit(void) {
     return limit.rlim_cur == RLIM_INFINITY ? UINT64_MAX : limit.rlim_cur;
 }
 
+uint64_t trm_raise_file_limit(uint64_t wanted) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0) return 0;
+    if (limit.rlim_cur >= wanted) return limit.rlim_cur;
+    struct rlimit raised = {wanted < limit.rlim_max ? wanted : limit.rlim_max, limit.rlim_max};
+    return setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
+}
+
 int trm_event_create(void) {
     int descriptor = TRM_CALL(event_create, eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
     return descriptor < 0 ? -errno : descriptor;

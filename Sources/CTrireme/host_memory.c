@@ -81,6 +81,22 @@ int trm_region_map(size_t bytes, const trm_region_options *options, trm_region *
     return 0;
 }
 
+int trm_region_reserve(size_t bytes, int node, trm_region *out) {
+    memset(out, 0, sizeof *out);
+    out->node = -1;
+    if (bytes == 0 || bytes > SIZE_MAX - 2 * HUGE_BYTES) return -EINVAL;
+    bytes = (bytes + HUGE_BYTES - 1) & ~(HUGE_BYTES - 1);
+    void *base = map_aligned(bytes, MAP_ANONYMOUS | MAP_PRIVATE);
+    if (base == MAP_FAILED) return -errno;
+    madvise(base, bytes, MADV_NOHUGEPAGE);  // advice, not a site
+    *out = (trm_region){.base = base, .bytes = bytes, .node = bind_to_node(base, bytes, node) ? node : -1};
+    return 0;
+}
+
+void trm_memory_release(void *base, size_t bytes) {
+    madvise(base, bytes, MADV_DONTNEED);  // advice, not a site
+}
+
 void trm_region_unmap(trm_region *region) {
     if (region->base) munmap(region->base, region->bytes);
     memset(region, 0, sizeof *region);

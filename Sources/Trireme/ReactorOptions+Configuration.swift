@@ -63,11 +63,13 @@ extension ReactorOptions {
         if let version = configuration.offeredVersion { core.offers.machine = min(core.knows.machine, version) }
         if own.role == .witness { core.becomeWitness() }
         let window = configuration.ownWindowBatches
+        let retainedBytes =
+            configuration.share?.retainedBytes(of: Self.memoryRetentionBytes) ?? Self.memoryRetentionBytes
         var engine = EngineSettings(
             core: core, batchBytes: configuration.batchBytes, windowBatches: window,
             sealAfterNanoseconds: UInt64(configuration.sealAfterMicroseconds) * 1_000,
             // Each takes a buffer of the largest size, whatever it holds.
-            retainedBatches: isDurable ? 16 : Self.memoryRetentionBytes / Limits.batchBytesMaximum,
+            retainedBatches: isDurable ? 16 : retainedBytes / Limits.batchBytesMaximum,
             // A third of the log, so that two snapshots back fit beside what is being written.
             snapshotBytes: isDurable ? geometry.totalBytes / 3 : UInt64(Self.memoryRetentionBytes),
             // Without a disk every start but the first of all has forgotten its promises; only the operator's word tells (§9).
@@ -140,6 +142,7 @@ extension ReactorOptions {
             case .uring: UInt32(TRM_IO_URING)
             case .threads: UInt32(TRM_IO_THREADS)
             }
+        if let share = configuration.share { try take(share) }
     }
 
     /// How the state machine's commands are executed here. The engine needs more buffers where other threads may do it.

@@ -30,7 +30,7 @@ extension Replica {
     ///
     /// - Throws: `invalidArgument`.
     public func isOkToStop(_ member: Int) async throws(TriremeError) -> Bool {
-        await Self.pause(ReplicaHost.settlingMilliseconds)
+        await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
         return try host.refusalToStop(member) == nil
     }
 
@@ -97,7 +97,7 @@ extension Replica {
     /// Returns the member that the request concerns.
     @discardableResult
     private func change(_ request: ChangeRequest, force: Bool) async throws(TriremeError) -> Int? {
-        await Self.pause(ReplicaHost.settlingMilliseconds)
+        await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
         guard !Task.isCancelled else { throw TriremeError(.stopped, "the task was cancelled; nothing was changed") }
         let plan = try wording.errors { () throws(TriremeError) in try host.plan(request, force: force) }
         guard let errand = try wording.errors({ () throws(TriremeError) in try host.begin(plan) })
@@ -117,6 +117,11 @@ extension Replica {
 extension ReplicaHost {
     /// After so long a member that has stopped is known not to vote.
     package static let settlingMilliseconds = Int(ReplicaReport.Member.absenceNanoseconds / 1_000_000) + 50
+    /// The same where the replica may be at rest: it then excuses a member's silence for a while first.
+    package static func settlingMilliseconds(isShard: Bool) -> Int {
+        settlingMilliseconds
+            + (isShard ? Int(Rest.excusedNanoseconds(interval: HostShare.restNanoseconds) / 1_000_000) : 0)
+    }
 
     /// May look up a name.
     package func seatChange(_ member: Int, address: String?, keepsData: Bool) throws(TriremeError) -> SeatChange {

@@ -82,7 +82,7 @@ package final class ReplicaHost: Sendable {
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
         let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)
-        let log = try ReplicaLog(logger, wording: wording)
+        let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
         let calls = CallNotes()
         chosen.tell = log.tell
         chosen.onLocked = {
@@ -97,7 +97,7 @@ package final class ReplicaHost: Sendable {
         // What the start has to say comes before its result.
         defer { log.flush() }
         let relay: Relay
-        do { relay = try Relay(name: "trireme-tasks") } catch {
+        do { relay = try Relay(name: options.threadPrefix + "-tasks") } catch {
             log.close()
             throw error
         }
@@ -116,6 +116,7 @@ package final class ReplicaHost: Sendable {
                 neighbours: { pool, waker in
                     var execution = ExecutionSettings(choice)
                     execution.cpus = options.placement.executionCPUs
+                    execution.threadPrefix = options.threadPrefix
                     execution.idle = ExecutionIdle(options.placement.idle)
                     execution.wake = { waker.wake() }
                     execution.calls = calls
@@ -241,7 +242,7 @@ package final class ReplicaHost: Sendable {
         }
     }
     package func handOver(to member: Int) { reactor.send(.handOver(to: ReplicaID(member))) }
-    package func askForSnapshot() -> UInt64 { reactor.requests.askForSnapshot() }
+    package func askForSnapshot() -> UInt64 { reactor.askForSnapshot() }
     package func allowReadmission() { reactor.send(.readmit) }
     package func reloadKeys() throws(TriremeError) {
         guard let keys else {
@@ -291,6 +292,7 @@ package final class ReplicaHost: Sendable {
         ending.retireClients()
         let since = trm_monotonic_nanoseconds()
         while board.report.idleAt <= since, !hasEnded, trm_monotonic_nanoseconds() < deadline {
+            reactor.rouse()
             try? await Task.sleep(for: .milliseconds(1))
         }
     }

@@ -5,6 +5,8 @@
 public struct Timing: Sendable, Equatable {
     /// A status goes out at least this often. Statuses follow each other at this rate over any distance.
     public var heartbeatNanoseconds: UInt64 = 5_000_000
+    /// The same while no member has work (``Rest``). 0: heartbeats never slow down.
+    public var restNanoseconds: UInt64 = 0
     /// The suspicion timeout until lateness has been measured, and the shortest silence after which a member counts as absent.
     public var suspicionNanoseconds: UInt64 = 50_000_000
     /// The bounds of the suspicion timeout; `nil`: 4 ms to five times ``suspicionNanoseconds``.
@@ -88,6 +90,8 @@ public struct CoreConfiguration: Sendable {
     public private(set) var isWitness: Bool = false
     /// Lanes that the tables have from the start. They grow when more are used, which the explorer's states cannot follow.
     public var reservedLanes: Int = 0
+    /// Whether large tables are touched at the start, so that no turn waits for a page fault.
+    public var prefaults: Bool = true
 
     public init(
         quorums: Quorums, me: ReplicaID, epoch: UInt32 = 1, timing: Timing = Timing(), entryHistorySlots: Int = 65_536,

@@ -13,6 +13,7 @@ protocol CoreView: ~Copyable {
     var nextDue: UInt64 { get }
     var clock: AgreedClock { get }
     var timeouts: Timeouts { get }
+    var rest: Rest { get }
     var decisionRoundTrip: UInt64 { get }
 
     // The members.

@@ -15,6 +15,8 @@ public enum Fact {
     case releaseLimit(lane: Int, Position)
     /// The next status leaves at once, and asks the others to echo it (PROTOCOL §11).
     case wantsEchoes
+    /// The engine or another thread has work that needs frequent turns, so this replica does not rest.
+    case hasWork
     /// How long a member's disk takes.
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.

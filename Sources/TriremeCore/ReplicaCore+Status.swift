@@ -35,6 +35,17 @@ extension ReplicaCore {
         statusDue(soonIn: timing.coalesceNanoseconds)
     }
 
+    /// Tells ``rest`` how a turn has ended. The first status after a rest leaves with this turn.
+    mutating func reviewRest() {
+        let isQuiet =
+            isSteady && sequencer != nil && !isStranded && election.pendingSince == nil && durable == appended
+            && executor.slot == learner.commitIndex && versions.level >= Versions.compressionLevel
+        rest.review(
+            isQuiet: isQuiet, progress: appended &+ learner.commitIndex, others: membership.others, timeouts: timeouts,
+            now: now)
+        if now >= reports.lastAt + rest.earliestHeartbeatNanoseconds { statusDue(in: 0) }
+    }
+
     /// Whether one is due. The engine then takes it with ``writeStatus(isForAll:into:)`` and multicasts it.
     public var isStatusDue: Bool {
         recalling.isProven && (reports.dueAt <= now || (reports.tellAt <= now && gatherer == nil))
@@ -43,7 +54,7 @@ extension ReplicaCore {
     /// When the core wants the next tick at the latest.
     public var nextDue: UInt64 {
         var due =
-            recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + timing.heartbeatNanoseconds) : .max
+            recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + rest.heartbeatNanoseconds) : .max
         if recalling.answered != membership.all || isUnheard { due = min(due, recalling.dueAt) }
         // The 100 µs keep a request that has nobody to ask from spinning.
         if let at = learner.fetch.dueAt { due = min(due, max(at, now + 100_000)) }
@@ -52,7 +63,9 @@ extension ReplicaCore {
             due = min(due, now + timing.retryNanoseconds)
         }
         if let standAt = election.standAt, standAt > now { due = min(due, standAt) }
-        return min(due, max(watchDueAt, now + 1))
+        // A sequencer that is excused is not asked, and its excuse has an end of its own.
+        let isExcused = rest.isIdle && rest.excused.contains(election.currentBallot.owner)
+        return min(due, max(min(isExcused ? .max : watchDueAt, rest.dueAt), now + 1))
     }
 
     /// The status of this moment, for the tests and the explorer.
@@ -94,6 +107,7 @@ extension ReplicaCore {
         status.pointee.sentSequence = reports.sentSequence
         status.pointee.usesRing = reports.usesRing
         status.pointee.isLast = reports.isLast
+        status.pointee.isIdle = rest.isIdle
         status.pointee.waitedForData = acceptor.waitedForData
         status.pointee.votes = .none
         if mayVote, acceptor.runDurable >= acceptor.runFirst {
@@ -102,12 +116,16 @@ extension ReplicaCore {
             acceptor.runTold = acceptor.runDurable
         }
         status.pointee.flags = flags
-        if election.watch.takeQuestion() || (isForAll && timeouts.takeProbe(now: now)) {
+        if election.watch.takeQuestion() || (isForAll && !rest.isIdle && timeouts.takeProbe(now: now)) {
             status.pointee.flags.insert(.wantsEcho)
         }
         if isForAll {
             if exchange(&reports.wantsEchoes, with: false) { status.pointee.flags.insert(.wantsEcho) }
-            timeouts.noteSent(counter: reports.counter, wantsEcho: status.pointee.flags.contains(.wantsEcho), now: now)
+            // The echo of an idle status may wait for a rare heartbeat, which is no round trip.
+            if !rest.isIdle {
+                timeouts.noteSent(
+                    counter: reports.counter, wantsEcho: status.pointee.flags.contains(.wantsEcho), now: now)
+            }
         }
         status.pointee.suspected = election.suspectedAt == nil ? .none : election.currentBallot
         let reigns = election.role == .sequencer

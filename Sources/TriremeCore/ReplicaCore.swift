@@ -51,6 +51,7 @@ public struct ReplicaCore: ~Copyable {
     public internal(set) var reports = StatusReports()
     /// No slot above is proposed: where the explorer's smaller rings end.
     let lastSlot: UInt64
+    public internal(set) var rest: Rest
 
     /// A finding that ends the replica: two contents under one name, or a decided entry that differs.
     public internal(set) var fatal: String?
@@ -74,6 +75,7 @@ public struct ReplicaCore: ~Copyable {
         random = CoreRandom(seed: seed)
         timeouts = Timeouts(configuration.timing, me: configuration.me)
         placement = SequencerPlacement(configuration)
+        rest = Rest(configuration.timing)
         // Tables begin with a row for each founding member.
         let capacity = configuration.members
         lanes = Lanes(laneCapacity: capacity)
@@ -86,7 +88,8 @@ public struct ReplicaCore: ~Copyable {
         acceptor = Acceptor(windowSlots: windowSlots)
         fast = FastRound(members: capacity, windowSlots: windowSlots)
         lastSlot = windowSlots < Limits.votingWindowSlots ? UInt64(windowSlots) - 1 : Limits.slotMaximum
-        learner = Learner(historySlots: configuration.entryHistorySlots, laneCapacity: capacity)
+        learner = Learner(
+            historySlots: configuration.entryHistorySlots, laneCapacity: capacity, prefaults: configuration.prefaults)
         candidacy = Candidacy(memberCapacity: capacity, windowSlots: windowSlots)
         executor = Executor(width: capacity, timestampStep: configuration.timing.timestampStepMicroseconds)
         widen(to: configuration.reservedLanes)
@@ -118,9 +121,11 @@ public struct ReplicaCore: ~Copyable {
     public mutating func advanceClock(now: UInt64, wallClock: UInt64, paused: UInt64 = 0) {
         self.now = max(self.now, now)
         clock.advance(now: self.now, wallClock: wallClock, paused: paused)
-        guard paused > 0 else { return }
-        timeouts.notePause(paused)
-        election.notePause(paused, now: self.now)
+        if paused > 0 {
+            timeouts.notePause(paused)
+            election.notePause(paused, now: self.now)
+        }
+        if !rest.excused.isEmpty { excuseSilence() }
     }
 
     /// Takes one fact. Those that every turn tells cost their caller one store.
@@ -144,7 +149,9 @@ public struct ReplicaCore: ~Copyable {
         case .releaseLimit(let lane, let position): reports.releaseLimit[lane] = position
         case .wantsEchoes:
             reports.wantsEchoes = true
+            rest.noteWork()
             statusDue(in: 0)
+        case .hasWork: rest.noteWork()
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
@@ -232,6 +239,7 @@ public struct ReplicaCore: ~Copyable {
         followEpochs(into: &effects)
         endOutstanding()
         ask(into: &effects)
+        if rest.isEnabled { reviewRest() }
     }
 
     @inline(__always)

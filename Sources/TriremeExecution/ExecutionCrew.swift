@@ -77,7 +77,7 @@ final class ExecutionCrew: @unchecked Sendable {
         isDriven = settings.isDriven
         batchesAhead = EngineSettings.handedBatches
         workers = (0..<max(1, threads)).map { PartitionWorker($0, of: max(1, threads), self) }
-        if !isDriven { start(settings.cpus) }
+        if !isDriven { start(settings.cpus, prefix: settings.threadPrefix) }
     }
     deinit {
         precondition(handles.isEmpty, "threads that execute outlive what they execute")
@@ -225,7 +225,7 @@ final class ExecutionCrew: @unchecked Sendable {
 
     // MARK: Threads
 
-    private func start(_ cpus: [Int]) {
+    private func start(_ cpus: [Int], prefix: String) {
         for number in 0..<threads {
             var handle = trm_thread()
             let cpu = Int32(number < cpus.count ? cpus[number] : -1)
@@ -234,7 +234,7 @@ final class ExecutionCrew: @unchecked Sendable {
                 {
                     let worker = Unmanaged<PartitionWorker>.fromOpaque($0!).takeUnretainedValue()
                     worker.crew.run(worker)
-                }, Unmanaged.passUnretained(workers[number]).toOpaque(), cpu, "trireme-exec-\(number)")
+                }, Unmanaged.passUnretained(workers[number]).toOpaque(), cpu, "\(prefix)-exec-\(number)")
             guard started == 0 else { return }
             handles.append(handle)
         }

@@ -13,6 +13,8 @@ package struct ExecutionSettings {
     /// Processors to pin them to.
     package var cpus: [Int] = []
     package var idle = ExecutionIdle()
+    /// How the threads' names begin.
+    package var threadPrefix: String = "trireme"
     /// Wakes the reactor.
     package var wake: @Sendable () -> Void = {}
     /// No thread is started: whoever owns the host has the workers take steps (``StateMachineHost/step(worker:)``), as a simulation does.

@@ -41,6 +41,8 @@ public final class BufferPool {
     public let count: Int
     /// The whole region, to be registered with the ring.
     public let region: UnsafeMutableRawBufferPointer
+    /// Whether the clients' rings are touched when they are made, so that no command waits for a page fault.
+    public let prefaults: Bool
     private let holds: UnsafeMutablePointer<Hold>
     private let sends: UnsafeMutablePointer<UInt8>
     private let writes: UnsafeMutablePointer<UInt8>
@@ -62,10 +64,11 @@ public final class BufferPool {
     ///   - region: page-aligned memory of at least ``regionBytes(batchBytes:own:receive:reserve:)``; allocated here when nil.
     ///   - release: gives the region back at the end.
     public init(
-        batchBytes: Int, ownBatchBytes: Int? = nil, own: Int, receive: Int, reserve: Int,
+        batchBytes: Int, ownBatchBytes: Int? = nil, own: Int, receive: Int, reserve: Int, prefaults: Bool = true,
         region given: UnsafeMutableRawBufferPointer? = nil, release: ((UnsafeMutableRawBufferPointer) -> Void)? = nil
     ) {
         self.batchBytes = batchBytes
+        self.prefaults = prefaults
         self.ownBatchBytes = ownBatchBytes ?? batchBytes
         precondition(self.ownBatchBytes <= batchBytes, "an own batch is larger than a buffer")
         strideBytes = Self.stride(batchBytes: batchBytes)

@@ -43,7 +43,7 @@ import TriremeExplorer
             "ReplicaCore.lastSlot", "FastProposals.alternatives", "Candidacy.window", "Candidacy.reported",
             "Candidacy.stamps",
             "LaneTrack.isLive", "Candidacy.memberCapacity", "Executor.step",
-            "EntryHistory.laneCapacity",
+            "EntryHistory.laneCapacity", "EntryHistory.prefaults",
             // Memory of rings: their cells are walked by who owns them.
             "Lanes.rings", "EntryHistory.positions", "EntryHistory.members",
             // Inside of what is left out as a whole.

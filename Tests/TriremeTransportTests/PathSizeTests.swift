@@ -131,6 +131,15 @@ private struct Paths {
         #expect(!hearing.tick(now: 3_010 * millisecond) && hearing.tick(now: 3_030 * millisecond))
     }
 
+    @Test func anExcusedMemberNeedsNoLookAndItsSilenceCountsFromTheEndOfTheExcuse() {
+        var hearing = Hearing()
+        hearing.heard(ReplicaID(2), now: millisecond)
+        hearing.excuse(0b100, now: millisecond)
+        #expect(!hearing.tick(now: 30 * millisecond) && hearing.deadline == .max)
+        hearing.excuse(0, now: 200 * millisecond)
+        #expect(!hearing.tick(now: 220 * millisecond) && hearing.tick(now: 226 * millisecond))
+    }
+
     @Test func silenceIsNoticedBeforeAnybodyIsSuspected() {
         var hearing = Hearing()
         var noticed: [UInt64] = []

@@ -25,7 +25,8 @@ struct Simulate: ParsableCommand {
             clock that jumps, long stops, and a replica whose state changes by itself. In the retrying mix clients with sessions retry \
             at other replicas, and use deadlines, timers and large commands. In the encrypted mix keys are switched on and \
             rotated, while an intruder replays, changes and forges datagrams. In the compressed mix batches are compressed, and some \
-            builds lack LZ4. In the changing mix voters, learners and witnesses come and go, and quorums change.
+            builds lack LZ4. In the changing mix voters, learners and witnesses come and go, and quorums change. \
+            In the resting mix commands are rare, and replicas rest between them.
 
             Some runs of the wide, the mixed and the announced mix have a fault profile that lasts: settings that change between starts, a disk that stays full \
             for twenty restarts, another cluster with the same clusterID, and so on. With --circumstance every run has it.
@@ -47,7 +48,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant, retrying, encrypted, compressed or changing (default: standard; --soak: all in turn).",
+            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant, retrying, encrypted, compressed, resting or changing (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(

@@ -130,6 +130,12 @@ typedef struct trm_region {
 /// says what was had. Returns 0 or -errno.
 int trm_region_map(size_t bytes, const trm_region_options *options, trm_region *out);
 
+/// Maps zeroed memory whose pages are taken one by one at their first use. Returns 0 or -errno.
+int trm_region_reserve(size_t bytes, int node, trm_region *out);
+
+/// Gives whole pages of a region back. They read as zeros afterwards, unless the kernel has refused.
+void trm_memory_release(void *base, size_t bytes);
+
 /// Unmaps it; `region` is empty afterwards.
 void trm_region_unmap(trm_region *region);
 
@@ -139,6 +145,9 @@ uint64_t trm_resident_bytes(void);
 /// Raises RLIMIT_MEMLOCK to its hard limit (without limit where privileges allow). Returns the limit
 /// now, UINT64_MAX for none.
 uint64_t trm_raise_locked_memory_limit(void);
+
+/// Raises RLIMIT_NOFILE to `wanted`, as far as the hard limit allows. Returns the limit now.
+uint64_t trm_raise_file_limit(uint64_t wanted);
 
 // MARK: wake-ups between threads
 

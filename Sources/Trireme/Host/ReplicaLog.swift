@@ -14,10 +14,10 @@ package final class ReplicaLog: Sendable {
     private let dropped = Atomic(0)
     let recent = RecentLogLines()
 
-    package init(_ logger: Logger, wording: Wording = .command) throws(TriremeError) {
+    package init(_ logger: Logger, wording: Wording = .command, threadPrefix: String = "trireme") throws(TriremeError) {
         self.logger = logger
         self.wording = wording
-        relay = try Relay(name: "trireme-log")
+        relay = try Relay(name: threadPrefix + "-log")
     }
 
     /// Any thread. It never waits for the logger.

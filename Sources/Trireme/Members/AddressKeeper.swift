@@ -75,11 +75,16 @@ final class AddressKeeper: @unchecked Sendable {
 
 /// Does something four times a second on a queue of its own, until it is cancelled or dropped.
 final class Chore: @unchecked Sendable {
+    private static let everyNanoseconds: UInt64 = 250_000_000
     private let timer: any DispatchSourceTimer
 
     init(_ label: String, _ body: @escaping @Sendable () -> Void) {
         timer = DispatchSource.makeTimerSource(queue: DispatchQueue(label: label))
-        timer.schedule(deadline: .now(), repeating: .milliseconds(250))
+        // The chores of all shards come at the same moments, so that they share a wake-up.
+        let now = DispatchTime.now().uptimeNanoseconds
+        timer.schedule(
+            deadline: DispatchTime(uptimeNanoseconds: now - now % Self.everyNanoseconds),
+            repeating: .nanoseconds(Int(Self.everyNanoseconds)))
         timer.setEventHandler(handler: body)
         timer.activate()
     }

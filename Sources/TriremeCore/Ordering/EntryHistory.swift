@@ -7,16 +7,19 @@ public struct EntryHistory: ~Copyable {
         var entry = Entry.Header()
     }
     private let heads: SlotRing<Head>
+    /// Only the cells of a head with a cut are ever read.
     private var positions: UnsafeMutablePointer<Position>
     private var laneCapacity: Int
+    private let prefaults: Bool
     /// Members entries, by their place in the ring. They are rare, and need all of a cut's room.
     private var members: [UInt64: Entry] = [:]
 
-    init(slots: Int, laneCapacity: Int) {
+    init(slots: Int, laneCapacity: Int, prefaults: Bool) {
         heads = SlotRing(capacity: slots, repeating: Head())
         positions = .allocate(capacity: slots * laneCapacity)
-        positions.initialize(repeating: .empty, count: slots * laneCapacity)
+        if prefaults { positions.initialize(repeating: .empty, count: slots * laneCapacity) }
         self.laneCapacity = laneCapacity
+        self.prefaults = prefaults
     }
     deinit { positions.deallocate() }
 
@@ -27,8 +30,9 @@ public struct EntryHistory: ~Copyable {
     /// Adds lanes. Cost: one copy of the ring.
     mutating func widen(to lanes: Int) {
         let wider = UnsafeMutablePointer<Position>.allocate(capacity: heads.capacity * lanes)
-        wider.initialize(repeating: .empty, count: heads.capacity * lanes)
-        for cell in 0..<heads.capacity {
+        if prefaults { wider.initialize(repeating: .empty, count: heads.capacity * lanes) }
+        for cell in 0..<heads.capacity where positions(heads[UInt64(cell)].slot) != nil {
+            (wider + cell * lanes).initialize(repeating: .empty, count: lanes)
             (wider + cell * lanes).update(from: positions + cell * laneCapacity, count: laneCapacity)
         }
         positions.deallocate()

@@ -31,7 +31,7 @@ public struct Learner: ~Copyable {
         versions.join(committed.versions)
     }
 
-    init(historySlots: Int, laneCapacity: Int) {
-        history = EntryHistory(slots: historySlots, laneCapacity: laneCapacity)
+    init(historySlots: Int, laneCapacity: Int, prefaults: Bool) {
+        history = EntryHistory(slots: historySlots, laneCapacity: laneCapacity, prefaults: prefaults)
     }
 }

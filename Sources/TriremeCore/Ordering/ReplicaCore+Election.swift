@@ -97,21 +97,22 @@ extension ReplicaCore {
     /// The clock's part of everything. While nobody stands for election, and nothing is being asked or changed, the core looks at its timeouts
     /// five times in a heartbeat, and when the sequencer is overdue.
     mutating func tick(into effects: inout Effects) {
-        if now >= reports.lastAt + timing.heartbeatNanoseconds { statusDue(in: 0) }
+        if now >= reports.lastAt + rest.heartbeatNanoseconds { statusDue(in: 0) }
         guard now >= election.calmUntil || now >= watchDueAt else { return }
         lookAround(into: &effects)
         election.calmUntil = isCalm ? now + timing.heartbeatNanoseconds / 5 : 0
     }
-    private var isCalm: Bool {
-        let isSteady = election.role == .follower ? election.suspectedAt == nil : election.role == .sequencer
-        return isSteady && !isForgetful && sequencing.successor == nil && epochs.wish == nil && !epochs.proposes
-            && readmission.step == .idle
-            && recalling.isProven && recalling.answered == membership.all
+    private var isCalm: Bool { isSteady && recalling.answered == membership.all }
+    /// Whether nobody stands for election here, and nothing is being changed.
+    var isSteady: Bool {
+        let isSettled = election.role == .follower ? election.suspectedAt == nil : election.role == .sequencer
+        return isSettled && !isForgetful && sequencing.successor == nil && epochs.wish == nil && !epochs.proposes
+            && readmission.step == .idle && recalling.isProven
     }
 
     private mutating func lookAround(into effects: inout Effects) {
         if election.heardSequencerAt == 0 { election.noteSequencer(now: now) }
-        timeouts.update(now: now, sequencer: election.currentBallot.owner, membership: membership)
+        timeouts.update(now: now, sequencer: election.currentBallot.owner, membership: membership, isIdle: rest.isIdle)
         if placement.measure(timeouts, membership: membership, now: now), recalling.isProven,
             versions.level >= Versions.placementLevel
         {

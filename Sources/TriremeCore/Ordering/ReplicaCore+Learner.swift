@@ -20,11 +20,20 @@ extension ReplicaCore {
             peers[member.index].learn(start: start.generation, members: width)
         }
         forgetEarlierStarts(peer, status)
-        if echo.counter > 0, UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo {
+        let hasEcho = echo.counter > 0 && UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo
+        if hasEcho {
             peer.pointee.hearsAt = now
             if echo.generation == generation { timeouts.noteEcho(counter: echo.counter, from: from, now: now) }
         }
-        noteWord(of: from, isNew: peer.pointee.status.number.generation != status.pointee.number.generation)
+        let isNew = peer.pointee.status.number.generation != status.pointee.number.generation
+        noteWord(of: from, isNew: isNew)
+        if rest.isEnabled {
+            rest.noteStatus(
+                of: from, isIdle: status.pointee.isIdle && !status.pointee.isLast, hasEcho: hasEcho, now: now)
+            if isNew || status.pointee.flags.contains(.suspects) || status.pointee.commitIndex > learner.commitIndex {
+                rest.noteWork()
+            }
+        }
         if status.pointee.isLast {
             timeouts.noteGone(from)
             election.calmUntil = 0

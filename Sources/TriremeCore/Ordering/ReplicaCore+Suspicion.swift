@@ -25,6 +25,22 @@ extension ReplicaCore {
         timeouts.noteWord(of: member, allowed: allowed, isNew: isNew, now: now)
     }
 
+    /// Takes each member that ``rest`` excuses as if it had repeated its last status until now, or until its excuse ran out.
+    @inline(never)
+    mutating func excuseSilence() {
+        for member in rest.excused {
+            let peer = peers + member.index
+            let until = min(now, rest.excusedUntil(member, roundTrip: timeouts.roundTrip(to: member)))
+            guard peer.pointee.heardAt > 0, until > peer.pointee.heardAt else { continue }
+            if peer.pointee.hearsAt > 0 {
+                peer.pointee.hearsAt = max(peer.pointee.hearsAt, min(until, rest.hearsUntil(member)))
+            }
+            peer.pointee.heardAt = until
+            timeouts.excuse(member, until: until)
+            if member == sequencer, until > election.watch.heardAt { election.noteSequencer(now: until) }
+        }
+    }
+
     /// Takes a status of the present ballot's owner, which does not order at this moment. It waits for disks as a candidate, unless it has
     /// given up or cannot stand.
     mutating func noteCandidate(_ status: UnsafePointer<StatusMessage>) {

@@ -14,6 +14,7 @@ extension ReplicaCore {
         w.leaveOut(&random, as: CoreRandom(seed: 0))
         w.visit(index: &appended)
         w.visit(index: &durable)
+        w.leaveOut(&rest, as: Rest(configuration.timing))
         timeouts.walk(&w)
         placement.walk(&w)
         lanes.walk(&w)

@@ -75,6 +75,7 @@ extension StatusMessage {
         w.visit(&sentSequence)
         w.visit(&usesRing)
         w.leaveOut(&isLast, as: false)
+        w.leaveOut(&isIdle, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)
         w.visit(&suspected)

@@ -29,6 +29,11 @@ package struct Lateness {
     package mutating func notePause(_ nanoseconds: UInt64) { paused += nanoseconds }
     package mutating func noteGone(_ member: ReplicaID) { gone.insert(member) }
 
+    /// A member's silence until then was agreed on.
+    package mutating func excuse(_ member: ReplicaID, until: UInt64) {
+        spokeAt[member.index] = max(spokeAt[member.index], until - min(until, paused))
+    }
+
     /// A member has spoken.
     ///
     /// - Parameters:

@@ -100,6 +100,7 @@ public struct Timeouts: ~Copyable {
     }
     package mutating func notePause(_ nanoseconds: UInt64) { lateness.notePause(nanoseconds) }
     package mutating func noteGone(_ member: ReplicaID) { lateness.noteGone(member) }
+    package mutating func excuse(_ member: ReplicaID, until: UInt64) { lateness.excuse(member, until: until) }
     /// See ``Lateness/noteWord(of:allowed:isNew:now:)``.
     package mutating func noteWord(of member: ReplicaID, allowed: UInt64, isNew: Bool = false, now: UInt64) {
         if lateness.noteWord(of: member, allowed: allowed, isNew: isNew, now: now) { slow.forget(member) }
@@ -122,9 +123,12 @@ public struct Timeouts: ~Copyable {
     package mutating func noteProgress() { (ballots, stalls) = (0, 0) }
 
     /// Derives the timeouts again, once per heartbeat.
-    package mutating func update(now: UInt64, sequencer: ReplicaID, membership: ActiveMembership) {
+    ///
+    /// - Parameter isIdle: whether heartbeats may be rare (``Rest``). They show no lateness then, so it is learnt again afterwards.
+    package mutating func update(now: UInt64, sequencer: ReplicaID, membership: ActiveMembership, isIdle: Bool = false)
+    {
         guard now > updatedAt + timing.heartbeatNanoseconds else { return }
-        let elapsed = min(now - updatedAt, 2 * timing.heartbeatNanoseconds)
+        let elapsed = min(now - updatedAt, isIdle ? timing.restNanoseconds : 2 * timing.heartbeatNanoseconds)
         updatedAt = now
         let quorums = membership.quorums
         var present = MemberSet()
@@ -141,7 +145,7 @@ public struct Timeouts: ~Copyable {
         slow.note(lagging: lagging(of: membership.others, present: present, now: now), for: elapsed)
 
         lateness.fade(now: now)
-        if present.count > 1 { startedAt = startedAt ?? now }
+        if present.count > 1 { startedAt = isIdle ? now : startedAt ?? now }
         let isLearning = now - (startedAt ?? now) < timing.learnNanoseconds
         // The others' pauses hint at what the sequencer's may be. A slow member's do not, and none may delay a failover for long.
         let hint = min(

@@ -122,6 +122,8 @@ public struct StatusMessage: Sendable {
     public var usesRing = false
     /// This is the last status of its sender's incarnation.
     public var isLast = false
+    /// The sender has no work, and its heartbeats may become rare (PROTOCOL §15, rest). An earlier release passes over it, and nobody rests then.
+    public var isIdle: Bool = false
 
     public init() {}
 
@@ -147,8 +149,8 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.starts)
         }
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses, w.level >= Versions.compressionLevel {
-            w.put(UInt8(1))
+        if knows.compresses || isIdle, w.level >= Versions.compressionLevel {
+            w.put(UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0))
         } else if width > members {
             w.put(UInt8(0))
         }
@@ -241,7 +243,9 @@ public struct StatusMessage: Sendable {
             s.pointee.passedVotes.slots = r.take()
             s.pointee.passedVotes.starts = r.take()
         }
-        if r.hasMore { s.pointee.knows.compresses = r.take(UInt8.self) & 1 != 0 }
+        let capabilities: UInt8 = r.hasMore ? r.take() : 0
+        s.pointee.knows.compresses = capabilities & 1 != 0
+        s.pointee.isIdle = capabilities & 2 != 0
         var width = members
         while r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)

@@ -89,7 +89,7 @@ public final class ClientPort: @unchecked Sendable {
         ready = (storage + 256).assumingMemoryBound(to: UInt64.self)
         full = (storage + 384).bindMemory(to: trm_spsc.self, capacity: 1)
         trm_spsc_init(full, storage + 384 + ring, 8, UInt64(Self.buffers))
-        replies = ReplyRing(capacity: replyBytes)
+        replies = ReplyRing(capacity: replyBytes, prefaults: pool.prefaults)
     }
     deinit {
         if let parked, parked.form == .piece { LargeCommand.release(from: pool.payload(parked.buffer)) }

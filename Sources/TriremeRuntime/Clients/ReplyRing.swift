@@ -66,11 +66,11 @@ import TriremeStateMachine
     fileprivate let capacity: UInt64
 
     /// - Parameter capacity: bytes, a power of two, 64 at least.
-    init(capacity: Int) {
+    init(capacity: Int, prefaults: Bool) {
         precondition(capacity.nonzeroBitCount == 1 && capacity >= 64)
         self.capacity = UInt64(capacity)
         let memory = UnsafeMutableRawPointer.allocate(byteCount: 256 + capacity, alignment: 128)
-        memory.initializeMemory(as: UInt8.self, repeating: 0, count: 256 + capacity)
+        memory.initializeMemory(as: UInt8.self, repeating: 0, count: 256 + (prefaults ? capacity : 0))
         words = memory.assumingMemoryBound(to: UInt64.self)
         base = memory + 256
     }

@@ -66,6 +66,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             damage.hasWork || loss.isStopped || core.snapshot.isLost
             || core.recalling.mayHaveLostVows
         rounds.isUnderWay = hasSnapshotWork || hasLostSomething || progress.standstill != nil
+        if rounds.isUnderWay { core.note(.hasWork) }
     }
 
     private var roundDue: UInt64 {

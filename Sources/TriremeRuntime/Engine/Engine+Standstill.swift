@@ -47,7 +47,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // Time in which this process did not run does not count as waiting.
         let pause = now - min(now, progress.turnAt)
         progress.turnAt = now
-        // Turns come with each heartbeat whatever disks and links do, so a longer gap is a pause.
+        // Turns come with each heartbeat whatever disks and links do, so a longer gap is a pause, or a rest in which nobody waited.
         if pause > 100_000_000, let since = progress.since { progress.since = min(now, since + pause) }
         if own.executed != progress.executed {
             progress.executed = own.executed

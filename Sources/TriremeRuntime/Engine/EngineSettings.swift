@@ -32,6 +32,9 @@ public struct EngineSettings: Sendable {
     public var catchUpPercent: Int = 10
     /// What is taken for the link's rate while less is sent, in bytes a second: what the interface's driver says, else 1 Gbit/s.
     public var catchUpLinkBytesPerSecond: UInt64 = 125_000_000
+    /// The other shards that use this one's link, and its disk; `nil`: there are none.
+    public var linkSharers: Sharers?
+    public var diskSharers: Sharers?
 
     /// When own batches are compressed, once compression is in force.
     public var compression: CompressionMode = .off

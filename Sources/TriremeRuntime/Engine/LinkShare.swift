@@ -4,6 +4,9 @@ import TriremeTransport
 struct LinkShare: Sendable {
     private let percent: UInt64
     private let leastLinkBytesPerSecond: UInt64
+    private let sharers: Sharers?
+    /// By how much the link is divided between shards at present.
+    private var divisor: UInt64 = 1
     private var budget: ShareBudget
     /// What the share comes to at present.
     private var bytesPerSecond: UInt64 = 1
@@ -16,6 +19,7 @@ struct LinkShare: Sendable {
     init(_ settings: EngineSettings, burstBytes: UInt64) {
         percent = UInt64(settings.catchUpPercent)
         leastLinkBytesPerSecond = settings.catchUpLinkBytesPerSecond
+        sharers = settings.linkSharers
         budget = ShareBudget(burstBytes: burstBytes)
     }
     /// To be called before bytes are taken.
@@ -26,7 +30,7 @@ struct LinkShare: Sendable {
         // The share of what this replica sends; where that is little, of what its link carries at least; never more than the share of a
         // link that is known to be full.
         let link = network.linkBytesPerSecond
-        let rate = max(ownRate, leastLinkBytesPerSecond)
+        let rate = max(ownRate, leastLinkBytesPerSecond / divisor)
         bytesPerSecond = max(1, (link > 0 ? min(link, rate) : rate) / 100 * percent)
         budget.refill(bytesPerSecond: bytesPerSecond, now: now)
     }
@@ -39,6 +43,7 @@ struct LinkShare: Sendable {
         // A window for averaging, and not a timeout.
         let window: UInt64 = 100_000_000
         guard now - measuredAt >= window else { return }
+        divisor = sharers?.divisor(ofPercent: percent, now: now) ?? 1
         let bytes = sentBytes - measuredBytes
         let elapsed = now - measuredAt
         // After a long time without anybody to serve the average says nothing of the present.

@@ -22,13 +22,19 @@ public struct ContainerLimits: Sendable {
 
     /// What a replica takes beside its buffers and its state: the program, its libraries and stacks.
     private static let programBytes: UInt64 = 48 << 20
+    /// The part of that which each further shard needs again: its tables, and the network's own buffers.
+    private static let tableBytes: UInt64 = 20 << 20
 
     /// Why a replica cannot start here, if it cannot. Without this the kernel would kill it later, and no message would say why.
-    public func refusal(bufferBytes: Int) -> String? {
-        let needed = UInt64(bufferBytes) + Self.programBytes
+    ///
+    /// - Parameter shards: how many share the limit. Any of them may become busy.
+    public func refusal(bufferBytes: Int, shards: Int = 1) -> String? {
+        let needed = UInt64(shards * bufferBytes) + UInt64(shards - 1) * Self.tableBytes + Self.programBytes
         guard let memoryBytes, memoryBytes < needed else { return nil }
+        let (who, fewer) =
+            shards == 1 ? ("a replica takes", "") : ("\(shards) busy shards take", ", run fewer shards here")
         return
-            "the memory limit of this container is \(memoryBytes >> 20) MiB, and a replica takes \(needed >> 20) MiB before any state: "
-            + "raise the limit, or lower windowBatches"
+            "the memory limit of this container is \(memoryBytes >> 20) MiB, and \(who) \(needed >> 20) MiB before any state: "
+            + "raise the limit\(fewer), or lower windowBatches"
     }
 }

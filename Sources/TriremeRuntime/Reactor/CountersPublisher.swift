@@ -8,6 +8,8 @@ import TriremeTransport
 struct CountersPublisher {
     /// How fresh the costly counters are. No timeout depends on it.
     private static let slowNanoseconds: UInt64 = 100_000_000
+    /// The same at rest. The kernel adds up the time of all threads, and a process with many shards has hundreds.
+    private static let restingNanoseconds: UInt64 = 2_000_000_000
     private let options: ReactorOptions
     private var page: (any CountersSink)?
     private let configuredBytes: UInt64
@@ -15,6 +17,7 @@ struct CountersPublisher {
     private var dueAt: UInt64 = 0
     private var slowAt: UInt64 = 0
     private var resident: UInt64 = 0
+    private var cpuNanoseconds: UInt64 = 0
     /// Of the reactor's thread, beside those that the ring counts.
     private var systemCalls: UInt64 = 0
 
@@ -51,7 +54,10 @@ struct CountersPublisher {
         guard let page else { return }
         // The process's time, and the page itself; the clocks that the reactor reads each turn need no system call.
         systemCalls &+= 2
-        if now >= slowAt {
+        let isResting = engine.core.rest.isResting
+        let isSlowDue = now >= slowAt && (!isResting || now - slowAt >= Self.restingNanoseconds)
+        if isSlowDue || !isResting { cpuNanoseconds = trm_process_cpu_nanoseconds() }
+        if isSlowDue {
             // A system call and a file: ten times a second is enough.
             slowAt = now == .max ? .max : now + Self.slowNanoseconds
             resident = trm_resident_bytes()
@@ -64,7 +70,7 @@ struct CountersPublisher {
         sample.execution = application.execution
         sample.residentBytes = resident
         sample.configuredBytes = configuredBytes
-        sample.cpuNanoseconds = trm_process_cpu_nanoseconds()
+        sample.cpuNanoseconds = cpuNanoseconds
         sample.systemCalls = systemCalls
         page.publish(sample, report)
     }

@@ -47,6 +47,8 @@ public final class Reactor: @unchecked Sendable {
     public let addresses: AddressDesk
     public let requests = ShardRequests()
     let errands = Mutex(Errands())
+    /// Whether another thread waits for a shard that may be at rest.
+    let isRoused: Atomic<Bool> = Atomic(false)
 
     public init(
         _ options: ReactorOptions, observer: any ReactorObserver, onEnd: @escaping (RuntimeError?) -> Void,
@@ -76,7 +78,8 @@ public final class Reactor: @unchecked Sendable {
         var thread = trm_thread()
         let started = trm_thread_start(
             &thread, { Unmanaged<Reactor>.fromOpaque($0!).takeRetainedValue().main() }, me.toOpaque(),
-            Int32(options.placement.reactorCPU ?? -1), "trireme-\(options.identity.replica)")
+            Int32(options.placement.reactorCPU ?? -1),
+            options.shard == nil ? "trireme-\(options.identity.replica)" : options.threadPrefix)
         guard started == 0 else {
             me.release()
             throw RuntimeError(.machine, "the reactor's thread could not be started (errno \(-started))")
@@ -128,6 +131,16 @@ public final class Reactor: @unchecked Sendable {
     /// Any thread. The shard takes it within a hundredth of a second.
     public func send(_ request: ShardRequest) {
         requests.add(request)
+        rouse()
+    }
+    /// See ``ShardRequests/askForSnapshot()``.
+    public func askForSnapshot() -> UInt64 {
+        defer { rouse() }
+        return requests.askForSnapshot()
+    }
+    /// Any thread. Ends a shard's rest, so that it takes requests and reports a hundred times a second again.
+    public func rouse() {
+        if options.shard != nil { isRoused.store(true, ordering: .releasing) }
         waker.wake()
     }
 
@@ -135,7 +148,8 @@ public final class Reactor: @unchecked Sendable {
     ///
     /// - Returns: the change in flight, which is an earlier one if that has not ended.
     public func begin(_ errand: MemberErrand) -> MemberErrand {
-        errands.withLock { errands in
+        defer { rouse() }
+        return errands.withLock { errands in
             errands.dropFinished()
             errands.change = errands.change ?? errand
             return errands.change!
@@ -149,8 +163,14 @@ public final class Reactor: @unchecked Sendable {
         }
         return earlier?.mayStillTakeEffect(board.report) ?? false
     }
-    public func begin(_ errand: BarrierErrand) { errands.withLock { $0.barriers.append(errand) } }
-    public func begin(_ errand: ImageErrand) { errands.withLock { $0.images.append(errand) } }
+    public func begin(_ errand: BarrierErrand) {
+        errands.withLock { $0.barriers.append(errand) }
+        rouse()
+    }
+    public func begin(_ errand: ImageErrand) {
+        errands.withLock { $0.images.append(errand) }
+        rouse()
+    }
 
     // MARK: The thread
 

@@ -29,6 +29,9 @@ public struct ReactorOptions: Sendable {
     /// Where the counters page is kept, if anywhere.
     public var countersPath: String?
 
+    /// The number of the shard that it runs, and how many this process runs; `nil`: the cluster has no shards.
+    public var shard: (number: Int, onHost: Int)?
+
     /// What does its I/O: one of the TRM_IO_ values.
     public var io = UInt32(TRM_IO_AUTOMATIC)
 
@@ -53,4 +56,7 @@ public struct ReactorOptions: Sendable {
         self.placement = placement
         self.countersPath = countersPath
     }
+
+    /// How the names of this replica's threads begin. The kernel keeps 15 bytes of a name.
+    public var threadPrefix: String { shard.map { "shard\($0.number)" } ?? "trireme" }
 }

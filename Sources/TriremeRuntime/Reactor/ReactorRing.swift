@@ -39,11 +39,16 @@ struct ReactorRing: ~Copyable {
     static func make(
         bytes: Int, files: UInt32, waker: Waker, _ options: ReactorOptions, observer: any ReactorObserver
     ) throws(RuntimeError) -> ReactorRing {
-        if let refusal = ContainerLimits.here.refusal(bufferBytes: bytes) { throw RuntimeError(.machine, refusal) }
+        if let refusal = ContainerLimits.here.refusal(bufferBytes: bytes, shards: options.shard?.onHost ?? 1) {
+            throw RuntimeError(.machine, refusal)
+        }
+        _ = trm_raise_locked_memory_limit()
         var message = [CChar](repeating: 0, count: 512)
         var ring: OpaquePointer?
-        var ringOptions = trm_ring_default_options(1_024)
-        ringOptions.cq_entries = 8_192
+        // Rings count as locked memory, and 64 have to fit into the usual 8 MiB. The kernel keeps completions that find no room.
+        let isShard = options.shard != nil
+        var ringOptions = trm_ring_default_options(isShard ? 256 : 1_024)
+        ringOptions.cq_entries = isShard ? 1_024 : 8_192
         ringOptions.io = options.io
         guard trm_ring_create(&ring, &ringOptions, &message, message.count) == 0, let ring else {
             throw RuntimeError(.machine, Self.text(message))
@@ -52,7 +57,9 @@ struct ReactorRing: ~Copyable {
         var region = trm_region()
         var regionOptions = trm_region_options(
             node: Int32(options.placement.node ?? -1), huge_table: false, shared: false)
-        let mapped = trm_region_map(bytes, &regionOptions, &region)
+        let mapped =
+            isShard
+            ? trm_region_reserve(bytes, regionOptions.node, &region) : trm_region_map(bytes, &regionOptions, &region)
         guard mapped == 0 else {
             trm_ring_destroy(ring)
             throw RuntimeError(
@@ -61,8 +68,10 @@ struct ReactorRing: ~Copyable {
             )
         }
         let ground = ReactorRing(ring: ring, region: Region(region), waker: waker, wakerFile: files)
-        _ = trm_raise_locked_memory_limit()
-        if trm_ring_register_region(ring, ground.region.base, ground.region.bytes, &message, message.count) != 0 {
+        // A shard takes pages as it needs them, and registered ones would all be pinned.
+        if !isShard,
+            trm_ring_register_region(ring, ground.region.base, ground.region.bytes, &message, message.count) != 0
+        {
             // It only costs speed; said once.
             options.tell(.warning(Self.text(message)))
         }

@@ -21,11 +21,14 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     private var slowAt: UInt64 = 0
     /// The engine takes a request for a snapshot only once the one before is over.
     private var snapshotRequest: UInt64 = 0
+    private let mayRest: Bool
+    private var trim: BufferTrim = BufferTrim()
 
     init(
         _ engine: consuming Engine<Device, UDPNetwork>, _ neighbours: Neighbours, pages: CountersPublisher,
         directory: consuming MemoryDirectory?, _ reactor: Reactor
     ) {
+        mayRest = engine.core.rest.isEnabled
         self.engine = engine
         self.neighbours = neighbours
         self.pages = pages
@@ -46,12 +49,14 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     mutating func turn(ring: OpaquePointer) throws(RuntimeError) -> (begin: UInt64, due: UInt64, hasSealed: Bool) {
         let now = trm_monotonic_nanoseconds()
         engine.stages.begin(turn: engine.tally.counters.turns, now: now)
+        if mayRest { takeRousing(now: now) }
         if now >= lookAt { lookOut(ring: ring, now: now) }
         engine.network.tick(now: now)
         let sealed = engine.tally.counters.ownBatches
         let due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
         if let failure = engine.failure { throw RuntimeError(.ended, failure.description) }
         if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }
+        if mayRest { followRest(now: now) }
         engine.stages.note(submissions: trm_ring_pending(ring))
         engine.stages.end(.tick, work: 0)
         return (now, due, engine.tally.counters.ownBatches > sealed)
@@ -69,6 +74,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     var hasWork: Bool {
         (neighbours.gateway.hasWork && engine.maySeal) || neighbours.gateway.hasRepliesToMove
             || neighbours.application.hasExecuted || engine.hasNewReads
+            || (mayRest && reactor.isRoused.load(ordering: .relaxed))
     }
     /// Whether clients' threads are likely to submit more in a moment.
     var mayGetMore: Bool { engine.turnState.isFedByThreads && engine.ownInFlight > 0 }
@@ -92,6 +98,25 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     }
 
     // MARK: Beside the turns
+
+    private mutating func takeRousing(now: UInt64) {
+        guard reactor.isRoused.load(ordering: .relaxed), reactor.isRoused.exchange(false, ordering: .acquiring) else {
+            return
+        }
+        // The core's clock still shows the last heartbeat, so requests wait for the turn after this one.
+        if engine.core.rest.isResting { lookAt = now + 1 }
+        engine.core.note(.hasWork)
+    }
+
+    private mutating func followRest(now: UInt64) {
+        let isResting = engine.core.rest.isResting
+        engine.network.rest(isResting, excusing: engine.core.rest.excused)
+        let traffic = engine.tally.counters.ownPayloadBytes + engine.network.counters.batchBytesReceived
+        let calls = trim.turn(isResting: isResting, trafficBytes: traffic, pool: engine.pool, now: now) {
+            engine.network.isAwaitingData($0)
+        }
+        pages.count(systemCalls: calls)
+    }
 
     private mutating func lookOut(ring: OpaquePointer, now: UInt64) {
         lookAt = now + Self.lookNanoseconds
@@ -130,6 +155,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             errands.dropFinished()
             return errands
         }
+        if open.change != nil || !open.barriers.isEmpty || !open.images.isEmpty { engine.core.note(.hasWork) }
         if let event = open.change?.pursue(engine.core, now: now) { engine.step(event) }
         for barrier in open.barriers {
             barrier.pursue(engine.core, fetchedBytes: reporter.report.progressBytes, now: now)

@@ -41,6 +41,7 @@ final class ShardOpener {
             batchBytes: Limits.batchBytesMaximum, ownBatchBytes: options.engine.batchBytes,
             own: options.engine.ownBuffers,
             receive: options.engine.receiveBuffers, reserve: EngineSettings.reserveBuffers,
+            prefaults: options.engine.core.prefaults,
             region: UnsafeMutableRawBufferPointer(start: region.base, count: bufferBytes),
             release: { _ in extendLifetime(region) })
         memory = UnsafeMutableRawBufferPointer(start: region.base, count: region.bytes)

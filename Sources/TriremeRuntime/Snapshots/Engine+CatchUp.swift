@@ -15,9 +15,10 @@ extension EngineSettings {
     ///
     /// - Parameter outlived: snapshots that were replaced before all of them was there. Each halves the pause, or a large state would
     ///   never get through a slow disk.
-    func catchUpPause(after nanoseconds: UInt64, outlived: Int) -> UInt64 {
+    func catchUpPause(after nanoseconds: UInt64, outlived: Int, now: UInt64) -> UInt64 {
         let percent = UInt64(catchUpPercent)
-        let pause = min(nanoseconds, Self.blockNanosecondsMaximum) * (100 - percent) / percent
+        let whole = 100 * (diskSharers?.divisor(ofPercent: percent, now: now) ?? 1)
+        let pause = min(nanoseconds, Self.blockNanosecondsMaximum) * (whole - percent) / percent
         return pause >> UInt64(min(outlived, 32))
     }
 }

@@ -288,7 +288,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func took<Device: StorageDevice & ~Copyable>(ok: Bool, _ now: UInt64, _ log: inout Log<Device>) {
         let block = log.snapshotBlocks.taken
         guard !ok || !log.keepSnapshotBlock(contentBytes: file.contentBytes(block)) else {
-            dueAt = now + settings.catchUpPause(after: now - readAt, outlived: replaced)
+            dueAt = now + settings.catchUpPause(after: now - readAt, outlived: replaced, now: now)
             return
         }
         phase = .pulling
@@ -304,7 +304,7 @@ struct SnapshotFetcher: ~Copyable {
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>, _ network: inout Wire
     ) {
         if let took = times.note(log.snapshotBlocks, now: now), !log.isIdle {
-            resumeAt = max(now, resumeAt) + settings.catchUpPause(after: took, outlived: replaced)
+            resumeAt = max(now, resumeAt) + settings.catchUpPause(after: took, outlived: replaced, now: now)
         }
         // The receiver's disk sets the pace where it is the slowest, and has its pauses.
         guard log.snapshotBlock != nil, !asked.isEmpty || now >= resumeAt else { return }

@@ -215,7 +215,10 @@ struct SnapshotServer: ~Copyable {
         let block = blocks[i]
         let took = now - readAt
         resumeAt =
-            now + min(settings.catchUpPause(after: took, outlived: outlived), longestPause(took, untilReplaced: left))
+            now
+            + min(
+                settings.catchUpPause(after: took, outlived: outlived, now: now),
+                longestPause(took, untilReplaced: left))
         blocks[i].isReading = false
         let file = block.name.flatMap { log.snapshot(named: $0) }
         if let file, ok, log.content(ofBlock: block.number, of: file, in: base(i)) != nil { return nil }

@@ -31,7 +31,7 @@ struct MemberList: ParsableCommand {
     func run() throws {
         do {
             let replica = try replica.link()
-            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            RunningReplica.awaitSettling()
             let survival = try replica.ask("survival")
             for line in Status.reportLines([try replica.page()]) { Terminal.say(line) }
             for line in try replica.ask("changes").split(separator: "\t") { Terminal.say(String(line)) }

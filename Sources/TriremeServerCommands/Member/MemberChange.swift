@@ -91,7 +91,7 @@ struct ChangeOptions: ParsableArguments {
         words.force = force
         do {
             let replica = try replica.link()
-            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            RunningReplica.awaitSettling()
             var plan = try replica.ask("plan \(words)").split(separator: " ", maxSplits: 1).map(String.init)
             guard plan.count == 2 else { throw CLIError("the replica's answer makes no sense: check its release") }
             guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
@@ -172,7 +172,7 @@ struct MemberOkToStop: ParsableCommand {
     func run() throws {
         do {
             let replica = try replica.link()
-            usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000)
+            RunningReplica.awaitSettling()
             _ = try replica.ask("ok-to-stop \(member)")
             Terminal.say("The others go on without member \(member).")
         } catch {

@@ -1,5 +1,6 @@
 // How a command reaches a running replica: through its data directory, or through its admin address.
 import ArgumentParser
+import Glibc
 import Trireme
 import TriremeAdmin
 import TriremeStorage
@@ -33,6 +34,9 @@ struct RunningReplica: ParsableArguments {
     }
 
     func link() throws -> any ReplicaLink { try remote.link(otherwise: data, shard: shard.id) }
+
+    /// Waits until a member that has just stopped no longer counts. A directory or an address may be a shard's, which takes longer.
+    static func awaitSettling() { usleep(UInt32(ReplicaHost.settlingMilliseconds(isShard: true)) * 1_000) }
 
     /// The options that name the replica's process again.
     var words: String { data.map { "--data \($0)" } ?? "--at \(remote.at ?? "")" }

@@ -13,6 +13,7 @@ struct LogMemory: ~Copyable {
 
     static func bytes(_ options: LogOptions) -> Int { (options.itemPages + extraPages) * Limits.pageBytes }
 
+    /// - Parameter given: zeros. Its pages are touched only as they are needed.
     init(_ options: LogOptions, given: UnsafeMutableRawBufferPointer?) {
         let bytes = Self.bytes(options)
         if let given {
@@ -21,10 +22,10 @@ struct LogMemory: ~Copyable {
             owned = false
         } else {
             base = .allocate(byteCount: bytes, alignment: Limits.pageBytes)
+            base.initializeMemory(as: UInt8.self, repeating: 0, count: bytes)
             owned = true
         }
         precondition(Int(bitPattern: base) % Limits.pageBytes == 0, "log memory is not page-aligned")
-        base.initializeMemory(as: UInt8.self, repeating: 0, count: bytes)
         pages = options.itemPages
         free = .allocate(capacity: pages)
         for i in 0..<pages { (free + i).initialize(to: UInt32(pages - 1 - i)) }

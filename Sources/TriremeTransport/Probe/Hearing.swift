@@ -12,6 +12,8 @@ public struct Hearing: Sendable {
     /// Bit i: member i was heard by multicast, and no longer is.
     public private(set) var silent: UInt16 = 0
     private var audible: UInt16 = 0
+    /// Members whose heartbeats may be rare at present.
+    private var excused: UInt16 = 0
     /// When ``tick(now:)`` has something to do.
     public private(set) var deadline = UInt64.max
 
@@ -23,6 +25,15 @@ public struct Hearing: Sendable {
         guard audible & bit == 0 else { return }
         audible |= bit
         silent &= ~bit
+        deadline = min(deadline, now + Self.checkNanoseconds)
+    }
+
+    /// The silence of these members means nothing from now on. That of the others counts from now.
+    public mutating func excuse(_ members: UInt16, now: UInt64) {
+        let ended = excused & ~members
+        excused = members
+        guard ended != 0 else { return }
+        for member in MemberSet(bits: ended & audible) { heardAt[member.index] = now }
         deadline = min(deadline, now + Self.checkNanoseconds)
     }
 
@@ -59,12 +70,12 @@ public struct Hearing: Sendable {
             for index in 0..<Limits.members { heardAt[index] = max(heardAt[index], now) }
         }
         let before = silent
-        for index in 0..<Limits.members where audible & 1 << UInt16(index) != 0 {
+        for index in 0..<Limits.members where audible & ~excused & 1 << UInt16(index) != 0 {
             guard now >= heardAt[index] + Self.silenceNanoseconds else { continue }
             audible &= ~(1 << UInt16(index))
             silent |= 1 << UInt16(index)
         }
-        deadline = audible == 0 ? .max : now + Self.checkNanoseconds
+        deadline = audible & ~excused == 0 ? .max : now + Self.checkNanoseconds
         return silent & ~before != 0
     }
 }

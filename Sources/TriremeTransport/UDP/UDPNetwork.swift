@@ -65,6 +65,8 @@ public struct UDPNetwork: Network, ~Copyable {
     private var lateAt: UInt64 = 0
     // Local: half a second covers a round of fast probes.
     var isLate: Bool { lateAt > 0 && now < lateAt + 500_000_000 }
+    /// Whether turns come only with rare heartbeats.
+    private var isResting: Bool = false
     var dataRing: ReceiveRing
     var controlRing: ReceiveRing
     var unicastRing: ReceiveRing
@@ -133,7 +135,7 @@ public struct UDPNetwork: Network, ~Copyable {
             timed: paces)
         var controlRing = try ReceiveRing(
             ring: ring, file: file + UInt32(Sockets.Role.control.rawValue), group: group + 1,
-            index: Sockets.Role.control.rawValue, entries: Self.controlBuffers, strideBytes: Self.controlBufferBytes,
+            index: Sockets.Role.control.rawValue, entries: options.controlBuffers, strideBytes: Self.controlBufferBytes,
             joined: false)
         var unicastRing = try ReceiveRing(
             ring: ring, file: file + UInt32(Sockets.Role.unicast.rawValue), group: group + 2,
@@ -194,8 +196,6 @@ public struct UDPNetwork: Network, ~Copyable {
 
     /// Small datagrams, with room for their prefix: a control message has at most 1,448 bytes.
     static let controlBufferBytes = 2_048
-    /// Statuses of 14 others over several turns.
-    static let controlBuffers = 1_024
     /// Repair is bounded by its budget; a burst beyond this waits in the socket's buffer.
     static let unicastBuffers = 32
     /// Memory to receive fragments into, before they are copied to their place.
@@ -258,9 +258,18 @@ public struct UDPNetwork: Network, ~Copyable {
         }
     }
 
-    /// When ``tick(now:)`` has something to do.
+    /// Follows the core's ``Rest``, after a turn.
+    public mutating func rest(_ isResting: Bool, excusing members: MemberSet) {
+        self.isResting = isResting
+        hearing.excuse(members.bits, now: now)
+        watchAt = min(watchAt, hearing.deadline)
+    }
+    /// Whether a provided buffer is still here. One that holds a verified batch is not.
+    public func isAwaitingData(_ buffer: UInt32) -> Bool { provided[Int(buffer)] != nil }
+
+    /// When ``tick(now:)`` has something to do. At rest, probes and their replies wait for the next heartbeat.
     public var deadline: UInt64 {
-        min(watchAt, advisor.deadline, pacer.mayLeave(now: now) ? .max : pacer.deadline)
+        min(isResting ? .max : watchAt, advisor.deadline, pacer.mayLeave(now: now) ? .max : pacer.deadline)
     }
 
     public var isBackedUp: Bool { !pacer.mayLeave(now: now) }
@@ -270,8 +279,8 @@ public struct UDPNetwork: Network, ~Copyable {
     /// Looks after the paths, sends probes and replies that are due, and tries again what a full submission ring or an error held up. Every
     /// turn: it costs a few comparisons when there is nothing.
     public mutating func tick(now: UInt64) {
-        // Something is due every 5 ms.
-        if now > self.now + 15_000_000 { lateAt = now }
+        // Something is due every 5 ms, except at rest.
+        if now > self.now + 15_000_000, !isResting { lateAt = now }
         self.now = now
         dataRing.arm()
         controlRing.arm()

@@ -28,7 +28,7 @@ final class Cluster {
     init(
         _ n: Int, q1: Int? = nil, q2: Int? = nil, qf: Int? = nil, seed: UInt64 = 1, historySlots: Int = 1_024,
         forgetful: Set<Int> = [], orderings: [Ordering] = [.classic], announced: Int = 0, offers: Versions = .first,
-        spares: Int = 0
+        spares: Int = 0, timing: Timing = Timing()
     ) {
         members = n + spares
         let standard = try! Quorums.standard(members: n)
@@ -36,7 +36,7 @@ final class Cluster {
         quorums = try! Quorums(
             members: n, phase1: phase1, classic: q2 ?? standard.classic,
             fast: qf ?? Quorums.smallestFast(members: n, phase1: phase1), allowSingleCopy: true)
-        timing = Timing()
+        self.timing = timing
         counted = Array(repeating: 0, count: members)
         for i in 0..<members {
             var configuration = CoreConfiguration(

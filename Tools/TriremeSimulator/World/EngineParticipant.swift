@@ -154,6 +154,8 @@ package final class EngineParticipant: Participant {
     package func retire() { engine.step(.retire) }
     package func sayLastStatus() { engine.sayLastStatus() }
     package func comparison(with member: ReplicaID) -> Comparison { engine.comparison(with: member) }
+    var isResting: Bool { engine.core.rest.isResting }
+    var turns: UInt64 { engine.counters.turns }
     package var isOutvoted: Bool { engine.isOutvoted }
     package func resync(from donor: ReplicaID?) { engine.beginResync(from: donor) }
     package func report() -> ReplicaReport? {

@@ -27,6 +27,8 @@ package enum Mix: String, CaseIterable, Sendable {
     case encrypted
     /// Batches are compressed, once no member lacks LZ4 or has compression off.
     case compressed
+    /// Commands are rare, and replicas rest between them, as idle shards do.
+    case resting
     /// Voters, learners and witnesses come and go, and quorums change.
     case changing
 
@@ -62,6 +64,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .retrying: .retrying(seed: seed)
         case .encrypted: .encrypted(seed: seed)
         case .compressed: .compressed(seed: seed)
+        case .resting: .resting(seed: seed)
         case .changing: .changing(seed: seed)
         }
     }
