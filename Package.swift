@@ -221,8 +221,8 @@ let package = Package(
         .target(
             name: "TriremeSimulator",
             dependencies: [
-                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRuntime",
-                "TriremeStateMachine", "TriremeStorage", "TriremeTransport", encryption,
+                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRequests",
+                "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", encryption,
             ],
             path: "Tools/TriremeSimulator", swiftSettings: settings),
         .executableTarget(

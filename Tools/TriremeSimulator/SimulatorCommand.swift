@@ -56,7 +56,7 @@ package enum SimulatorCommand {
             while true {
                 let i = next.add(1, ordering: .relaxed).oldValue
                 guard i < seeds else { return }
-                let result = World(scenario(firstSeed + UInt64(i)), factory: factory()).run()
+                let result = scenario(firstSeed + UInt64(i)).run(factory: factory())
                 each(result)
                 progress.step()
                 let stop = summary.withLock {
@@ -84,9 +84,8 @@ package enum SimulatorCommand {
             circumstance.map { mix.scenario(seed: seed, under: $0) } ?? mix.scenario(seed: seed)
         }
         if trace {
-            let world = World(scenario(firstSeed), trace: Trace(sink: write), factory: factory())
             var summary = SimulationSummary()
-            let result = world.run()
+            let result = scenario(firstSeed).run(trace: Trace(sink: write), factory: factory())
             summary.add(result)
             if hashes { write(result.hashLine) }
             for line in summary.lines { write(line) }

@@ -73,7 +73,7 @@ package struct Soak: Sendable {
                 let turn = next.add(1, ordering: .relaxed).oldValue
                 let (round, place) = turn.quotientAndRemainder(dividingBy: UInt64(mixes.count))
                 let (seed, mix) = (firstSeed &+ round, mixes[Int(place)])
-                let result = World(mix.scenario(seed: seed), factory: EngineParticipant.maker()).run()
+                let result = mix.scenario(seed: seed).run(factory: EngineParticipant.maker())
                 summary.withLock { state in
                     state.0.add(result)
                     if let violation = result.violation { found(violation, of: mix, write) }

@@ -16,7 +16,7 @@ guard numbers.count >= 2, let mix = CommandLine.arguments.dropFirst().first.flat
 let skipped = Set(numbers.dropFirst(2))
 for seed in numbers[0]..<numbers[0] + numbers[1] where !skipped.contains(seed) {
     say("seed \(seed)")
-    let run = World(mix.scenario(seed: seed), factory: EngineParticipant.maker()).run()
+    let run = mix.scenario(seed: seed).run(factory: EngineParticipant.maker())
     if let violation = run.violation {
         say("violation: \(violation.sentence)")
         exit(1)

@@ -12,6 +12,8 @@ struct EventChain: PartitionedStateMachine {
     private var count = 0
     private var chain: UInt64 = 0
     private var timers = Timers()
+    /// How many events it has emitted to its feed: one for each command, and for each call of `fire`.
+    private var emitted: Int = 0
 
     init(_ book: SessionBook, replica: ReplicaID, place: Int) {
         self.book = book
@@ -33,6 +35,9 @@ struct EventChain: PartitionedStateMachine {
         let timestamp = batch.timestamp
         while let command = commands.next() {
             replies.write(execute(command, batch.context(of: index), timestamp))
+            if let event = emit(slot: batch.context(of: index).position.slot, time: timestamp) {
+                replies.emit(event.span.bytes, of: index, in: batch)
+            }
             index += 1
         }
     }
@@ -62,9 +67,15 @@ struct EventChain: PartitionedStateMachine {
     }
 
     var nextTimer: UInt64? { timers.next }
-    mutating func fire(at moment: Moment) {
+    mutating func fire(at moment: Moment, events: inout EventWriter) {
         book.referee.demand(timers.next ?? .max <= moment.timestamp, "replica \(replica) fires a timer early")
         while let id = timers.takeDue(at: moment.timestamp) { note(.fired(timer: id, moment), id) }
+        if let event = emit(slot: moment.slot, time: moment.timestamp) { events.emit(event) }
+    }
+    private mutating func emit(slot: UInt64, time: UInt64) -> [UInt8]? {
+        guard let all = book.emitted else { return nil }
+        emitted += 1
+        return all.emit(emitted - 1, slot: slot, time: time, by: replica)
     }
     mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
         note(.ended(session: session, reason, moment), session)
@@ -79,10 +90,12 @@ struct EventChain: PartitionedStateMachine {
         try writer.write(count)
         try writer.write(chain)
         try timers.write(to: &writer)
+        if book.emitted != nil { try writer.write(emitted) }
     }
     mutating func restore(from reader: inout SnapshotReader) throws {
         (count, chain) = (try reader.read(), try reader.read())
         timers = try Timers(from: &reader)
+        if book.emitted != nil { emitted = try reader.read() }
     }
     var digest: UInt64 { (chain &+ timers.digest) & ~Self.countMask | UInt64(count) }
 }

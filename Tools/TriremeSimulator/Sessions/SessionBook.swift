@@ -55,10 +55,13 @@ final class SessionBook {
     /// The time of the latest batch that any replica has executed.
     private(set) var time: UInt64 = 0
     var counts = SessionCounts()
+    /// `nil` where the state machine emits no events.
+    let emitted: EmittedEvents?
 
     init(_ load: SessionLoad, referee: Referee) {
         self.referee = referee
         limits = load.limits
+        emitted = load.eventBytes == nil ? nil : EmittedEvents(referee: referee)
         partitions = Array(repeating: Partition(), count: load.partitions)
     }
     var eventCount: Int { partitions.reduce(0) { $0 + $1.events.count } }

@@ -42,7 +42,8 @@ final class SessionExecution: DrivenExecution {
     /// Bytes of the recorded state that a restore still has to bring; `nil` outside a restore.
     private var missingBytes: Int?
 
-    init(_ recording: RecordingApplication, book: SessionBook, partitions: Int, seed: UInt64) {
+    init(_ recording: RecordingApplication, book: SessionBook, load: SessionLoad, seed: UInt64) {
+        let partitions = load.partitions
         self.recording = recording
         self.book = book
         random = CoreRandom(seed: seed)
@@ -51,12 +52,14 @@ final class SessionExecution: DrivenExecution {
         workers = choice.threads
         var settings = ExecutionSettings(choice)
         settings.isDriven = true
+        if let bytes = load.eventBytes { settings.feeds.limits.eventBytes = bytes }
         func machine(_ place: Int) -> EventChain { EventChain(book, replica: recording.replica, place: place) }
         let state = partitions == 1 ? StateMachines(machine(0)) : StateMachines(partitions: partitions, machine)
         host = StateMachineHost(state, sink: replies, execution: settings)
     }
 
     var isBusy: Bool { host.underWay > 0 }
+    var feedBoard: FeedBoard { host.feedBoard }
     /// It has done all that any replica has, and no session is left.
     var isAtRest: Bool {
         !isBusy && missingBytes == nil && host.execution.envelopes.sessions == 0
@@ -159,11 +162,15 @@ final class SessionExecution: DrivenExecution {
         host.endSnapshot()
     }
     var snapshotBacklogBytes: Int { 0 }
+    var snapshotEntryBytes: (next: UInt64, former: UInt64) { host.snapshotEntryBytes }
+    func omitEntriesFromSnapshot() { host.omitEntriesFromSnapshot() }
+    func snapshotBecameDurable() { host.snapshotBecameDurable() }
 
-    func beginRestore() throws {
+    func beginRestore() throws { try beginRestore(slot: 0) }
+    func beginRestore(slot: UInt64) throws {
         (missingBytes, last, lanesWithPieces) = (recording.snapshotBytes, nil, MemberSet())
         recording.beginRestore()
-        try host.beginRestore()
+        try host.beginRestore(slot: slot)
     }
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
         let missing = missingBytes ?? 0
@@ -171,6 +178,7 @@ final class SessionExecution: DrivenExecution {
         if recorded > 0 { recording.restore(.init(rebasing: piece[..<recorded]), isLast: recorded == missing) }
         missingBytes = isLast ? nil : missing - recorded
         try host.restore(.init(rebasing: piece[recorded...]), isLast: isLast)
+        book.emitted?.restoring = isLast || recorded == piece.count ? nil : recording.replica
         if isLast, host.execution.envelopes.sessions > 0 { book.counts.restoredSessions += 1 }
     }
 }

@@ -13,6 +13,8 @@ package struct SessionLoad: Sendable {
     package var partitions = 1
     /// If not, the run is an upgrade, and envelopes are refused at first.
     package var startsNewest = true
+    /// Of the events that each replica keeps; `nil`: the state machine emits none. Events need a state of one partition.
+    var eventBytes: Int?
     package init() {}
 }
 

@@ -75,7 +75,7 @@ package final class EventQueue {
 
     /// When the earliest event comes.
     package var next: UInt64 { count > 0 ? base[0].time : .max }
-    /// Begins at a later moment than 0.
+    /// Moves the present of an empty queue.
     func skip(to time: UInt64) {
         precondition(count == 0, "there are events already")
         now = time

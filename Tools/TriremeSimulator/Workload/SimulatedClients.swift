@@ -24,6 +24,8 @@ package final class SimulatedClients {
     /// Where the workload has sessions: the callers, and their ports here. With two, large commands have to take turns.
     private let callers: Callers?
     private var callerPorts: [PortClient] = []
+    /// Where the state machine emits events: the client of their subscribers.
+    private(set) var emptyBatches: EmptyBatchClient?
     /// The agreed time after the last turn.
     private var clock: UInt64 = 0
     private var issued = 0
@@ -55,7 +57,11 @@ package final class SimulatedClients {
     }
     deinit { for port in callerPorts { port.leave() } }
 
-    var count: Int { (workload.copies == nil ? 1 : 2) + (workload.reads == nil ? 0 : 1) + (callers == nil ? 0 : 2) }
+    var count: Int {
+        (workload.copies == nil ? 1 : 2) + (workload.reads == nil ? 0 : 1) + (callers == nil ? 0 : 2)
+            + (hasSubscribers ? 1 : 0)
+    }
+    private var hasSubscribers: Bool { callers?.book.emitted != nil }
     /// Commands and reads that have no final outcome yet.
     var unfinished: Int {
         clients.reduce(reader?.unfinished ?? 0) { $0 + $1.unfinished } + callerPorts.reduce(0) { $0 + $1.outstanding }
@@ -87,6 +93,7 @@ package final class SimulatedClients {
             guard let port = gateway.makePort(capacity: 32, replyBytes: 4_096) else { break }
             callerPorts.append(PortClient(port: port, capacity: 32))
         }
+        if hasSubscribers { emptyBatches = EmptyBatchClient(gateway) }
         self.application = application
         application.sink = gateway
         self.gateway = gateway

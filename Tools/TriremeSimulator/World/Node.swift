@@ -68,6 +68,7 @@ final class Node {
     private var clockStart: UInt64
     private var clockSince: UInt64 = 0
     var wallOffset: Int64
+    var wallTickMicroseconds: UInt64 = 1
     /// Stays down until everything is healed.
     var isHeldDown = false
 
@@ -116,7 +117,10 @@ final class Node {
             ? clockSince : clockSince + ((local - clockStart) * 1_024 + clockRate - 1) / clockRate
     }
     /// Its wall clock, in microseconds since 1970; some are years off.
-    func wall(_ time: UInt64) -> UInt64 { UInt64(Int64(1_800_000_000_000_000 + local(time) / 1_000) + wallOffset) }
+    func wall(_ time: UInt64) -> UInt64 {
+        let exact = UInt64(Int64(1_800_000_000_000_000 + local(time) / 1_000) + wallOffset)
+        return exact - exact % wallTickMicroseconds
+    }
     /// The monotonic clock goes on from where it is at another speed.
     func changeRate(_ rate: UInt64, at time: UInt64) {
         clockStart = local(time)

@@ -31,11 +31,14 @@ package enum Mix: String, CaseIterable, Sendable {
     case resting
     /// Voters, learners and witnesses come and go, and quorums change.
     case changing
+    /// Several shards with different clocks, and subscribers that merge their events.
+    case sharded
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined || self == .changing }
 
     package func scenario(seed: UInt64) -> Scenario {
+        guard self != .sharded else { return story(seed: seed) }
         var scenario =
             Circumstance.drawn(seed: seed, in: self).map { self.scenario(seed: seed, under: $0) } ?? story(seed: seed)
         if self == .combined, seed % 3 == 2 { scenario.drawChanges() }
@@ -66,6 +69,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .compressed: .compressed(seed: seed)
         case .resting: .resting(seed: seed)
         case .changing: .changing(seed: seed)
+        case .sharded: .sharded(seed: seed)
         }
     }
 }

@@ -55,6 +55,10 @@ package struct Scenario: Sendable {
     /// Per replica: speed of its clock in 1,024ths, and what its wall clock is off by, in microseconds.
     package var clockRates: [UInt64]
     package var wallClockOffsets: [Int64]
+    /// Wall clocks show multiples of this.
+    var wallTickMicroseconds: UInt64 = 1
+    /// Where this cluster is the first of several shards: the others.
+    var otherShards: [Scenario] = []
     /// The only member whose clock may be wrong, where the time is held against the truth.
     package var wrongClock: Int?
     /// The member whose state changes by itself at times. An operator resyncs whoever is outvoted.

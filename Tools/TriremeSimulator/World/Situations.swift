@@ -63,6 +63,7 @@ package struct Situations: Sendable {
     package var replayedFormer = 0
     package var encryption: EncryptionCounts = EncryptionCounts()
     package var changes: ChangeCounts = ChangeCounts()
+    package var shards: ShardCounts = ShardCounts()
     package var lost = 0
     // Of what lasts for a whole run: runs by circumstance; starts with other settings than before, and batches larger than a receiver's
     // buffers; replicas that went through more lives without a snapshot than generations are kept.
@@ -192,14 +193,23 @@ package struct Situations: Sendable {
         ("witnesses elected", \.changes.witnessElections),
         ("snapshots copied by witnesses", \.changes.witnessSnapshots),
     ]
+    /// Of the sharded mix.
+    package nonisolated(unsafe) static let ofShards: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
+        ("merged entries", \.shards.delivered), ("equal times", \.shards.ties),
+        ("empty batches of subscribers", \.shards.emptyBatches), ("resumes", \.shards.resumes),
+        ("resumes during a restore", \.shards.resumesInRestore), ("changes of replica", \.shards.replicaChanges),
+        ("positions gone", \.shards.trimmed), ("gaps accepted", \.shards.acceptedGaps),
+        ("clock steps", \.shards.clockSteps), ("shards a day ahead", \.shards.daysAhead),
+    ]
     package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("given up", \.retired),
         ("runs with no quorum left", \.hopeless),
         ("quorums alone with none left", \.hopelessQuorums),
+        ("subscribers of a stopped shard", \.shards.excused),
     ]
 
     package mutating func add(_ other: Situations) {
-        let ofMixes = Self.ofSessions + Self.ofEncryption + Self.ofCompression + Self.ofChanges
+        let ofMixes = Self.ofSessions + Self.ofEncryption + Self.ofCompression + Self.ofChanges + Self.ofShards
         for (_, count) in Self.wanted + Self.ofCircumstances + ofMixes + Self.excuses {
             self[keyPath: count] += other[keyPath: count]
         }
@@ -226,6 +236,7 @@ package struct Situations: Sendable {
             none += Self.ofCompression.filter { self[keyPath: $0.count] == 0 }.map(\.name)
         }
         if mixes.contains(.changing) { none += Self.ofChanges.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
+        if mixes.contains(.sharded) { none += Self.ofShards.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.mixed) {
             none += (fastRounds + systems).filter { $0.count == 0 }.map(\.name)
         }
@@ -247,10 +258,11 @@ package struct Situations: Sendable {
         let ofEncryption = Self.ofEncryption.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofCompression = Self.ofCompression.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofChanges = Self.ofChanges.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let ofShards = Self.ofShards.map { "\($0.name) \(self[keyPath: $0.count])" }
         let last =
             Self.wrapped("sessions:", ofSessions) + Self.wrapped("encryption:", ofEncryption)
             + Self.wrapped("compression:", ofCompression) + Self.wrapped("members:", ofChanges)
-            + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
+            + Self.wrapped("shards:", ofShards) + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
         return Self.wrapped("situations:", counts)
             + Self.wrapped("fast rounds:", fastRounds.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs with:", systems.map { "\($0.name) \($0.count)" })

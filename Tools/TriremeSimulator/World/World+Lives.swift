@@ -102,7 +102,7 @@ extension World {
         // Drawn apart, so that other mixes stay the stories that they are.
         let seed = scenario.seed &+ UInt64(application.incarnation * 16 + application.replica.index)
         if let callers, let load = scenario.workload.sessions {
-            return SessionExecution(application, book: callers.book, partitions: load.partitions, seed: seed)
+            return SessionExecution(application, book: callers.book, load: load, seed: seed)
         }
         guard scenario.partitions > 0 else { return nil }
         return PartitionedExecution(

@@ -44,6 +44,8 @@ package final class World {
     let images: DurableImages
     /// Others on the same segment, who are no members.
     var neighbour: World?
+    /// Its replicas go on when it has passed all checks, as a shard's do while other shards have faults.
+    var outlivesItsEnd: Bool = false
     var events = 0
     var faultsHeldUntil: UInt64 = 0
     /// Commands that must be executed everywhere before the run may end.
@@ -89,6 +91,7 @@ package final class World {
                     clockStart: 1_000_000_000 + random.below(1_000_000_000), wallOffset: scenario.wallClockOffsets[i]))
         }
         for node in nodes[scenario.members...] { node.place = .none }
+        for node in nodes { node.wallTickMicroseconds = scenario.wallTickMicroseconds }
         self.nodes = nodes
         images = DurableImages(
             referee: referee, epochs: epochs, entries: entries, frail: scenario.frail, images: nodes.map(\.image))
@@ -137,7 +140,7 @@ package final class World {
     /// Takes the next event. False at the end.
     package func step() -> Bool {
         if let neighbour { keepUp(neighbour) }
-        guard referee.violation == nil, phase != .done, let event = queue.pop() else { return false }
+        guard referee.violation == nil, phase != .done || outlivesItsEnd, let event = queue.pop() else { return false }
         events += 1
         trace.fold(event)
         take(event)
