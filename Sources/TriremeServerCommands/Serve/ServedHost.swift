@@ -5,6 +5,7 @@ import Synchronization
 import Trireme
 import TriremeAccess
 import TriremeAdmin
+import TriremeService
 import TriremeTerminal
 
 final class ServedHost: Sendable {
@@ -21,6 +22,7 @@ final class ServedHost: Sendable {
     private let directory: HostDirectory
     private let access: Access
     private let announcer: Announcer
+    private let redis: RespClusterHost
     private let baseLogger: Logger
     private let readFile: @Sendable () throws -> Configuration
     private let running: Mutex<[Int: ServedShard]> = Mutex([:])
@@ -40,6 +42,7 @@ final class ServedHost: Sendable {
             at: path, member.configuration, host: member.id,
             directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format
         ) { listening.warning("\($0)") }
+        redis = try RespClusterHost(member.configuration, host: member.id)
         site = HostSite(
             member.configuration, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") })
@@ -65,7 +68,7 @@ final class ServedHost: Sendable {
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
                 mode: try directory.mode(of: part.shard, at: part.directory, format: format, joins: joins),
                 placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(id: part.shard) { [site] in site.configurationInForce })
+                shard: ServedReplica.Shard(id: part.shard, redis: redis) { [site] in site.configurationInForce })
         }
     }
 
@@ -100,6 +103,8 @@ final class ServedHost: Sendable {
         let deadline = ContinuousClock.now + Self.endTimeout
         while true {
             let left = shards.filter { !$0.isFinished }
+            // A shard that is stuck may still use its event loop.
+            if left.isEmpty { blocking { [redis] in await redis.stop() } }
             guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
             for shard in left { shard.end() }
             usleep(10_000)

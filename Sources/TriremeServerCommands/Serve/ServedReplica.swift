@@ -23,6 +23,7 @@ protocol ReplicaSupervisor {
 struct ServedReplica: Sendable {
     struct Shard: Sendable {
         let id: Int
+        let redis: RespClusterHost
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
     }
@@ -93,6 +94,7 @@ struct ServedReplica: Sendable {
         var settings = RespConfiguration()
         (settings.access, settings.figures) = (access, figures)
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
+        settings.node = shard.map { $0.redis.node(of: $0.id, replica: host) }
         settings.agreedTime = { host.agreedTime }
         let information =
             [
@@ -102,7 +104,8 @@ struct ServedReplica: Sendable {
         settings.information = { information }
         let provider = ReplicaClients(
             clients, commandBytesMaximum: configuration.maximumCommandBytes,
-            queryBytesMaximum: configuration.largestCommandBytes, copies: host.copies)
+            queryBytesMaximum: configuration.largestCommandBytes, copies: host.copies,
+            replyBytes: shard?.redis.replyBytes)
         return try blocking { [settings] in
             do {
                 return try await RespServer(
