@@ -12,12 +12,22 @@ struct Cluster: ParsableCommand {
             DIR/0, DIR/1 and so on; later ones go on from what is stored there. Nothing is restarted by itself: from another \
             terminal, `trireme cluster --data DIR --restart 1` starts replica 1 again after it has ended. Ctrl-C or SIGTERM \
             ends all.
+
+            With --shards, each process is a host that runs a replica of every shard, and the cluster is a Redis Cluster: use \
+            `redis-cli -c`. Shard s of host i answers at --resp-port + i × shards + s, and is stored in DIR/i/shard-s.
             """)
 
     @Option(help: ArgumentHelp("Replicas, 1 to 15 (default: 3, or as DIR or the quorums have them).", valueName: "n"))
     var replicas: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Shards with equal ranges of keys, 1 to 64 (default: none, or as DIR has them).", valueName: "n"))
+    var shards: Int?
     @OptionGroup var quorums: QuorumOptions
-    @Option(help: ArgumentHelp("TCP port of replica 0 (default: 6401, or as DIR has it).", valueName: "port"))
+    @Option(
+        help: ArgumentHelp(
+            "TCP port of replica 0 (default: 6401, with shards the first free ports from there on, or as DIR has it).",
+            valueName: "port"))
     var respPort: UInt16?
     @Option(help: ArgumentHelp("The cluster's directory.", valueName: "dir"))
     var data: String
@@ -37,14 +47,14 @@ struct Cluster: ParsableCommand {
         help: ArgumentHelp(
             "Parts of the state that can execute side by side (default: 1, or as DIR has it).", valueName: "n"))
     var partitions: Int?
-    @Option(help: ArgumentHelp("Have the cluster that runs in DIR start this replica again.", valueName: "id"))
+    @Option(help: ArgumentHelp("Have the cluster that runs in DIR start this replica or host again.", valueName: "id"))
     var restart: Int?
 
     func validate() throws {
         guard
             restart == nil
                 || (replicas == nil && respPort == nil && durability == nil && quorums.isEmpty && ordering == nil
-                    && announce == nil && partitions == nil)
+                    && announce == nil && partitions == nil && shards == nil)
         else {
             throw ValidationError("--restart goes with --data alone: the running cluster knows the rest")
         }
@@ -57,7 +67,7 @@ struct Cluster: ParsableCommand {
         do {
             let directory = try ClusterDirectory(
                 data, replicas: replicas, respPort: respPort, durability: durability, quorums: quorums.system(),
-                ordering: ordering, announced: announce, partitions: partitions)
+                ordering: ordering, announced: announce, partitions: partitions, shards: shards)
             let cluster = try LocalCluster(directory, signals: signals)
             try cluster.run()
         } catch let code as ExitCode {

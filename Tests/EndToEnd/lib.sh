@@ -60,6 +60,17 @@ eventually() {
     done
 }
 
+# Whether VENV has the usual Redis libraries. It is made once, where PyPI can be reached, and later runs use it again.
+VENV=$ROOT/.build/resp-clients
+has_resp_libraries() {
+    local imports='import cachelib, django_redis, flask_caching, redis, valkey'
+    "$VENV/bin/python" -c "$imports" 2>/dev/null || {
+        python3 -m venv "$VENV" \
+            && timeout 120 "$VENV/bin/pip" install -q --retries 1 redis valkey Flask-Caching django-redis cachelib \
+            && "$VENV/bin/python" -c "$imports"
+    } >"$WORK/venv.log" 2>&1
+}
+
 # One counter of all replicas of the cluster in DIR, as `trireme status` has it, in the order of their numbers.
 status_row() { "$TRIREME" status "$DIR" | awk -v name="$1" '$1 == name { $1 = ""; gsub(",", ""); print }'; }
 

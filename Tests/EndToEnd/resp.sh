@@ -56,14 +56,7 @@ is_empty() { ! grep -q '^db0' <(ask info keyspace); }
 eventually 5 is_empty || die "an idle cluster keeps an expired key"
 say "resp: a value of 16 MB, a transaction of 70,000 commands, and expiry in an idle cluster"
 
-# Made once, and used again by later runs.
-VENV=$ROOT/.build/resp-clients
-has_libraries() { "$VENV/bin/python" -c 'import cachelib, django_redis, flask_caching, redis, valkey' 2>/dev/null; }
-has_libraries || {
-    python3 -m venv "$VENV" \
-        && timeout 120 "$VENV/bin/pip" install -q --retries 1 redis valkey Flask-Caching django-redis cachelib
-} >"$WORK/venv.log" 2>&1 || true
-if has_libraries; then
+if has_resp_libraries; then
     libraries=$(timeout 100 "$VENV/bin/python" "$HERE/resp-libraries.py" "$BASE_PORT" 2>"$WORK/libraries.log") \
         || die "resp: a library fails behind: $libraries"
     say "resp: $libraries"

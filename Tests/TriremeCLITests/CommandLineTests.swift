@@ -76,9 +76,11 @@ import TriremeTerminal
 
     @Test func adminPortsAvoidTheRespPorts() throws {
         let overlapping = Array(23_888...23_892)
-        let first = try #require(
-            ClusterDirectory.adminPorts(3, besideRespPort: 23_890, among: overlapping + Array(23_893..<23_990)))
-        #expect(first >= 23_893)
+        for (shards, end) in [(nil, 23_893), (4, 23_902)] {
+            let ports = try LocalPorts(
+                members: 3, shards: shards, respPort: 23_890, draws: overlapping + Array(23_893..<23_990))
+            #expect(try #require(ports.member(0).adminAddress.flatMap(HostPort.init)).port >= end)
+        }
     }
 
     @Test func aClusterIsMadeOnceAndFoundAgain() throws {
@@ -122,6 +124,33 @@ import TriremeTerminal
         }
         let third = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
         #expect(try (0..<3).map(third.needsFormat) == [false, false, false])
+    }
+
+    @Test func eachHostOfAClusterWithShardsHasItsOwnPorts() throws {
+        let path = temporary()
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        func open(shards: Int?, respPort: UInt16? = nil, quorums: Configuration.QuorumSystem? = nil) throws
+            -> ClusterDirectory
+        {
+            try ClusterDirectory(
+                path, replicas: nil, respPort: respPort, durability: nil, quorums: quorums, shards: shards)
+        }
+        for shards in [0, 65] { #expect(throws: CLIError.self) { try open(shards: shards) } }
+        #expect(throws: CLIError.self) { try open(shards: 3, respPort: 65_530) }
+        let grid = Configuration.QuorumSystem.grid(rows: 2, columns: 2)
+        let first = try open(shards: 3, respPort: 7_001, quorums: grid)
+        #expect((0..<4).flatMap(first.respPorts).map(\.port) == Array(7_001...7_012))
+        #expect(first.configuration.shards.map(\.quorums) == [grid, grid, grid])
+        #expect(try first.needsFormat(0))
+        #expect(try open(shards: nil, quorums: grid).configuration == first.configuration)
+        #expect(throws: CLIError.self) { try open(shards: 2) }
+    }
+
+    @Test func aClusterWithShardsPassesOverPortsThatAreInUse() throws {
+        let first = try #require(LocalPorts(members: 3, shards: 4, respPort: nil).member(0).respPort)
+        let taken = try HostPort(address: 0x7F00_0001, port: first + 11).listen()
+        defer { close(taken) }
+        #expect(try #require(LocalPorts(members: 3, shards: 4, respPort: nil).member(0).respPort) != first)
     }
 
     @Test func aForeignDirectoryIsRefused() throws {

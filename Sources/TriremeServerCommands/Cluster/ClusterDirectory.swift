@@ -15,6 +15,8 @@ package struct ClusterDirectory {
 
     var clusterFile: String { "\(path)/cluster.json" }
     package func replica(_ id: Int) -> String { "\(path)/\(id)" }
+    /// What messages call a process.
+    package var noun: String { configuration.shards.isEmpty ? "replica" : "host" }
     /// There until all replicas have answered once.
     private static let markName = "first-start"
     private static let keyName: String = "cluster.key"
@@ -25,18 +27,27 @@ package struct ClusterDirectory {
     package init(
         _ path: String, replicas: Int?, respPort: UInt16?, durability: Configuration.Durability?,
         quorums: Configuration.QuorumSystem? = nil, ordering: Configuration.Ordering? = nil, announced: Int? = nil,
-        partitions: Int? = nil
+        partitions: Int? = nil, shards: Int? = nil
     ) throws {
         self.path = path
         let file = "\(path)/cluster.json"
         if access(file, F_OK) == 0 {
             configuration = try ClusterFile.loadFounding(file)
+            guard configuration.members.map(\.id) == Array(configuration.members.indices) else {
+                throw CLIError(
+                    "\(file) has the members \(configuration.memberIDs); a local cluster numbers them from 0 without gaps: start each with trireme serve"
+                )
+            }
             isNew = access("\(path)/\(Self.markName)", F_OK) == 0
             try check(replicas, configuration.members.count, "--replicas", file)
             try check(respPort, configuration.members[0].respPort ?? 0, "--resp-port", file)
             try check(durability?.rawValue, configuration.durability.rawValue, "--durability", file)
+            try check(
+                shards.map(String.init), configuration.shards.isEmpty ? "none" : "\(configuration.shards.count)",
+                "--shards", file)
             let found =
-                configuration.quorums ?? .sizes(Configuration.defaultQuorums(members: configuration.members.count))
+                configuration.quorums ?? configuration.shards.first?.quorums
+                ?? .sizes(Configuration.defaultQuorums(members: configuration.members.count))
             try check(quorums, found, "the quorum system", file)
             try check(ordering?.rawValue, configuration.ordering.rawValue, "--ordering", file)
             try check(announced, configuration.announcedMembers, "--announce", file)
@@ -57,7 +68,7 @@ package struct ClusterDirectory {
             )
         }
         let new = try Self.new(
-            replicas ?? quorums?.namedMembers ?? 3, respPort ?? 6_401, durability ?? .disk, quorums,
+            replicas ?? quorums?.namedMembers ?? 3, shards: shards, respPort, durability ?? .disk, quorums,
             ordering ?? .classic, announced ?? 0, partitions ?? 1)
         isNew = true
         // The mark first, and the file in one piece: wherever this is interrupted, the next start goes on with it.
@@ -75,6 +86,13 @@ package struct ClusterDirectory {
         configuration = try ClusterFile.loadFounding(file)
     }
 
+    /// Those of one process, each with its shard.
+    package func respPorts(of id: Int) -> [(shard: Int, port: UInt16)] {
+        let shards = configuration.shards.filter { $0.seat(of: id) != nil }.map(\.id)
+        guard let first = configuration.member(id)?.respPort else { return [] }
+        return (configuration.shards.isEmpty ? [0] : shards).map { ($0, first + UInt16($0)) }
+    }
+
     // MARK: the first start
 
     /// Whether a replica has to be started with `--format`. Only while nobody else runs this cluster.
@@ -82,34 +100,41 @@ package struct ClusterDirectory {
         guard isNew else { return false }
         if configuration.durability == .memory {
             // No replica of it runs any more, so all have forgotten the same: everything.
-            for name in ["memory", "counters", "executing"] { unlink("\(replica(id))/\(name)") }
+            for directory in [replica(id)] + ShardDisks.directories(in: replica(id)).map(\.path) {
+                for name in ["memory", "counters", "executing", "shards"] { unlink("\(directory)/\(name)") }
+            }
         }
+        guard configuration.shards.isEmpty else { return try HostDirectory.awaitsFormat(at: replica(id)) }
         return try DirectoryStage(of: replica(id)).refusalOfFormat(replica(id)) == nil
     }
     /// All replicas have answered: from now on a directory that is not formatted is one that was lost.
     package func finishFirstStart() { unlink(mark) }
 
+    /// - Parameter quorums: with shards, those of each shard.
     private static func new(
-        _ replicas: Int, _ respPort: UInt16, _ durability: Configuration.Durability,
+        _ replicas: Int, shards: Int?, _ respPort: UInt16?, _ durability: Configuration.Durability,
         _ quorums: Configuration.QuorumSystem?, _ ordering: Configuration.Ordering, _ announced: Int,
         _ partitions: Int
     ) throws -> Configuration {
         guard (1...15).contains(replicas) else {
             throw CLIError("--replicas is \(replicas); 1 to 15 are possible")
         }
-        guard Int(respPort) + replicas - 1 <= 65_535, respPort > 0 else {
-            throw CLIError("--resp-port is \(respPort); \(replicas) ports from it on must be in 1 ... 65535")
+        if let shards, !(1...Configuration.Shard.mostOnHost).contains(shards) {
+            throw CLIError("--shards is \(shards); a host runs 1 to \(Configuration.Shard.mostOnHost)")
         }
-        let draws = (0..<64).map { _ in Int.random(in: 20_000...30_000) }
-        let pages = adminPorts(replicas, besideRespPort: Int(respPort), among: draws)
+        let ports = try LocalPorts(members: replicas, shards: shards, respPort: respPort)
+        // Each shard's UDP ports begin 32 above those of the one before.
         var configuration = Configuration(
-            clusterID: .random(),
-            members: (0..<replicas).map {
-                Configuration.Member(
-                    id: $0, address: "127.0.0.1", respPort: respPort + UInt16($0),
-                    adminAddress: pages.map { [id = $0] in "127.0.0.1:\($0 + id)" })
-            }, interface: "lo", group: try FreeGroup.choose(members: replicas), quorums: quorums,
+            clusterID: .random(), members: (0..<replicas).map(ports.member), interface: "lo",
+            group: try FreeGroup.choose(members: replicas + 32 * ((shards ?? 1) - 1)),
+            quorums: shards == nil ? quorums : nil,
             durability: durability)
+        if let shards {
+            configuration.shards = Configuration.Shard.evenly(shards, over: Array(0..<replicas), copies: replicas)
+            for place in 0..<shards { configuration.shards[place].quorums = quorums }
+            // All logs are on one disk, and are filled with zeros at the first start.
+            configuration.segmentMebibytes = max(4, configuration.segmentMebibytes / shards)
+        }
         configuration.keyFile = keyName
         configuration.ordering = ordering
         configuration.announcedMembers = announced
@@ -118,16 +143,6 @@ package struct ClusterDirectory {
         configuration.allowSingleCopy = replicas <= 2
         try configuration.validate()
         return configuration
-    }
-
-    /// The first of so many TCP ports in a row that are free now; `nil`: the cluster does without a page.
-    ///
-    /// The replicas' RESP ports are free too until they start, so they are passed over.
-    package static func adminPorts(_ count: Int, besideRespPort respPort: Int, among draws: [Int]) -> Int? {
-        draws.first { first in
-            abs(first - respPort) >= count
-                && (first..<first + count).allSatisfy { HostPort("127.0.0.1:\($0)")?.isFree == true }
-        }
     }
 
     private func check<Value: Equatable>(_ asked: Value?, _ found: Value, _ name: String, _ file: String) throws {

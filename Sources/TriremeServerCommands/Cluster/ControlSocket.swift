@@ -14,6 +14,9 @@ package final class ControlSocket {
 
     private static let done = "done "
     private static let refused = "refused "
+    private static let requestBytesMaximum: Int = 16_384
+    /// An answer may be a cluster file with all its shards.
+    private static let answerBytesMaximum: Int = 4 << 20
     private let descriptor: Int32
     private let path: String
 
@@ -52,7 +55,7 @@ package final class ControlSocket {
         // Who connects and says nothing shall not hold the cluster up.
         var patience = timeval(tv_sec: 1, tv_usec: 0)
         setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
-        guard let request = Self.line(connection) else { return }
+        guard let request = Self.line(connection, bytesMaximum: Self.requestBytesMaximum) else { return }
         // Whoever has given up waiting was told that nothing is done.
         var peer = pollfd(fd: connection, events: 0, revents: 0)
         guard poll(&peer, 1, 0) == 0 else { return }
@@ -91,7 +94,7 @@ package final class ControlSocket {
         var timeout = timeval(tv_sec: timeoutSeconds, tv_usec: 0)
         setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
         errno = 0
-        guard let answer = line(connection) else {
+        guard let answer = line(connection, bytesMaximum: answerBytesMaximum) else {
             guard errno != EAGAIN else { throw NoAnswer(directory: directory, seconds: timeoutSeconds) }
             throw CLIError("the process in \(directory) ended before it answered")
         }
@@ -110,10 +113,10 @@ package final class ControlSocket {
         return descriptor
     }
 
-    private static func line(_ connection: Int32) -> String? {
+    private static func line(_ connection: Int32, bytesMaximum: Int) -> String? {
         var bytes: [UInt8] = []
         var byte: UInt8 = 0
-        while bytes.count < 16_384 {
+        while bytes.count < bytesMaximum {
             let count = read(connection, &byte, 1)
             if count < 0 && errno == EINTR { continue }
             guard count == 1 else { return nil }

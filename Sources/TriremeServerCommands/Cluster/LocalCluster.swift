@@ -10,6 +10,8 @@ final class LocalCluster {
     private let control: ControlSocket
     private var children: [ChildProcess] = []
     private var toldEnd: Set<Int> = []
+    /// The start is over.
+    private var isUp: Bool = false
 
     init(_ directory: ClusterDirectory, signals: SignalWatch) throws {
         self.directory = directory
@@ -18,15 +20,18 @@ final class LocalCluster {
     }
 
     private var configuration: Configuration { directory.configuration }
+    private var noun: String { directory.noun }
 
     /// Runs until a signal says end.
     /// - Throws: an exit code, when the cluster could not be started whole.
     func run() throws {
         defer { children.end(patienceMilliseconds: 5_000) }
-        for member in configuration.members where try !waitUntilFree(member.respPort ?? 0) {
-            throw CLIError(
-                "port \(member.respPort ?? 0) for replica \(member.id) is in use (`ss -ltnp` shows by whom): give another --resp-port to "
-                    + "a new --data, or free it")
+        for member in configuration.members {
+            for (_, port) in directory.respPorts(of: member.id) where try !waitUntilFree(port) {
+                throw CLIError(
+                    "port \(port) for \(noun) \(member.id) is in use (`ss -ltnp` shows by whom): give another --resp-port to "
+                        + "a new --data, or free it")
+            }
         }
         for member in configuration.members {
             children.append(try start(member.id, format: directory.needsFormat(member.id)))
@@ -41,8 +46,15 @@ final class LocalCluster {
         // A member may have been removed since the first start. The others go on without it.
         guard children.contains(where: \.isRunning) else { throw ExitCode(1) }
         directory.finishFirstStart()
+        isUp = true
         if let page = configuration.members[0].adminAddress.flatMap(HostPort.init), Self.listens(page.port) {
             Terminal.say("\(configuration.tls == nil ? "http" : "https")://\(page)/ shows how they fare")
+        }
+        if !configuration.shards.isEmpty,
+            let port = children.indices.flatMap(directory.respPorts).first(where: { Self.listens($0.port) })?.port
+        {
+            Terminal.say(
+                "it is a Redis Cluster: connect with `redis-cli -c -p \(port)`, or with a library's cluster client")
         }
         while signals.wait(milliseconds: 0) == .none {
             control.serve(milliseconds: 50) { try self.answer($0) }
@@ -56,18 +68,29 @@ final class LocalCluster {
             "--parent", "\(getpid())", "--quiet",
         ]
         if format { arguments.append("--format") }
-        return try ChildProcess(name: "replica \(replica)", arguments: arguments)
+        return try ChildProcess(name: "\(noun) \(replica)", arguments: arguments)
     }
 
     private func line(_ replica: Int) -> String {
-        let member = configuration.members[replica]
-        return "replica \(replica) pid \(children[replica].processID) resp \(member.address):\(member.respPort ?? 0)"
+        let ports = directory.respPorts(of: replica).map(\.port)
+        let span = "\(ports.first ?? 0)" + (ports.dropFirst().last.map { "-\($0)" } ?? "")
+        return
+            "\(noun) \(replica) pid \(children[replica].processID) resp \(configuration.members[replica].address):\(span)"
     }
 
     /// Whether the replica came up and listens; `false` when it or the cluster was ended before.
     private func waitUntilItAnswers(_ replica: Int) throws -> Bool {
+        let ports = directory.respPorts(of: replica)
+        var missing = ports
         while children[replica].isRunning {
-            if Self.listens(configuration.members[replica].respPort ?? 0) { return true }
+            missing.removeAll { Self.listens($0.port) }
+            if missing.isEmpty { return true }
+            // A host goes on without a shard that cannot start, and says why. Its record is of this start once a port listens.
+            if missing.count < ports.count, let record = try? HostDirectory.record(at: directory.replica(replica)),
+                missing.allSatisfy({ record[$0.shard]?.failure != nil })
+            {
+                return !directory.isNew || isUp
+            }
             guard signals.wait(milliseconds: 20) == .none else { return false }
         }
         tellEnds()
@@ -77,7 +100,7 @@ final class LocalCluster {
     private func tellEnds() {
         for (replica, child) in children.enumerated() where !child.isRunning && toldEnd.insert(replica).inserted {
             Terminal.complain(
-                "trireme cluster: replica \(replica) (pid \(child.processID)) \(child.end?.description ?? "ended"); "
+                "trireme cluster: \(noun) \(replica) (pid \(child.processID)) \(child.end?.description ?? "ended"); "
                     + "`trireme cluster --data \(directory.path) --restart \(replica)` starts it again")
         }
     }
@@ -90,18 +113,18 @@ final class LocalCluster {
             throw CLIError("\"\(request)\" is not understood; restart ID is")
         }
         guard children.indices.contains(replica) else {
-            throw CLIError("there is no replica \(replica); there are 0 to \(children.count - 1)")
+            throw CLIError("there is no \(noun) \(replica); there are 0 to \(children.count - 1)")
         }
         guard !children[replica].isRunning else {
             throw CLIError(
-                "replica \(replica) is running, as process \(children[replica].processID); only one that has ended can be "
+                "\(noun) \(replica) is running, as process \(children[replica].processID); only one that has ended can be "
                     + "started again")
         }
         tellEnds()
         children[replica] = try start(replica, format: false)
         toldEnd.remove(replica)
         guard try waitUntilItAnswers(replica) else {
-            throw CLIError("replica \(replica) ended at once; the cluster's terminal says why")
+            throw CLIError("\(noun) \(replica) ended at once; the cluster's terminal says why")
         }
         Terminal.say(line(replica))
         return line(replica)
