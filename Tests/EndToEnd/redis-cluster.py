@@ -44,7 +44,7 @@ def use_transactions(client: Any) -> None:
     with client.pipeline(transaction=True) as pipeline:
         pipeline.watch("{foo}n")
         pipeline.multi()
-        assert pipeline.set("{foo}n", 1).incr("{foo}n").execute() == [True, 2]
+        assert pipeline.incr("{foo}n").incr("{foo}n").execute() == [1, 2]
 
 
 async def use_asyncio() -> None:
