@@ -25,6 +25,7 @@ let package = Package(
         .library(name: "Trireme", targets: ["Trireme"]),
         .library(name: "TriremeClient", targets: ["TriremeClient"]),
         .library(name: "TriremeServer", targets: ["TriremeServer"]),
+        .library(name: "TriremeShards", targets: ["TriremeShards"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
         .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
         .library(name: "TriremeTesting", targets: ["TriremeTesting"]),
@@ -95,6 +96,12 @@ let package = Package(
             dependencies: [
                 "CTriremeSockets", "Trireme", "TriremeProtocol", "TriremeRuntime",
                 .target(name: "TriremeAccess", condition: .when(traits: ["Encryption"])),
+            ], swiftSettings: settings),
+        .target(
+            name: "TriremeShards",
+            dependencies: [
+                "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer",
+                .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(
             name: "TriremeAccess",
@@ -277,7 +284,7 @@ let package = Package(
             name: "TriremeTests",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeProtocol", "TriremeServer",
-                "TriremeCore",
+                "TriremeCore", "TriremeShards",
                 "TriremeExecution", "TriremeMetrics", "TriremeReports",
                 "TriremeAdmin", "TriremeRuntime",
                 "TriremeStorage",

@@ -3,7 +3,7 @@ import Dispatch
 import Synchronization
 
 /// Runs `body`, which may block for long, on a thread of its own.
-func awayFromTasks<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
+package func awayFromTasks<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
     await withCheckedContinuation { done in
         DispatchQueue(label: "trireme-blocking").async { done.resume(returning: body()) }
     }

@@ -104,9 +104,9 @@ public final class Replica: Sendable {
             machine: StateMachines(NoStateMachine()), logger: logger, onFailure: onFailure)
     }
 
-    private convenience init(
+    package convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
-        machine: StateMachines,
+        machine: StateMachines, placement: Placement? = nil,
         logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
         let start = Start(machine: machine)
@@ -119,7 +119,8 @@ public final class Replica: Sendable {
                     try ReplicaHost.start(
                         configuration, replica: id, dataDirectory: dataDirectory, format: format, joins: joins,
                         machine: start.machine,
-                        load: nil, countersPath: dataDirectory + "/counters", logger: logger, wording: wording,
+                        load: nil, countersPath: dataDirectory + "/counters", placement: placement, logger: logger,
+                        wording: wording,
                         goesOn: { _ in !start.isCancelled.isSet },
                         onFailure: { failure in
                             let error = wording.of(failure)

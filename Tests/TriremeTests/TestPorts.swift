@@ -14,6 +14,8 @@ enum TestPorts {
     static func alone(_ number: Int) -> UInt16 { base + 960 + UInt16(number % 2) * 5 }
     /// Of the three whose calls fail.
     static var trio: UInt16 { base + 980 }
+    /// Of one cluster of up to four shards at a time, for UDP and for TCP.
+    static var shards: UInt16 { 31_000 + UInt16(getpid() % 13) * 128 }
     /// Of the one on a file system in memory.
     static var memory: UInt16 { base + 990 }
 }

@@ -19,12 +19,15 @@ package final class TimedFeed: @unchecked Sendable {
     private var laterError: TriremeError?
     /// The position after which the next entry comes, where that is known.
     package private(set) var start: FeedStart
+    /// The position after which it has begun, where that is known.
+    package let origin: FeedPosition?
 
     package init(_ replica: Replica, _ kind: FeedKind, from start: FeedStart) {
         self.replica = replica
         self.start =
             start.kind == .newest ? replica.feedBounds(of: kind).map { .after($0.newest) } ?? .oldestKept : start
-        let feed = replica.feed(kind, after: self.start.position) { bytes, _, _ in Array(bytes) }
+        origin = self.start.position
+        let feed = replica.feed(kind, after: origin) { bytes, _, _ in Array(bytes) }
         iterator = (self.start.kind == .oldestKept ? feed.fromOldestKept() : feed).makeAsyncIterator()
     }
     deinit { shared.wanted.withLock { $0.nudging }?.cancel() }

@@ -3,7 +3,7 @@ import Logging
 
 /// Refuses a program that would execute the log in another way: a command that no longer decodes is refused without a trace, also one that
 /// was acknowledged.
-struct ServiceHistory {
+package struct ServiceHistory {
     /// The last program with a version.
     private struct Entry: Equatable {
         var version: Int
@@ -21,7 +21,7 @@ struct ServiceHistory {
 
     /// - Parameter initialDigest: of the state that the service begins with.
     /// - Throws: where the service does not fit an earlier program's.
-    init<Service>(directory: String, _ wires: ServiceWires<Service>, initialDigest: UInt64, logger: Logger)
+    package init<Service>(directory: String, _ wires: ServiceWires<Service>, initialDigest: UInt64, logger: Logger)
         throws(TriremeError)
     {
         file = SmallFile(path: absolute(directory) + "/service")
@@ -55,7 +55,7 @@ struct ServiceHistory {
     }
 
     /// Call this once the replica has the directory.
-    func noteStart(logger: Logger) {
+    package func noteStart(logger: Logger) {
         guard !content.entries.contains(own) else { return }
         var content = content
         content.entries = content.entries.filter { $0.version != own.version } + [own]

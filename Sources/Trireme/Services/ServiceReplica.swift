@@ -64,6 +64,9 @@ public struct ServiceReplica<Service: ReplicatedService>: Sendable {
     /// A partition that was sent here, and goes on to the replica.
     private struct Sent: @unchecked Sendable { let service: Service }
 
+    /// For a replica that runs already.
+    package init(_ raw: Replica, coder: ServiceCoder<Service>) { (self.raw, self.coder) = (raw, coder) }
+
     // MARK: Commands
 
     /// Submits one command and waits for its reply. To retry safely after `outcomeUnknown`, use a session.

@@ -2,11 +2,11 @@
 import Glibc
 import TriremeStorage
 
-struct DiskDevice: Equatable {
+package struct DiskDevice: Equatable {
     let major: UInt64
     let minor: UInt64
 
-    init(major: UInt64, minor: UInt64) { (self.major, self.minor) = (major, minor) }
+    package init(major: UInt64, minor: UInt64) { (self.major, self.minor) = (major, minor) }
 
     /// For a block device, that device. A path that is absent counts as the directory above it.
     init?(holding path: String) {
@@ -22,7 +22,7 @@ struct DiskDevice: Equatable {
     }
 
     /// `nil` where the kernel does not say. A device that is made of others, as by LVM or RAID, has the node of its first one.
-    func node(sys: String = "/sys") -> Int? { Self.node(at: "\(sys)/dev/block/\(major):\(minor)", depth: 8) }
+    package func node(sys: String = "/sys") -> Int? { Self.node(at: "\(sys)/dev/block/\(major):\(minor)", depth: 8) }
 
     private static func node(at link: String, depth: Int) -> Int? {
         guard depth > 0, let resolved = realpath(link, nil) else { return nil }

@@ -1,7 +1,7 @@
 // Gives the reactor of each shard of a host a core, near the shard's disk.
 import TriremeRuntime
 
-struct ShardPlacement {
+package struct ShardPlacement {
     private let processors: [HostProcessor]
     private let quota: Int?
     private let pins: Bool
@@ -9,7 +9,7 @@ struct ShardPlacement {
     /// - Parameters:
     ///   - wanted: where it names CPUs, the shards divide those.
     ///   - processors: those that the process may use.
-    init(_ wanted: ThreadPlacement, processors: [HostProcessor], quota: Int?) throws(TriremeError) {
+    package init(_ wanted: ThreadPlacement, processors: [HostProcessor], quota: Int?) throws(TriremeError) {
         let named = try Placement(wanted, host: processors, quota: quota, replica: 0, neighbours: [0])
         if case .pinned = wanted {
             self.processors = processors.filter {
@@ -29,7 +29,7 @@ struct ShardPlacement {
     ///   - nodes: for each shard, the NUMA node of its disk, where that is known.
     ///   - firstCore: hosts in containers of one machine each seem to be alone, and must not all begin with one core.
     ///   - reactorsOnMachine: with those of other hosts at this machine's addresses. If there are any, the kernel places all threads.
-    func place(nodes: [Int?], firstCore: Int, reactorsOnMachine: Int) -> [Placement] {
+    package func place(nodes: [Int?], firstCore: Int, reactorsOnMachine: Int) -> [Placement] {
         guard pins, reactorsOnMachine <= nodes.count else {
             var placement = Placement.standard(processors, quota: quota, replicasHere: reactorsOnMachine, replica: 0)
             (placement.reactorCPU, placement.executionCPUs, placement.node) = (nil, [], nil)

@@ -1,0 +1,3 @@
+// A service with shards imports TriremeShards alone.
+@_exported import Trireme
+@_exported import TriremeClient

@@ -1,0 +1,40 @@
+// What a host and each of its shards are started with.
+import Logging
+import TriremeExecution
+
+package struct HostStart: Sendable {
+    let configuration: Configuration
+    let id: Int
+    let dataDirectory: String
+    let format: Bool
+    let joins: Bool
+    let user: ShardHost.User?
+    let logger: Logger
+    let onFailure: ShardHost.FailureHandler?
+
+    package init(
+        _ configuration: Configuration, _ id: Int, _ dataDirectory: String, _ format: Bool, _ joins: Bool,
+        _ user: ShardHost.User?, _ logger: Logger, _ onFailure: ShardHost.FailureHandler?
+    ) {
+        (self.configuration, self.id, self.dataDirectory) = (configuration, id, absolute(dataDirectory))
+        (self.format, self.joins, self.user, self.logger, self.onFailure) = (format, joins, user, logger, onFailure)
+    }
+}
+
+package struct ShardStart: Sendable {
+    /// Makes the shard's state machine, and calls ``replica(_:)`` with it.
+    package typealias Starter = @Sendable (ShardStart) async throws(TriremeError) -> Replica
+
+    let part: HostPlan.Part
+    let mode: HostDirectory.Mode
+    let logger: Logger
+    let onFailure: @Sendable (TriremeError) async -> Void
+
+    package var id: Int { part.shard }
+
+    package func replica(_ machine: StateMachines) async throws(TriremeError) -> Replica {
+        try await Replica(
+            part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
+            joins: mode == .join, machine: machine, placement: part.placement, logger: logger, onFailure: onFailure)
+    }
+}

@@ -1,0 +1,99 @@
+// The way from a host to one shard: its own replica while that runs, and otherwise another host's.
+import Synchronization
+
+final class NearestLink: ShardLink {
+    private let shard: ShardMap.Entry
+    private let local: LocalShards
+    private let others: OtherHosts
+    private let remote: Mutex<(any ShardLink)?> = Mutex(nil)
+
+    init(to shard: ShardMap.Entry, _ local: LocalShards, _ others: OtherHosts) {
+        (self.shard, self.local, self.others) = (shard, local, others)
+    }
+
+    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
+        if let replica = try local.replica(of: shard.id) {
+            do { return try await replica.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {
+                guard leavesForOthers(error) else { throw error }
+            }
+        }
+        return try await remoteLink().submit(command, deadline: deadline, timeout: timeout)
+    }
+
+    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
+        if let replica = try local.replica(of: shard.id) {
+            do { return try await replica.readWithPosition(query, strength, timeout: timeout) } catch {
+                guard leavesForOthers(error) else { throw error }
+            }
+        }
+        return try await remoteLink().read(query, strength, timeout: timeout)
+    }
+
+    /// Only refusals that say "not executed", and that concern this replica alone ◆.
+    private func leavesForOthers(_ error: TriremeError) -> Bool {
+        shard.addresses.count > 1 && [.stopped, .diskFull, .damagedLog].contains(error.code)
+    }
+
+    func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
+        guard let replica = try local.replica(of: shard.id) else { return try remoteLink().follow(kind, from: start) }
+        return LocalSource(TimedFeed(replica, kind, from: start)) { [self] (start) throws(TriremeError) in
+            try follow(kind, from: start)
+        }
+    }
+
+    private func remoteLink() throws(TriremeError) -> any ShardLink {
+        // A host that has stopped sends nothing more.
+        _ = try local.replica(of: shard.id)
+        let failure = local.failure(of: shard.id)
+        return try remote.withLock { (remote) throws(TriremeError) in
+            if let remote { return remote }
+            let link = try others.link(to: shard, failure: failure)
+            remote = link
+            return link
+        }
+    }
+
+    func close(timeout: Duration) async { await remote.withLock { $0 }?.close(timeout: timeout) }
+}
+
+/// The feed of this host's replica. When that ends, it goes on after the last entry wherever the shard still runs.
+private final class LocalSource: ShardSource {
+    private enum Reader {
+        case own(TimedFeed)
+        case successor(any ShardSource)
+    }
+    let origin: FeedPosition?
+    private let state: Mutex<(reader: Reader, wanted: UInt64?)>
+    private let follow: @Sendable (FeedStart) throws(TriremeError) -> any ShardSource
+
+    init(_ feed: TimedFeed, then follow: @escaping @Sendable (FeedStart) throws(TriremeError) -> any ShardSource) {
+        (origin, self.follow) = (feed.origin, follow)
+        state = Mutex((.own(feed), nil))
+    }
+
+    func next() async throws(TriremeError) -> (entries: [FeedEntry<[UInt8]>], passed: UInt64) {
+        switch state.withLock({ $0.reader }) {
+        case .successor(let source): return try await source.next()
+        case .own(let feed):
+            do { return try await feed.next() } catch { guard error.code == .stopped else { throw error } }
+            let source = try follow(feed.start)
+            let wanted = state.withLock { state in
+                state.reader = .successor(source)
+                return state.wanted
+            }
+            wanted.map(source.want)
+            return ([], 0)
+        }
+    }
+
+    func want(beyond time: UInt64) {
+        let reader = state.withLock { state in
+            state.wanted = time
+            return state.reader
+        }
+        switch reader {
+        case .own(let feed): feed.want(beyond: time)
+        case .successor(let source): source.want(beyond: time)
+        }
+    }
+}

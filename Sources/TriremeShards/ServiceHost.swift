@@ -1,0 +1,144 @@
+// What a typed service with shards embeds: a host that takes and gives values, and finds their keys itself.
+import Logging
+import TriremeExecution
+
+/// One host of a `ShardedService`. It works as a ``ShardHost`` does.
+///
+/// ```swift
+/// let host = try await ServiceHost(configuration, id: 0, dataDirectory: "/var/lib/ledger") { shard in Ledger() }
+/// let balance = try await host.submit(.deposit(account: 7, amount: 100))
+/// ```
+public struct ServiceHost<Service: ShardedService>: Sendable {
+    /// The same host in the raw layer, with the map, the failures and the restarts.
+    public let raw: ShardHost
+    private let coder: ServiceCoder<Service>
+
+    /// Starts the host's shards, as ``ShardHost`` does.
+    ///
+    /// - Parameter service: makes a shard's state in its initial state, for every start of that shard.
+    public init(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        user: ShardHost.User? = nil, logger: Logger = Logger(label: "trireme"),
+        onFailure: ShardHost.FailureHandler? = nil, service: @escaping @Sendable (_ shard: Int) -> sending Service
+    ) async throws(TriremeError) {
+        try await self.init(
+            HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
+            services: { [service($0)] }, machine: { StateMachines(ServiceMachine($0[0], wires: $1)) })
+    }
+
+    /// The same with each shard's state in `Configuration.partitions` parts that execute side by side.
+    public init(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        user: ShardHost.User? = nil, logger: Logger = Logger(label: "trireme"),
+        onFailure: ShardHost.FailureHandler? = nil,
+        partition: @escaping @Sendable (_ shard: Int, _ partition: Int) -> sending Service
+    ) async throws(TriremeError) where Service: PartitionedService {
+        try await self.init(
+            HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
+            services: { shard in (0..<configuration.partitions).map { partition(shard, $0) } },
+            machine: { services, wires in
+                StateMachines(partitions: services.count) { ServiceMachine(services[$0], wires: wires) }
+            })
+    }
+
+    private init(
+        _ start: HostStart, services: @escaping @Sendable (Int) -> [Service],
+        machine: @escaping @Sendable ([Service], ServiceWires<Service>) -> StateMachines
+    ) async throws(TriremeError) {
+        let coder = try ServiceCoder<Service>()
+        self.coder = coder
+        raw = try await ShardHost(start) { (shard) throws(TriremeError) in
+            let services = services(shard.id)
+            let history = try ServiceHistory(
+                directory: shard.part.directory, coder.wires,
+                initialDigest: services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1) }, logger: shard.logger)
+            let replica = try await shard.replica(machine(services, coder.wires))
+            history.noteStart(logger: shard.logger)
+            return replica
+        }
+    }
+
+    /// Submits a command to the shard of its key, and waits for its reply.
+    @discardableResult public func submit(
+        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
+    )
+        async throws(TriremeError) -> Service.Reply
+    {
+        try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
+    }
+    /// As ``submit(_:deadline:timeout:)``, and with the command's position in its shard's order.
+    public func submitWithPosition(_ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil)
+        async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
+    {
+        try await raw.router.submit(command, coder, deadline: deadline, timeout: timeout)
+    }
+
+    /// Asks the state of the query's shard. A query that throws had no effect.
+    public func query(_ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil)
+        async throws(TriremeError) -> Service.Answer
+    {
+        try await queryWithPosition(query, strength, timeout: timeout).answer
+    }
+    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered.
+    public func queryWithPosition(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    )
+        async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
+    {
+        let bytes = coder.wires.query.encode(query)
+        let (answer, position) = try await raw.readWithPosition(
+            bytes, key: Service.key(ofQuery: query), strength, timeout: timeout)
+        return (try coder.answer(answer, to: bytes), position)
+    }
+
+    /// Makes a session for all shards, as ``ShardHost/session(idle:)`` does.
+    public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ServiceShardSession<Service> {
+        ServiceShardSession(raw: try raw.session(idle: idle), coder: coder)
+    }
+
+    /// The events of some shards in one order; of all for `nil`. Without a cursor it begins with the very first event of each.
+    public func events(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Event> {
+        raw.events(of: shards, after: cursor).events(coder)
+    }
+    /// The executed commands of some shards in one order. Those that this program cannot decode are left out.
+    public func commands(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Command> {
+        raw.commands(of: shards, after: cursor).commands(coder)
+    }
+
+    /// The replicas that run here, by shard. Send each only keys of its own shard.
+    public var replicas: [Int: ServiceReplica<Service>] { raw.replicas.mapValues { ServiceReplica($0, coder: coder) } }
+
+    /// Ends all replicas at once.
+    public func stop() { raw.stop() }
+    /// Ends all replicas without cutting anything off.
+    public func stop(within timeout: Duration) async { await raw.stop(within: timeout) }
+}
+
+/// A ``ShardSession`` that takes and gives values.
+public struct ServiceShardSession<Service: ShardedService>: Sendable {
+    /// The same session in the raw layer.
+    public let raw: ShardSession
+    fileprivate let coder: ServiceCoder<Service>
+
+    /// Submits a command to the shard of its key, again if need be, and waits for its reply. It is executed once at most.
+    @discardableResult public func submit(
+        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
+    )
+        async throws(TriremeError) -> Service.Reply
+    {
+        try await raw.router.submit(command, coder, deadline: deadline, timeout: timeout).reply
+    }
+    /// Ends its session in every shard.
+    public func close(timeout: Duration = .seconds(1)) async { await raw.close(timeout: timeout) }
+}
+
+extension ShardRouter {
+    fileprivate func submit<Service: ShardedService>(
+        _ command: Service.Command, _ coder: ServiceCoder<Service>, deadline: Deadline?, timeout: Duration?
+    ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
+        let bytes = coder.wires.command.encode(command)
+        let (reply, position) = try await link(for: Service.key(of: command))
+            .submit(bytes, deadline: deadline, timeout: timeout)
+        return (try coder.reply(reply, to: bytes), position)
+    }
+}

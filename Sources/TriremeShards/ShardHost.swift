@@ -1,0 +1,177 @@
+// What a service with shards embeds: the replicas of one host, and the way to all other shards.
+import Logging
+import TriremeExecution
+
+/// One host of a cluster with shards. It runs a replica of each shard that lists it, and sends a command to the shard of its key, here or on
+/// other hosts.
+///
+/// ```swift
+/// let host = try await ShardHost(configuration, id: 0, dataDirectory: "/var/lib/ledger") { shard in Ledger() }
+/// let reply = try await host.submit(bytes, key: "ada")
+/// ```
+///
+/// It runs until ``stop()``, or until nobody refers to it or to one of its feeds and sessions. A shard that fails does not stop the others.
+public final class ShardHost: Sendable {
+    /// Called once when a shard's replica cannot start, or ends by itself. It may call ``ShardHost/restart(shard:joins:)``.
+    public typealias FailureHandler = @Sendable (_ shard: Int, TriremeError) async -> Void
+
+    /// The name and secret under which a host reaches the shards of other hosts, in a cluster with a users file.
+    public struct User: Sendable, CustomReflectable {
+        let name: String
+        let secret: String
+
+        /// The user needs the permissions that this host's callers need.
+        public init(name: String, secret: String) { (self.name, self.secret) = (name, secret) }
+        /// Leaves the secret out of `print` and `dump`.
+        public var customMirror: Mirror { Mirror(self, children: ["name": name]) }
+    }
+
+    /// What the host was started with.
+    public let configuration: Configuration
+    /// Which of the configuration's members this host is.
+    public let id: Int
+    private let local: LocalShards
+    private let others: OtherHosts
+    package let router: ShardRouter
+
+    /// Starts the host's shards side by side, and returns when each of them runs or has failed.
+    ///
+    /// - Parameters:
+    ///   - configuration: one with ``Configuration/shards``, the same at every host.
+    ///   - id: which of its members this is.
+    ///   - dataDirectory: the host's own. It also has the shards' directories, unless the member lists ``Configuration/Member/disks``.
+    ///   - format: the operator's word that this host has never run, or that its first start was interrupted.
+    ///   - joins: the operator's word that each shard with an empty directory is new here, or has lost its data. The others start as usual.
+    ///   - user: needed where the cluster has a users file, and this host uses shards of others.
+    ///   - logger: its lines have the shard as metadata.
+    ///   - onFailure: told of each shard that does not start while another one does, or that ends by itself.
+    ///   - stateMachine: makes a shard's state machine in its initial state, for every start of that shard.
+    /// - Throws: as a ``Replica`` does, when the configuration is wrong or no shard starts.
+    public convenience init<Machine: StateMachine & SendableMetatype & ~Copyable>(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        user: User? = nil, logger: Logger = Logger(label: "trireme"), onFailure: FailureHandler? = nil,
+        stateMachine: @escaping @Sendable (_ shard: Int) -> sending Machine
+    ) async throws(TriremeError) {
+        try await self.init(
+            HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
+            starting: { (shard) throws(TriremeError) in try await shard.replica(StateMachines(stateMachine(shard.id))) }
+        )
+    }
+
+    /// The same with each shard's state in ``Configuration/partitions`` parts that execute side by side.
+    public convenience init<Machine: PartitionedStateMachine & SendableMetatype & ~Copyable>(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        user: User? = nil, logger: Logger = Logger(label: "trireme"), onFailure: FailureHandler? = nil,
+        partition: @escaping @Sendable (_ shard: Int, _ partition: Int) -> sending Machine
+    ) async throws(TriremeError) {
+        try await self.init(
+            HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
+            starting: { (shard) throws(TriremeError) in
+                try await shard.replica(StateMachines(partitions: configuration.partitions) { partition(shard.id, $0) })
+            })
+    }
+
+    package init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
+        let local = try await LocalShards(start, starting: starting)
+        let others = OtherHosts(start.configuration, user: start.user)
+        (self.local, self.others, configuration, id) = (local, others, start.configuration, start.id)
+        router = ShardRouter(try start.configuration.shardMap) { NearestLink(to: $0, local, others) }
+    }
+
+    /// The map that remote clients get, which follows changes of members; `nil` without a client port.
+    package var servedMap: ShardMap? { local.servedMap }
+    /// Which shard owns each key.
+    public var map: ShardMap { router.map }
+
+    // MARK: Commands and reads
+
+    /// Submits one command to the shard of its key, and waits for its reply.
+    ///
+    /// Where this host has no running replica of that shard, the command goes to another host as a remote client's does.
+    ///
+    /// - Throws: as ``Replica/submit(_:id:deadline:durability:whenFull:timeout:)`` or `RemoteCluster.submit`. `invalidConfiguration`
+    ///   where the shard's hosts have no ``Configuration/Member/clientPort``.
+    public func submit(_ command: [UInt8], key: ShardKey, deadline: Deadline? = nil, timeout: Duration? = nil)
+        async throws(TriremeError) -> [UInt8]
+    {
+        try await submitWithPosition(command, key: key, deadline: deadline, timeout: timeout).reply
+    }
+    /// As ``submit(_:key:deadline:timeout:)``, and with the command's position in its shard's order.
+    public func submitWithPosition(
+        _ command: [UInt8], key: ShardKey, deadline: Deadline? = nil, timeout: Duration? = nil
+    )
+        async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition)
+    {
+        try await router.link(for: key).submit(command, deadline: deadline, timeout: timeout)
+    }
+
+    /// Reads the state of the key's shard. A position of another shard gets `wrongCluster`.
+    public func read(
+        _ query: [UInt8], key: ShardKey, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    )
+        async throws(TriremeError) -> [UInt8]
+    {
+        try await readWithPosition(query, key: key, strength, timeout: timeout).reply
+    }
+    /// As ``read(_:key:_:timeout:)``, and with the position of the state that was read.
+    public func readWithPosition(
+        _ query: [UInt8], key: ShardKey, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
+        try await router.link(for: key).read(query, strength, timeout: timeout)
+    }
+
+    /// Makes a session for all shards. It opens a session in each shard with its first command there, and keeps that alive.
+    ///
+    /// - Parameter idle: a shard's session expires when nothing of it is ordered for so long: 10 ms to 30 days.
+    /// - Throws: `invalidArgument`.
+    public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ShardSession {
+        try SessionID.check(idle: idle)
+        return ShardSession(map, local, others, idle: idle)
+    }
+
+    // MARK: Feeds
+
+    /// The events of some shards in one order.
+    ///
+    /// - Parameters:
+    ///   - shards: `nil` for all.
+    ///   - cursor: `nil`: begin with the very first event of each.
+    public func events(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<[UInt8]> {
+        router.feed(.events, of: shards, after: cursor)
+    }
+    /// The executed commands of some shards in one order. Their replicas have to keep commands.
+    public func commands(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<[UInt8]> {
+        router.feed(.commands, of: shards, after: cursor)
+    }
+
+    // MARK: The shards of this host
+
+    /// The replicas that run here, by shard: for their status, holds, backups, members and a thread's own ``Client``.
+    ///
+    /// A replica takes whatever it is given, so send it only keys that ``map`` gives its shard.
+    public var replicas: [Int: Replica] { local.replicas }
+    /// Why shards of this host do not run, by shard.
+    public var failures: [Int: TriremeError] { local.failures }
+
+    /// Stops a shard's replica if it runs, and starts it again. The other shards go on.
+    ///
+    /// - Parameter joins: the operator's word that its data is lost, as for a ``Replica``.
+    /// - Throws: `invalidArgument` for a shard that does not list this host; `stopped`; or what a replica's start throws.
+    public func restart(shard: Int, joins: Bool = false) async throws(TriremeError) {
+        try await local.restart(shard, joins: joins)
+    }
+
+    /// Reads the files that `usersFile` and `tls` name again, for remote clients and other hosts.
+    public func reloadAccess() throws(TriremeError) { try local.reloadAccess() }
+
+    /// Ends all replicas, and waits for their threads. Commands in flight get `outcomeUnknown`.
+    public func stop() {
+        local.stop()
+        Task { [router] in await router.close(timeout: .seconds(1)) }
+    }
+    /// Ends each replica as ``Replica/stop(within:)`` does, all side by side.
+    public func stop(within timeout: Duration) async {
+        await local.stop(within: timeout)
+        await router.close(timeout: min(timeout, .seconds(1)))
+    }
+}

@@ -1,0 +1,229 @@
+// Hosts with shards through the public API, all in one process.
+import Foundation
+import Synchronization
+import Testing
+import TriremeShards
+
+private final class Hosts {
+    var configuration: Configuration
+    let directory = NSTemporaryDirectory() + "trireme-test-\(UUID().uuidString)"
+    var running: [Int: ShardHost] = [:]
+
+    /// - Parameter shards: the hosts of each shard.
+    init(_ count: Int, shards: [[Int]], durability: Configuration.Durability = .memory) throws {
+        configuration = TestCluster(members: count, durability: durability).configuration
+        (configuration.group.port, configuration.allowSingleCopy) = (TestPorts.shards, true)
+        for id in 0..<count { configuration.members[id].clientPort = TestPorts.shards + UInt16(id) * 8 }
+        configuration.shards = zip(Configuration.Shard.evenly(shards.count, over: [0]), shards).map {
+            .init(id: $0.id, hosts: $1, ranges: $0.ranges)
+        }
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+    }
+    deinit {
+        for host in running.values { host.stop() }
+        try? FileManager.default.removeItem(atPath: directory)
+    }
+
+    @discardableResult func start(
+        _ id: Int, format: Bool = false, _ machine: some StateMachine & Sendable = Turnstile()
+    ) async throws(TriremeError) -> ShardHost {
+        running[id]?.stop()
+        let host = try await ShardHost(configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format) {
+            _ in machine
+        }
+        running[id] = host
+        return host
+    }
+    func startAll() async throws -> [ShardHost] {
+        for id in configuration.members.indices { try await start(id, format: true) }
+        return configuration.members.map { running[$0.id]! }
+    }
+}
+
+extension ShardHost {
+    fileprivate func key(in shard: Int) -> ShardKey {
+        (0...).lazy.map { ShardKey($0) }.first { map.shard(of: $0) == shard }!
+    }
+    /// Returns the shard's count of commands.
+    @discardableResult fileprivate func count(in shard: Int, bytes: Int = 1) async throws -> UInt64 {
+        tally(try await submit([UInt8](repeating: UInt8(shard), count: bytes), key: key(in: shard)))
+    }
+}
+extension MergedFeed<[UInt8]> {
+    fileprivate func take(_ count: Int) async throws -> (entries: [Element], cursor: ShardCursor) {
+        var (iterator, entries) = (makeAsyncIterator(), [Element]())
+        while entries.count < count, let entry = try await iterator.next() { entries.append(entry) }
+        return (entries, iterator.cursor)
+    }
+}
+private func failure(_ body: () async throws -> some Any) async -> TriremeError? {
+    do { _ = try await body() } catch { return error as? TriremeError }
+    return nil
+}
+
+@Suite(.serialized, .timeLimit(.minutes(5))) struct ShardHostTests {
+    @Test func anyHostReachesEveryShard() async throws {
+        let cluster = try Hosts(4, shards: [[0, 1], [1, 2], [2]])
+        let hosts = try await cluster.startAll()
+        #expect(hosts.map { $0.replicas.keys.sorted() } == [[0], [0, 1], [1, 2], []])
+        for shard in 0..<3 {
+            let key = hosts[0].key(in: shard)
+            for (place, host) in hosts.enumerated() {
+                let (reply, position) = try await host.submitWithPosition([1], key: key)
+                #expect(tally(reply) == 2 * place + 1)
+                #expect(position.cluster == host.map[shard]?.cluster)
+                #expect(tally(try await hosts[3 - place].read([], key: key, .atLeast(position))) == tally(reply))
+                let session = try host.session()
+                #expect(tally(try await session.submit([1], key: key)) == 2 * place + 2)
+                await session.close()
+                #expect(await failure { try await session.submit([1], key: key) }?.code == .stopped)
+            }
+        }
+        let foreign = try await hosts[0].submitWithPosition([1], key: hosts[0].key(in: 0)).position
+        #expect(
+            await failure { try await hosts[2].read([], key: hosts[0].key(in: 2), .atLeast(foreign)) }?.code
+                == .wrongCluster)
+    }
+
+    @Test func subscribersAgreeAndResumeWithoutGaps() async throws {
+        let cluster = try Hosts(3, shards: [[0, 1], [1, 2], [2, 0], [1]])
+        let hosts = try await cluster.startAll()
+        // Shard 3 stays idle.
+        async let live = hosts[0].events(after: nil).take(300).entries
+        try await withThrowingDiscardingTaskGroup { group in
+            for task in 0..<6 {
+                group.addTask { for _ in 0..<50 { try await hosts[task / 2].count(in: task % 3) } }
+            }
+        }
+        let all = try await live
+        let keys = all.map { [$0.timestamp, UInt64($0.shard), tally($0.value)] }
+        #expect(zip(keys, keys.dropFirst()).allSatisfy { $0.lexicographicallyPrecedes($1) })
+        for shard in 0..<3 { #expect(all.filter { $0.shard == shard }.map { tally($0.value) } == Array(1...100)) }
+
+        #expect(try await hosts[1].events(of: [2, 0], after: nil).take(200).entries == all.filter { $0.shard != 1 })
+        var (pieces, cursor) = ([ShardEntry<[UInt8]>](), ShardCursor())
+        for turn in 0..<6 {
+            let piece = try await hosts[turn % 3].events(after: ShardCursor(stored: cursor.description)).take(50)
+            (pieces, cursor) = (pieces + piece.entries, piece.cursor)
+        }
+        #expect(pieces == all)
+        #expect(await failure { try await hosts[0].events(of: [9], after: nil).take(1) }?.code == .invalidArgument)
+    }
+
+    @Test func aCursorFromTheNewestEntriesHasEveryShard() async throws {
+        let cluster = try Hosts(2, shards: [[0], [0], [1]])
+        let host = try await cluster.startAll()[0]
+        for shard in 0..<3 { try await host.count(in: shard) }
+        let writer = Task { while true { try await host.count(in: 0) } }
+        let cursor = try await host.events(after: nil).fromNewest().take(1).cursor
+        writer.cancel()
+        for shard in 1..<3 { try await host.count(in: shard) }
+        #expect(try await host.events(of: [1, 2], after: cursor).take(2).entries.map { tally($0.value) } == [2, 2])
+    }
+
+    @Test func aSubscriptionFailsWhereAShardHasLetItsPositionGo() async throws {
+        let cluster = try Hosts(1, shards: [[0], [0]])
+        cluster.configuration.feeds.eventBytes = 4_096
+        let host = try await cluster.startAll()[0]
+        try await host.count(in: 0)
+        for _ in 0..<20 { try await host.count(in: 1, bytes: 3_000) }
+        let error = await failure { try await host.events(after: nil).take(1) }
+        #expect(error?.code == .trimmed && error?.message.hasPrefix("shard 1: ") == true)
+        #expect(try await host.events(after: nil).fromOldestKept().take(2).entries.map(\.shard) == [0, 1])
+    }
+
+    @Test func aHostGoesOnAtOthersWhenItsOwnReplicaEnds() async throws {
+        let cluster = try Hosts(3, shards: [[0, 1, 2], [0]], durability: .disk)
+        let host = try await cluster.startAll()[0]
+        var feed = host.events(after: nil).makeAsyncIterator()
+        try await host.count(in: 0)
+        #expect(try await feed.next().map { tally($0.value) } == 1)
+        host.replicas[0]?.stop()
+        #expect(try await host.count(in: 0) == 2)
+        try await host.count(in: 1)
+        #expect(try await feed.next().map { tally($0.value) } == 2)
+        #expect(try await feed.next()?.shard == 1)
+        try await host.restart(shard: 0)
+        #expect(tally(try await #require(host.replicas[0]).submit([0])) == 3)
+        host.stop()
+        #expect(await failure { try await host.count(in: 0) }?.code == .stopped)
+    }
+
+    @Test func aStuckShardHoldsUpNoOther() async throws {
+        let cluster = try Hosts(1, shards: [[0], [0], [0], [0]])
+        let switches = Misbehaving.Switches()
+        defer { switches.isBlocking.store(false, ordering: .relaxed) }
+        let host = try await cluster.start(0, format: true, Misbehaving(switches))
+        let stuck = await failure {
+            try await host.submit(Misbehaving.command(.block), key: host.key(in: 0), timeout: .milliseconds(100))
+        }
+        #expect(stuck != nil)
+        for shard in 1..<4 {
+            #expect(
+                Misbehaving.tag(
+                    of: try await host.submit(Misbehaving.command(.add, tag: shard), key: host.key(in: shard))) == shard
+            )
+        }
+    }
+
+    @Test func aHostWithOtherRangesOpensNothingAndReachesNobody() async throws {
+        let cluster = try Hosts(2, shards: [[0], [0], [0]], durability: .disk)
+        let founded = cluster.configuration
+        try await cluster.start(0, format: true).count(in: 1)
+        (cluster.configuration.shards[1].ranges, cluster.configuration.shards[2].ranges) = (
+            [5_461...9_999], [10_000...16_383]
+        )
+        let router = try await cluster.start(1, format: true)
+        #expect(try await router.count(in: 0) == 1)
+        #expect(await failure { try await router.submit([1], key: router.key(in: 1), timeout: .seconds(1)) } != nil)
+
+        let edited = try await cluster.start(0)
+        #expect(edited.replicas.keys.sorted() == [0])
+        #expect(edited.failures[1]?.code == .wrongCluster && edited.failures[1]?.message.contains("its ranges") == true)
+        cluster.configuration = founded
+        #expect(try await cluster.start(0).count(in: 1) == 2)
+    }
+
+    @Test func aShardThatHasLostItsDiskIsNeverFormatted() async throws {
+        let cluster = try Hosts(3, shards: [[0, 1, 2], [0, 1, 2]], durability: .disk)
+        try await cluster.startAll()[0].count(in: 1)
+        cluster.running[0]?.stop()
+        try FileManager.default.removeItem(atPath: cluster.directory + "/0/shard-1")
+        #expect(await failure { try await cluster.start(0, format: true) }?.code == .dataDirectory)
+        let host = try await cluster.start(0)
+        #expect(host.failures.keys.sorted() == [1])
+        #expect(try await host.count(in: 1) == 2)
+        try await host.restart(shard: 1, joins: true)
+        #expect(host.failures.isEmpty)
+        try await eventually { (try? await host.replicas[1]?.read([], .local)).map(tally) == 2 }
+    }
+
+    @Test func theManualsCodeRuns() async throws {
+        struct Enough: Error {}
+        let cluster = try Hosts(1, shards: [[0], [0]])
+        let (host, balances) = try await ShardExamples.start(cluster.configuration, id: 0, directory: cluster.directory)
+        cluster.running[0] = host.raw
+        #expect(balances == [100, 0])
+        #expect(try await host.session().submit(.init(account: 8, amount: 5)) == 5)
+        var (rows, stored) = ([Int](), String?.none)
+        for _ in 0..<2 {
+            let database = ShardExamples.Database(storedCursor: stored) { row, cursor in
+                (rows, stored) = (rows + [row.amount], cursor)
+                throw Enough()
+            }
+            await #expect(throws: Enough.self) { try await ShardExamples.follow(host, into: database) }
+        }
+        #expect(rows == [100, 5])
+    }
+
+    @Test func aCursorThatWasCutShortIsRefused() {
+        let position = FeedPosition(cluster: .random(), slot: 7, index: 8, number: 19)
+        let text = ShardCursor([0: position, 12: position]).description
+        #expect(ShardCursor(text)?.positions == [0: position, 12: position])
+        #expect(ShardCursor("[]") == ShardCursor())
+        for length in 0..<text.count { #expect(ShardCursor(String(text.prefix(length))) == nil) }
+        for wrong in ["[0=\(position),0=\(position)]", "[-1=\(position)]", "[,]", "\(position)"] {
+            #expect(ShardCursor(wrong) == nil)
+        }
+    }
+}
