@@ -28,6 +28,7 @@ SHARDED_SEEDS ?= 100
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py
+TYPED_PYTHON += Tests/EndToEnd/shards-page.py
 TYPED_PYTHON += $(wildcard Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing

@@ -105,3 +105,12 @@ file() {
              {"id": 2, "address": "127.0.0.1", "respPort": $((BASE_PORT + 2))}${MORE_MEMBERS:-}]$2}
 END
 }
+
+# These write into the working directory.
+# certificate NAME OPTIONS...
+certificate() {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -out "$1.pem" -keyout "$1.key" "${@:2}" 2>openssl.log
+}
+# says TEXT COMMAND...; refuses TEXT COMMAND...
+says() { "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log || die "${*:2}: no \"$1\" in $(cat said.log)"; }
+refuses() { ! "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log || die "${*:2}: no refusal with \"$1\" in $(cat said.log)"; }

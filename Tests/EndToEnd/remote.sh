@@ -6,10 +6,6 @@ DIR=$WORK BASE_PORT=$((20000 + RANDOM % 10000))
 cd "$WORK"
 umask 077
 
-# certificate NAME OPTIONS...
-certificate() {
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -out "$1.pem" -keyout "$1.key" "${@:2}" 2>openssl.log
-}
 certificate ca
 certificate server -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1
 certificate client -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth
@@ -36,9 +32,6 @@ get() { curl -s --noproxy '*' --cacert ca.pem "https://$(at "$1")$2" "${@:3}"; }
 get_as_bob() { get "$@" --cert client.pem --key client.key -K - <<<"user = bob:$(<bob.secret)"; }
 # as USER REPLICA COMMAND...
 as() { "$TRIREME" "${@:3}" --at "$(at "$2")" --user "$1" --secret-file "$1.secret" --authority ca.pem --certificate client.pem --private-key client.key; }
-# says TEXT COMMAND...; refuses TEXT COMMAND...
-says() { "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log || die "${*:2}: no \"$1\" in $(cat said.log)"; }
-refuses() { ! "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log || die "${*:2}: no refusal with \"$1\" in $(cat said.log)"; }
 
 start disk
 says '^ok' get 0 /healthz
