@@ -24,29 +24,36 @@ extension Replica {
             throw TriremeError(.stopped, "serveAdmin: the replica has ended; call it on a replica that runs")
         }
         let report = host.board.report
-        let wanted = try adminAddress(address, of: report.me)
+        let wanted = try configuration.adminAddress(address, of: report.me)
         let site = AdminSite(
             configuration, replica: report.me, directory: dataDirectory, log: host.recentLogLines,
             wording: .library(directory: dataDirectory), gate: try AdminGate(configuration, warn: host.warn))
         site.attach(host)
-        let admin: ReplicaAdmin
-        do {
-            admin = try await ReplicaAdmin(site, at: wanted)
-        } catch {
-            throw TriremeError(
-                .network,
-                "serveAdmin: nothing can listen at \(wanted) (\(error)); give an address of this host and a free port, or port 0 for any",
-                cause: error)
-        }
+        let admin = try await ReplicaAdmin.listen(site, at: wanted)
         func isLoopback(_ address: UInt32) -> Bool { address >> 24 == 127 }
         if !isLoopback(wanted.address) || isLoopback(report.members[report.me].address) {
             host.announce(adminAddress: admin.hostPort)
         }
         return admin
     }
+}
 
-    private func adminAddress(_ given: String?, of member: Int) throws(TriremeError) -> HostPort {
-        guard let text = given ?? configuration.member(member)?.adminAddress else {
+extension ReplicaAdmin {
+    static func listen(_ site: some AdminPages, at wanted: HostPort) async throws(TriremeError) -> ReplicaAdmin {
+        do {
+            return try await ReplicaAdmin(site, at: wanted)
+        } catch {
+            throw TriremeError(
+                .network,
+                "serveAdmin: nothing can listen at \(wanted) (\(error)); give an address of this host and a free port, or port 0 for any",
+                cause: error)
+        }
+    }
+}
+
+extension Configuration {
+    func adminAddress(_ given: String?, of member: Int) throws(TriremeError) -> HostPort {
+        guard let text = given ?? self.member(member)?.adminAddress else {
             throw TriremeError(
                 .invalidArgument,
                 "serveAdmin: member \(member) has no adminAddress in the configuration; set it, or pass one, such as on: \"127.0.0.1:9100\""

@@ -21,10 +21,35 @@ extension Replica {
         every interval: Duration = .seconds(10), dimensions: [(String, String)] = [],
         to factory: any MetricsFactory = MetricsSystem.factory
     ) async {
+        await Self.report(every: interval, dimensions, to: factory, while: { !hasEnded }, metrics: { metrics })
+    }
+
+    /// Hands over what all shards of a host count, with the dimension `shard`, until the task is cancelled.
+    ///
+    /// ```swift
+    /// let reporting = Task { await Replica.reportMetrics { host.replicas } }
+    /// ```
+    ///
+    /// The other parameters are those of ``reportMetrics(every:dimensions:to:)``.
+    ///
+    /// - Parameter shards: the replicas by shard. It is called for each report, so a shard that is restarted is found again.
+    public static func reportMetrics(
+        every interval: Duration = .seconds(10), dimensions: [(String, String)] = [],
+        to factory: any MetricsFactory = MetricsSystem.factory, ofShards shards: @Sendable () -> [Int: Replica]
+    ) async {
+        await report(
+            every: interval, dimensions, to: factory, while: { true },
+            metrics: { MetricFamily.merged(shards().map { ($0.key, $0.value.metrics) }) })
+    }
+
+    private static func report(
+        every interval: Duration, _ dimensions: [(String, String)], to factory: any MetricsFactory,
+        while goesOn: () -> Bool, metrics: () -> [MetricFamily]
+    ) async {
         var counters: [String: (handler: any FloatingPointCounterHandler, told: Double)] = [:]
         var gauges: [String: any RecorderHandler] = [:]
         func report() {
-            for family in metrics {
+            for family in metrics() {
                 for sample in family.samples where sample.value.isFinite {
                     let labels = dimensions + sample.labels.map { ($0.name, $0.value) }
                     let name = family.name + sample.suffix
@@ -44,7 +69,7 @@ extension Replica {
                 }
             }
         }
-        while !hasEnded {
+        while goesOn() {
             report()
             do { try await Task.sleep(for: interval) } catch { break }
         }

@@ -57,7 +57,9 @@ package final class HostDirectory: Sendable {
         guard !joins else { return .join }
         let (cluster, entries) = record.withLock { ($0.cluster, $0.entries) }
         let identity = LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: .init(0))
-        if let refusal = identity.refusalOfEmptyStart(at: directory, format: format) {
+        // That refusal advises a restore, which is wrong for a shard that has voted here.
+        let hasRun = entries.contains { $0.shard == shard && $0.stage == .started }
+        if !hasRun, let refusal = identity.refusalOfEmptyStart(at: directory, format: format) {
             throw TriremeError(.dataDirectory, "\(refusal)")
         }
         // ◆ An empty directory beside shards that have run may be a lost disk, with votes that others rely on.
