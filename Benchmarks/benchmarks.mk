@@ -12,6 +12,7 @@
 #   make bench-snapshot [SIZE=MiB]  latencies beside snapshots of a large state, and without
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
+#   make bench-shards [PARTS=links,cores,idle]   throughput by the number of shards (links: root), an idle shard
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
 #   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
@@ -23,7 +24,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-block-requests bench-compression
+  bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/run $(ARGS)
 
@@ -68,6 +69,11 @@ bench-catch-up: build
 
 bench-cores: build
 	$(BINARY) bench-cores $(if $(CORES),--cores $(CORES)) --report .build/bench-cores.html $(ARGS)
+
+bench-shards: PARTS ?= links,cores,idle
+bench-shards: build
+	$(if $(findstring links,$(PARTS)),Benchmarks/network/run --shards --link-rate 100mbit,$(BINARY) bench-shards) --parts $(PARTS) \
+	  --json .build/bench-shards.json --report .build/bench-shards.html $(ARGS)
 
 bench-typed: build
 	$(BINARY) bench-typed $(ARGS)

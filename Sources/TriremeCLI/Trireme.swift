@@ -11,8 +11,12 @@ package struct TriremeCommand: ParsableCommand {
         abstract: "State machine replication over multicast: measure it, run it, look into it.",
         version: TriremeVersion.text,
         subcommands: [Bench.self, BenchCores.self, BenchRecovery.self, BenchSnapshot.self, BenchCatchUp.self]
-            + [BenchTyped.self] + ServerCommands.operating + SimulatorExecutable.subcommands + ServerCommands.inspecting
-            + [Tune.self, BenchDaemonCommand.self, BenchReplicaCommand.self, BenchReceiverCommand.self])
+            + [BenchTyped.self, BenchShards.self] + ServerCommands.operating + SimulatorExecutable.subcommands
+            + ServerCommands.inspecting
+            + [
+                Tune.self, BenchDaemonCommand.self, BenchReplicaCommand.self, BenchReceiverCommand.self,
+                BenchShardHost.self,
+            ])
 
     package init() {}
 

@@ -21,10 +21,7 @@ struct BenchCores: ParsableCommand {
     var rounds = 5
     @Option(help: ArgumentHelp("How long to measure each time.", valueName: "seconds"))
     var seconds = 1.5
-    @Option(help: ArgumentHelp("Write the result as JSON; - is standard output.", valueName: "file"))
-    var json: String?
-    @Option(help: ArgumentHelp("Write a page with the picture, for a browser.", valueName: "file.html"))
-    var report: String?
+    @OptionGroup var output: ResultFiles
 
     private var partitions: Int { cores ?? max(2, min(64, Placement.processors.count)) }
 
@@ -34,9 +31,6 @@ struct BenchCores: ParsableCommand {
         }
         guard rounds >= 1, seconds > 0, seconds <= 3_600 else {
             throw ValidationError("--rounds must be 1 or more, and --seconds above 0 and at most 3600")
-        }
-        for (option, path) in [("--json", json), ("--report", report)] {
-            if let path, let refusal = OutputFile.refusal(path, option) { throw ValidationError(refusal.description) }
         }
     }
 
@@ -48,8 +42,7 @@ struct BenchCores: ParsableCommand {
             bench.seconds = seconds
             let result = try bench.run { Terminal.complain($0) }
             for line in result.lines { Terminal.say(line) }
-            if let json { try OutputFile.write(result.json.text + "\n", to: json, "--json") }
-            if let report { try OutputFile.write(result.html, to: report, "--report") }
+            try output.write(json: result.json, html: result.html)
         } catch {
             throw fail("bench-cores", error, code: 2)
         }

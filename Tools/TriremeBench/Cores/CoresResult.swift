@@ -18,7 +18,7 @@ package struct CoresResult: Sendable {
     }
 
     package var costs: [Double] { runs.keys.sorted() }
-    private func median(_ values: [Double]) -> Double { values.isEmpty ? 0 : values.sorted()[values.count / 2] }
+    private func median(_ values: [Double]) -> Double { values.median }
 
     package func commandsPerSecond(_ cost: Double, _ way: Way) -> Double {
         median((runs[cost]?[way] ?? []).map(\.commandsPerSecond))
@@ -116,18 +116,14 @@ package struct CoresResult: Sendable {
                     name: way == .partitions ? partitions : way.rawValue, style: style,
                     points: costs.map { ($0, ratio($0, way, over: .fused)) })
             }, xText: inMicroseconds, yText: { Format.significant($0) + " ×" })
-        return """
-            <!DOCTYPE html>
-            <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-            <meta name="color-scheme" content="light dark"><title>Trireme: one order, \(cores) CPUs</title>
-            <style>\(HTMLStyle.text)</style></head><body><main>
+        let body = """
             <header><h1>One order, \(cores) CPUs</h1>
             <p>One replica in memory, 64-byte commands of the counter service with computing added.</p></header>
             <div class="charts">\(chart.text)</div>
             <h2>Measured: commands a second</h2>\(HTML.table(table))
             <h2>Derived: the limits of larger machines</h2>\(HTML.table(derivedTable))
             <p class="dim">\(HTML.escaped(derivedNote))</p>
-            </main></body></html>\n
             """
+        return HTML.page(title: "Trireme: one order, \(cores) CPUs", body: body)
     }
 }

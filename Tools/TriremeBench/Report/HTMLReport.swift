@@ -23,13 +23,7 @@ package struct HTMLReport {
         if let limits = report.limits { body += "<h2>Limits of the machine</h2>\n" + table(limits) }
         body += "<h2>Where time goes</h2>\n" + stages + "<h2>Replicas</h2>\n" + replicas
         if result.hosts.count > 1 { body += "<h2>Hosts</h2>\n" + HostTable(result.hosts).html }
-        return """
-            <!DOCTYPE html>
-            <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-            <meta name="color-scheme" content="light dark"><title>Trireme: \(Format.grouped(Int(result.commandsPerSecond))) commands/s</title>
-            <style>\(HTMLStyle.text)</style></head><body><main>
-            \(body)</main></body></html>\n
-            """
+        return HTML.page(title: "Trireme: \(Format.grouped(Int(result.commandsPerSecond))) commands/s", body: body)
     }
 
     // MARK: Words

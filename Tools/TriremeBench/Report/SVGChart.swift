@@ -144,6 +144,17 @@ struct SVGChart {
 }
 
 enum HTML {
+    /// A whole page, which needs no file beside it.
+    static func page(title: String, body: String) -> String {
+        """
+        <!DOCTYPE html>
+        <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+        <meta name="color-scheme" content="light dark"><title>\(escaped(title))</title>
+        <style>\(HTMLStyle.text)</style></head><body><main>
+        \(body)</main></body></html>\n
+        """
+    }
+
     static func escaped(_ text: String) -> String {
         var out = ""
         for character in text {
