@@ -199,7 +199,7 @@ let package = Package(
             dependencies: [
                 "CTriremeInterface", "Trireme", "TriremeClient", "TriremeExecution", "TriremeProtocol",
                 "TriremeRuntime",
-                "TriremeServer", "TriremeTerminal",
+                "TriremeServer", "TriremeShards", "TriremeTerminal",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
 

@@ -14,7 +14,7 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
     {"values", test_values}, {"wrong-options", test_wrong_options}, {"attached-client", test_attached_client},
     {"sessions-and-timers", test_sessions_and_timers}, {"partitions", test_partitions}, {"snapshots", test_snapshots},
     {"holds", test_holds}, {"closing", test_closing}, {"members", test_members},
-    {"remote-client", test_remote_client}, {"failover", test_failover},
+    {"remote-client", test_remote_client}, {"failover", test_failover}, {"shards", test_shards}, {"one-shard", test_one_shard},
 };
 
 // The shell may have started this program with some signals ignored, but SIGPIPE is reset below.

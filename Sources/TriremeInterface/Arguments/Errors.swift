@@ -23,7 +23,7 @@ private let phrases: [(swift: String, c: String)] = [
     ("Replica.members", "trireme_get_members"), ("Replica.configurationInForce", "trireme_get_configuration"),
     ("Replica.hold", "trireme_set_hold"), ("atMostBytes", "bound_bytes"), ("oldestUnanswered", "oldest_unanswered"),
     (", or take the numbers from SessionNumbers", ""), ("silenceTimeout", "silence_timeout_ms"),
-    ("renewsSession is off", "TRIREME_ONE_SESSION is set"),
+    ("or start a Replica", "or call trireme_open"), ("renewsSession is off", "TRIREME_ONE_SESSION is set"),
     ("tls.certificate and tls.privateKey belong", "tls_certificate and tls_private_key belong"),
     ("Configuration.feeds.eventBytes", "event_bytes"), ("Configuration.feeds.commandBytes", "command_bytes"),
     ("Configuration.feeds.holdBytes", "hold_bytes"), ("Configuration.sessions.maximum", "maximum_sessions"),

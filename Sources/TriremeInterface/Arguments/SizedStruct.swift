@@ -23,6 +23,7 @@ extension trireme_query: SizedStruct { static var leastSize: Int { 32 } }
 extension trireme_subscription: SizedStruct { static var leastSize: Int { 24 } }
 extension trireme_completion: SizedStruct { static var leastSize: Int { 72 } }
 extension trireme_client_status: SizedStruct { static var leastSize: Int { 16 } }
+extension trireme_shard: SizedStruct { static var leastSize: Int { 8 } }
 
 /// A larger size is taken for a field that was never set.
 private var mostSize: Int { 4_096 }
@@ -93,7 +94,12 @@ extension SizedStruct {
 struct SizedArray<Element: SizedStruct> {
     private let start: UnsafeMutableRawPointer?
     private let size: Int
-    let count: Int
+    private(set) var count: Int
+
+    /// An array of the library's own.
+    init(_ own: UnsafeMutableBufferPointer<Element>) {
+        (start, size, count) = (UnsafeMutableRawPointer(own.baseAddress), MemoryLayout<Element>.size, own.count)
+    }
 
     @inline(__always)
     init(_ start: UnsafeRawPointer?, count: Int, _ name: StaticString) throws(TriremeError) {
@@ -112,6 +118,13 @@ struct SizedArray<Element: SizedStruct> {
     @inline(__always)
     func store(_ element: Element, at index: Int) {
         element.store(at: start.unsafelyUnwrapped + index &* size, size: size)
+    }
+
+    @inline(__always)
+    func prefix(_ most: Int) -> SizedArray {
+        var part = self
+        part.count = min(count, most)
+        return part
     }
 
     /// Stores as many as fit.

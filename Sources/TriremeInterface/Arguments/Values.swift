@@ -29,7 +29,7 @@ extension trireme_position {
         if (cluster.high, cluster.low, slot, index, number) == (0, 0, 0, 0, 0) { return nil }
         return number == .max ? FeedPosition(ofCommand) : verbatim
     }
-    fileprivate var verbatim: FeedPosition {
+    var verbatim: FeedPosition {
         FeedPosition(cluster: cluster.id, slot: slot, index: index, number: number)
     }
 }

@@ -2,10 +2,11 @@
 import CTriremeInterface
 import Synchronization
 import Trireme
+import TriremeClient
 import TriremeProtocol
 import TriremeRuntime
 
-final class AttachedEnd: ClientEnd {
+final class AttachedEnd: ShardEnd {
     @exclusivity(unchecked) fileprivate var client: Client
     private let capacity: Int
     private let bell: Bell
@@ -70,10 +71,13 @@ final class AttachedEnd: ClientEnd {
         }
     }
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
+        try subscription.checkIsOfOneFeed()
         hasSubscribed = true
         try feeds.subscribe(subscription)
     }
     func unsubscribe(tag: UInt64) { feeds.unsubscribe(tag: tag) }
+    func ask(tag: UInt64, beyond time: UInt64) { feeds.ask(tag: tag, beyond: time) }
+    func progress(of tag: UInt64) -> FeedProgress? { feeds.progress(of: tag) }
     func flush() {}
 
     /// After `overloaded` the caller polls. That must end although nothing may be outstanding.
@@ -183,7 +187,9 @@ private func controlSession(
 
 extension TriremeError {
     static var sessionOfRemoteClient: TriremeError {
-        .argument("a session was named for a remote client, which has its own: use sessions only with trireme_attach")
+        .argument(
+            "a session was named for a remote client or a routing one, which have their own: use sessions only with trireme_attach"
+        )
     }
 }
 

@@ -2,16 +2,28 @@
 import CTriremeInterface
 import Synchronization
 import Trireme
+import TriremeClient
 import TriremeProtocol
+import TriremeServer
 
 final class AttachedFeeds: Sendable {
+    private struct Running {
+        let number: UInt64
+        let task: Task<Void, Never>
+        let request: TimeRequest
+        var progress: FeedProgress
+        /// A time mark, and how many completions had been queued before it.
+        var mark: (time: UInt64, after: Int) = (0, 0)
+    }
     private struct State {
         var queue: [KeptCompletion] = []
         /// The entries before it are taken.
         var head: Int = 0
         var queuedBytes: Int = 0
         /// By tag. A task that finds another number than its own has been ended.
-        var running: [UInt64: (number: UInt64, task: Task<Void, Never>)] = [:]
+        var running: [UInt64: Running] = [:]
+        /// All completions that were ever queued.
+        var queued: Int = 0
         var started: UInt64 = 0
         /// Subscriptions whose outcome was not taken.
         var outstanding: Int = 0
@@ -20,7 +32,7 @@ final class AttachedFeeds: Sendable {
         var isFull: Bool { queuedBytes >= 1 << 20 }
         mutating func append(_ kept: KeptCompletion) {
             queue.append(kept)
-            queuedBytes += kept.bytes.count + 128
+            (queuedBytes, queued) = (queuedBytes + kept.footprint, queued + 1)
         }
     }
     private let state: Mutex<State> = Mutex(State())
@@ -35,16 +47,31 @@ final class AttachedFeeds: Sendable {
     var outstanding: Int { state.withLock { $0.outstanding } }
 
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
-        let (tag, feed) = (subscription.tag, feed(subscription))
+        let (tag, kind, request) = (subscription.tag, subscription.kind, TimeRequest(to: replica))
+        let newest = subscription.start.kind == .newest ? replica.feedBounds(of: kind)?.newest : nil
+        let feed = feed(kind, from: newest.map(FeedStart.after) ?? subscription.start)
         let isNew = state.withLock { state in
             guard state.running[tag] == nil else { return false }
             state.started += 1
             state.outstanding += 1
             let number = state.started
-            state.running[tag] = (number, Task.detached { await self.follow(feed, tag: tag, number: number) })
+            state.running[tag] = Running(
+                number: number, task: Task.detached { await self.follow(feed, request, tag: tag, number: number) },
+                request: request, progress: FeedProgress(origin: newest))
             return true
         }
         guard isNew else { throw .argument("a subscription has the tag \(tag) already; choose another one") }
+    }
+
+    func ask(tag: UInt64, beyond time: UInt64) { state.withLock { $0.running[tag] }?.request.ask(beyond: time) }
+    func progress(of tag: UInt64) -> FeedProgress? {
+        state.withLock { state in
+            guard let mark = state.running[tag]?.mark else { return nil }
+            // A mark counts once the entries before it are taken.
+            let taken = state.queued - (state.queue.count - state.head)
+            if taken >= mark.after { state.running[tag]?.progress.passed = mark.time }
+            return state.running[tag]?.progress
+        }
     }
 
     func unsubscribe(tag: UInt64) { end(tag, number: nil, .reply(UnsafeRawBufferPointer(start: nil, count: 0))) }
@@ -65,26 +92,20 @@ final class AttachedFeeds: Sendable {
         for continuation in resumed { continuation.resume() }
     }
 
-    private func feed(_ subscription: Subscription) -> Feed<[UInt8]> {
-        func feed(after position: FeedPosition?) -> Feed<[UInt8]> {
-            subscription.kind == .events ? replica.events(after: position) : replica.commands(after: position)
-        }
-        return switch subscription.start.kind {
-        case .first, .after: feed(after: subscription.start.position)
-        case .oldestKept: feed(after: nil).fromOldestKept()
-        case .newest:
-            replica.feedBounds(of: subscription.kind).map { feed(after: $0.newest) }
-                ?? feed(after: nil).fromOldestKept()
-        }
+    /// A replica that keeps no entries yet has no newest one.
+    private func feed(_ kind: FeedKind, from start: FeedStart) -> Feed<[UInt8]> {
+        let feed = kind == .events ? replica.events(after: start.position) : replica.commands(after: start.position)
+        return start.kind == .oldestKept || start.kind == .newest ? feed.fromOldestKept() : feed
     }
 
-    private func follow(_ feed: Feed<[UInt8]>, tag: UInt64, number: UInt64) async {
+    private func follow(_ feed: Feed<[UInt8]>, _ request: TimeRequest, tag: UInt64, number: UInt64) async {
+        var entries = feed.makeAsyncIterator()
         do {
-            for try await entry in feed {
+            while let (entry, passed) = try await request.next(of: &entries) {
                 let isFull = state.withLock { state in
-                    if state.running[tag]?.number == number {
-                        state.append(KeptCompletion(entry, entry.value, tag: tag))
-                    }
+                    guard state.running[tag]?.number == number else { return false }
+                    if let entry { state.append(KeptCompletion(entry, entry.value, tag: tag)) }
+                    if let mark = passed.map({ ($0, state.queued) }) { state.running[tag]?.mark = mark }
                     return state.isFull
                 }
                 bell.ring()
@@ -108,13 +129,14 @@ final class AttachedFeeds: Sendable {
     /// Queues a subscription's one outcome. Tasks that wait for room go on, so that this one's can end.
     private func end(_ tag: UInt64, number: UInt64?, _ outcome: Client.Outcome) {
         let kept = KeptCompletion(outcome, tag: tag)
-        let (task, resumed): (Task<Void, Never>?, [CheckedContinuation<Void, Never>]) = state.withLock { state in
+        let (ended, resumed): (Running?, [CheckedContinuation<Void, Never>]) = state.withLock { state in
             guard let found = state.running[tag], number ?? found.number == found.number else { return (nil, []) }
             state.running[tag] = nil
             state.append(kept)
-            return (found.task, exchange(&state.waiting, with: []))
+            return (found, exchange(&state.waiting, with: []))
         }
-        task?.cancel()
+        ended?.task.cancel()
+        ended?.request.cancel()
         for continuation in resumed { continuation.resume() }
         bell.ring()
     }

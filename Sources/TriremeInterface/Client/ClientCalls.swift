@@ -4,7 +4,7 @@ import Trireme
 
 /// The body of a function that takes requests and says how many.
 @inline(__always)
-private func taking(
+func taking(
     _ pointer: UnsafeRawPointer?, _ result: UnsafeMutablePointer<Int>?, _ error: ErrorPointer,
     _ body: (any ClientEnd, _ taken: inout Int) throws(TriremeError) -> Void
 ) -> Int32 {

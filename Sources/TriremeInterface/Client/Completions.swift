@@ -26,10 +26,16 @@ extension trireme_completion {
 
 /// A completion that owns its bytes, until a poll takes it.
 struct KeptCompletion: @unchecked Sendable {
-    let completion: trireme_completion
+    var completion: trireme_completion
     var bytes: [UInt8] = []
     var error: TriremeError?
 
+    /// About the memory that it takes.
+    var footprint: Int { bytes.count + 128 }
+
+    init(copying polled: trireme_completion) {
+        (completion, bytes) = (polled, Array(UnsafeRawBufferPointer(start: polled.data, count: polled.length)))
+    }
     init(_ outcome: Client.Outcome, tag: UInt64, position: CommandPosition? = nil) {
         switch outcome {
         case .reply(let reply):

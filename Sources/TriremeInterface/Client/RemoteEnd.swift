@@ -3,30 +3,15 @@ import CTriremeInterface
 import Trireme
 import TriremeClient
 
-final class RemoteEnd: ClientEnd {
+final class RemoteEnd: ShardEnd {
     private let client: RemoteClient
     /// The tags to unsubscribe when the client closes. Some may have ended by themselves.
     private var subscribed: Set<UInt64> = []
-    private static var forever: Duration { .seconds(Int32.max) }
+    static var forever: Duration { .seconds(Int32.max) }
     /// A session that cannot be closed expires, so nobody waits longer for that.
     private static var closingLimit: Duration { .seconds(10) }
 
-    init(_ options: trireme_connect_options) throws(TriremeError) {
-        try check(flags: options.flags, known: TRIREME_TLS | TRIREME_ONE_SESSION, of: "the options")
-        let addresses = try required(text(options.addresses), "addresses").split { $0 == "," || $0 == " " }
-        var settings = RemoteSettings(
-            addresses: addresses.map(String.init), user: text(options.user), secret: text(options.secret))
-        let tls = RemoteSettings.TLS(
-            authority: text(options.tls_authority), certificate: text(options.tls_certificate),
-            privateKey: text(options.tls_private_key))
-        if Int(options.flags) & TRIREME_TLS != 0 || tls != RemoteSettings.TLS() { settings.tls = tls }
-        settings.renewsSession = Int(options.flags) & TRIREME_ONE_SESSION == 0
-        if options.outstanding > 0 { settings.outstanding = Int(options.outstanding) }
-        if options.session_idle_ms > 0 { settings.sessionIdle = .milliseconds(options.session_idle_ms) }
-        if options.silence_timeout_ms > 0 { settings.silenceTimeout = .milliseconds(options.silence_timeout_ms) }
-        if options.timeout_ms > 0 { settings.timeout = .milliseconds(options.timeout_ms) }
-        client = try RemoteClient(settings)
-    }
+    init(_ settings: RemoteSettings) throws(TriremeError) { client = try RemoteClient(settings) }
 
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
     var outstanding: Int { client.outstanding }
@@ -73,6 +58,7 @@ final class RemoteEnd: ClientEnd {
         }
     }
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
+        try subscription.checkIsOfOneFeed()
         try client.subscribe(to: subscription.kind, from: subscription.start, tag: subscription.tag)
         subscribed.insert(subscription.tag)
     }
@@ -80,6 +66,8 @@ final class RemoteEnd: ClientEnd {
         subscribed.remove(tag)
         client.unsubscribe(tag: tag)
     }
+    func ask(tag: UInt64, beyond time: UInt64) { client.ask(tag: tag, beyond: time) }
+    func progress(of tag: UInt64) -> FeedProgress? { client.progress(of: tag) }
     func flush() { client.flush() }
 
     // MARK: Completions
@@ -111,6 +99,24 @@ final class RemoteEnd: ClientEnd {
     }
 }
 
+extension RemoteSettings {
+    init(_ options: trireme_connect_options) throws(TriremeError) {
+        try check(flags: options.flags, known: TRIREME_TLS | TRIREME_ONE_SESSION | TRIREME_BY_KEY, of: "the options")
+        let addresses = (text(options.addresses) ?? "").split { $0 == "," || $0 == " " }
+        self.init(
+            addresses: addresses.map(String.init), user: text(options.user), secret: text(options.secret))
+        let tls = RemoteSettings.TLS(
+            authority: text(options.tls_authority), certificate: text(options.tls_certificate),
+            privateKey: text(options.tls_private_key))
+        if Int(options.flags) & TRIREME_TLS != 0 || tls != RemoteSettings.TLS() { self.tls = tls }
+        renewsSession = Int(options.flags) & TRIREME_ONE_SESSION == 0
+        if options.outstanding > 0 { outstanding = Int(options.outstanding) }
+        if options.session_idle_ms > 0 { sessionIdle = .milliseconds(options.session_idle_ms) }
+        if options.silence_timeout_ms > 0 { silenceTimeout = .milliseconds(options.silence_timeout_ms) }
+        if options.timeout_ms > 0 { timeout = .milliseconds(options.timeout_ms) }
+    }
+}
+
 @_cdecl("trireme_connect")
 public func connectClient(
     _ options: UnsafeRawPointer?, _ timeout: Int32, _ result: UnsafeMutablePointer<UnsafeMutableRawPointer?>?,
@@ -118,7 +124,11 @@ public func connectClient(
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         try ClientHandle.make(in: result) { () throws(TriremeError) in
-            let end = try RemoteEnd(trireme_connect_options(from: options, "options"))
+            let options = try trireme_connect_options(from: options, "options")
+            _ = try required(options.addresses, "addresses")
+            let settings = try RemoteSettings(options)
+            let end: any ClientEnd =
+                Int(options.flags) & TRIREME_BY_KEY == 0 ? try RemoteEnd(settings) : try RoutedEnd(settings)
             if timeout != 0 { try end.waitUntilConnected(timeout: duration(milliseconds: timeout)) }
             return end
         }

@@ -46,11 +46,26 @@ struct Subscription: Sendable {
     let kind: FeedKind
     let start: FeedStart
     let tag: UInt64
+    /// These two are for a routing client.
+    private(set) var shards: [Int]?
+    private(set) var cursor: ShardCursor?
 
+    init(kind: FeedKind, start: FeedStart, tag: UInt64) { (self.kind, self.start, self.tag) = (kind, start, tag) }
     init(_ request: trireme_subscription) throws(TriremeError) {
         try check(reserved: request.reserved, of: "the subscription")
         (kind, tag) = (try FeedKind(number: request.feed), request.tag)
         let after = FeedStart.after(request.position.inFeed)
         start = try choice(request.from, "from", among: [.first, after, .oldestKept, .newest])
+        if let stored = text(request.cursor) { cursor = try ShardCursor(stored: stored) }
+        guard request.shard_count != 0 else { return }
+        guard (1...Configuration.Shard.ids.count).contains(request.shard_count) else {
+            throw .argument(
+                "shard_count is \(UInt(bitPattern: request.shard_count)); a cluster has \(Configuration.Shard.ids.count) shards at most"
+            )
+        }
+        shards = UnsafeBufferPointer(start: try required(request.shards, "shards"), count: request.shard_count).map(
+            Int.init)
     }
+
+    func checkIsOfOneFeed() throws(TriremeError) { guard shards == nil, cursor == nil else { throw .notRouting } }
 }

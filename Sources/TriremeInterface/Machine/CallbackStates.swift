@@ -11,12 +11,19 @@ final class CallbackStates: PartitionRouting {
     /// For commands of all partitions, which one thread executes while the others wait.
     @exclusivity(unchecked) private var caller: BatchCaller = BatchCaller()
 
-    init(_ callbacks: trireme_machine, user: UnsafeMutableRawPointer?, partitions: Int) throws(TriremeError) {
+    /// - Parameter shard: a cluster without shards counts as shard 0.
+    init(_ callbacks: trireme_machine, user: UnsafeMutableRawPointer?, partitions: Int, shard: Int = 0)
+        throws(TriremeError)
+    {
         try Self.check(callbacks, partitions: partitions)
         self.callbacks = callbacks
         self.user = user
         for partition in 0..<partitions {
-            guard let state = callbacks.create(user, UInt32(partition)) else {
+            let made =
+                if let create = callbacks.create_in_shard { create(user, UInt32(shard), UInt32(partition)) } else {
+                    callbacks.create(user, UInt32(partition))
+                }
+            guard let state = made else {
                 destroy()
                 throw TriremeError(
                     .stateMachine, "create has returned NULL for partition \(partition); a state is needed")
@@ -39,7 +46,8 @@ final class CallbackStates: PartitionRouting {
 
     private static func check(_ callbacks: trireme_machine, partitions: Int) throws(TriremeError) {
         let rules: [(name: String, isMissing: Bool, reason: String)] = [
-            ("create", callbacks.create == nil, ""), ("apply", callbacks.apply == nil, ""),
+            ("create", callbacks.create == nil && callbacks.create_in_shard == nil, ""),
+            ("apply", callbacks.apply == nil, ""),
             ("snapshot", callbacks.snapshot == nil, ""), ("digest", callbacks.digest == nil, ""),
             ("restore", callbacks.restore == nil && callbacks.restore_piece == nil, " without restore_piece"),
             ("fire", callbacks.fire == nil && callbacks.next_timer != nil, " with next_timer"),

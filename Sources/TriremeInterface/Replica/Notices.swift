@@ -16,8 +16,8 @@ final class Notices: @unchecked Sendable {
     var logger: Logger { Logger(label: "trireme") { _ in Handler(notices: self) } }
     func close() { isOpen.withLock { $0 = false } }
 
-    func tell(failure: TriremeError) {
-        log(.critical, "replica \(options.id) has ended: \(failure)")
+    func tell(failure: TriremeError, isLogged: Bool = false) {
+        if !isLogged { log(.critical, "replica \(options.id) has ended: \(failure)") }
         var why = trireme_error()
         why.size = UInt32(MemoryLayout<trireme_error>.size)
         _ = failure.report(to: &why)
@@ -50,6 +50,8 @@ final class Notices: @unchecked Sendable {
             get { metadata[key] }
             set { metadata[key] = newValue }
         }
-        func log(event: LogEvent) { notices.log(event.level, event.message.description) }
+        func log(event: LogEvent) {
+            notices.log(event.level, (metadata["shard"].map { "shard \($0): " } ?? "") + event.message.description)
+        }
     }
 }

@@ -8,16 +8,18 @@ import TriremeExecution
 final class ReplicaHandle: @unchecked Sendable {
     let replica: Replica
     let listening: Listening = Listening()
-    private let notices: Notices
+    /// `nil` for a shard of a host, which owns the handle, the notices and the states.
+    private let notices: Notices?
     private let states: CallbackStates?
+
+    init(ofHost replica: Replica) { (self.replica, notices, states) = (replica, nil, nil) }
 
     /// - Parameter substitute: a state machine in Swift, in the place of the options' one.
     init(_ options: trireme_options, substitute: StateMachines?) throws(TriremeError) {
-        try check(flags: options.flags, known: TRIREME_FORMAT | TRIREME_JOIN, of: "the options")
-        try check(reserved: options.reserved, of: "the options")
-        let (configuration, id) = (try Self.configuration(options), Int(options.id))
-        let directory = try required(text(options.directory), "directory")
-        guard !directory.isEmpty else { throw .argument("directory is empty; the path of a data directory is needed") }
+        let ((configuration, directory), id) = (try Self.checked(options), Int(options.id))
+        guard configuration.shards.isEmpty else {
+            throw TriremeError(.invalidConfiguration, "the cluster file has shards: open a host with trireme_open_host")
+        }
         let role = configuration.member(id)?.role
         if options.machine == nil, let role, role != .witness {
             throw .argument(
@@ -39,6 +41,16 @@ final class ReplicaHandle: @unchecked Sendable {
             throw error
         }
         (self.notices, self.states) = (notices, states)
+    }
+
+    static func checked(_ options: trireme_options) throws(TriremeError) -> (Configuration, directory: String) {
+        try check(flags: options.flags, known: TRIREME_FORMAT | TRIREME_JOIN, of: "the options")
+        try check(reserved: options.reserved, of: "the options")
+        let (configuration, directory) = (
+            try configuration(options), try required(text(options.directory), "directory")
+        )
+        guard !directory.isEmpty else { throw .argument("directory is empty; the path of a data directory is needed") }
+        return (configuration, directory)
     }
 
     /// The options have the settings that a cluster file lacks.
@@ -82,14 +94,16 @@ final class ReplicaHandle: @unchecked Sendable {
         }
     }
 
+    var isOfHost: Bool { notices == nil }
+
     /// No callback is called after it.
-    fileprivate func end() {
+    func end() {
         replica.stop()
         listening.stop()
         // An earlier stop may have given up on a callback that still uses its state.
         while replica.host.isLeftBehind { usleep(10_000) }
         replica.stop()
-        notices.close()
+        notices?.close()
         states?.destroy()
     }
 
@@ -128,6 +142,6 @@ public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error
 
 @_cdecl("trireme_replica_free")
 public func freeReplica(_ pointer: UnsafeRawPointer?) {
-    guard let pointer else { return }
+    guard let pointer, (try? ReplicaHandle.at(pointer))?.isOfHost == false else { return }
     Unmanaged<ReplicaHandle>.fromOpaque(pointer).takeRetainedValue().end()
 }
