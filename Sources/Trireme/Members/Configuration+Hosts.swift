@@ -8,13 +8,6 @@ extension Configuration {
         return ids.isEmpty ? "no \(noun)" : "\(noun)\(ids.count == 1 ? "" : "s") \(words)"
     }
 
-    /// For a command that concerns one shard, and was given none.
-    package static func choice(ofShards ids: [Int], at place: String) -> String {
-        "\(place) has \(list("shard", ids)): \(shardHint)"
-    }
-    /// Commands of other releases know that refusal by this ending.
-    package static var shardHint: String { "name one with --shard" }
-
     /// Why a host does not answer for a shard.
     package func absence(ofShard id: Int, at host: Int) -> String {
         guard let shard = shard(id) else {

@@ -92,7 +92,7 @@ package final class HostSite: AdminPages {
         case "/status": .json(JSON.object(status.json + [.init(name: "events", value: log.json)]).text + "\n")
         case AdminProtocol.clusterFilePath: .json(ClusterFileText.json(configurationInForce).text + "\n")
         case AdminProtocol.countersPath, "/cluster":
-            .text(Configuration.choice(ofShards: sites.map(\.shard), at: "this host") + "\n", status: 409)
+            .text(MissingShard.refusal(among: sites.map(\.shard), at: "this host") + "\n", status: 409)
         default: .asset(path)
         }
     }

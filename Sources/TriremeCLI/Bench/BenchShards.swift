@@ -5,6 +5,7 @@ import Glibc
 import Trireme
 import TriremeBench
 import TriremeCLISupport
+import TriremeServerCommands
 import TriremeTerminal
 
 struct BenchShards: ParsableCommand {
@@ -15,10 +16,11 @@ struct BenchShards: ParsableCommand {
             links: one to four shards of three replicas, each shard on its own links. `make bench-shards` makes the links, and needs root.
             cores: one and two shards of one replica each, in one process.
             idle: the CPU time and memory that a shard without commands adds to `trireme serve`.
+            lag: how long after the reply a subscriber of two shards gets a command's event.
             """)
 
     @Option(help: ArgumentHelp("The parts to run, with commas between them.", valueName: "list"))
-    var parts: String = "cores,idle"
+    var parts: String = "cores,idle,lag"
     @Option(help: ArgumentHelp("How often to measure each figure.", valueName: "n"))
     var rounds: Int = 5
     @Option(help: ArgumentHelp("How long to measure in each round.", valueName: "seconds"))
@@ -39,7 +41,7 @@ struct BenchShards: ParsableCommand {
         try parts.split(separator: ",", omittingEmptySubsequences: false).map { word in
             if let part = ShardsBench.Part(rawValue: String(word)) { return part }
             throw ValidationError(
-                "--parts has \"\(word)\"; the parts are links, cores and idle, with commas between them")
+                "--parts has \"\(word)\"; the parts are links, cores, idle and lag, with commas between them")
         }
     }
 
@@ -83,6 +85,9 @@ struct BenchShards: ParsableCommand {
         case .cores: result.add(try ShardThroughput(bench, say: say).onCores(), as: part)
         case .idle:
             result.add(try IdleShards(bench, say: say).measure(), title: "Idle durable shards", as: part)
+        case .lag:
+            let figures = try blocking { try await MergeLag(bench, say: say).measure() }
+            result.add(figures, title: "A subscriber of two durable shards", as: part)
         }
     }
 }

@@ -3,6 +3,7 @@ import ArgumentParser
 import CTrireme
 import Glibc
 import Trireme
+import TriremeAdmin
 import TriremeCLISupport
 import TriremeCore
 import TriremeRuntime
@@ -112,7 +113,7 @@ struct BackupCommand: ParsableCommand {
         let copier = SnapshotCopier(allowsStale: allowStale)
         let found: BackupDescription
         do { found = try copier.copy(from: replica, to: place) } catch {
-            guard shard.id == nil, ShardOption.isMissing(error) else { throw error }
+            guard shard.id == nil, MissingShard.isCause(of: error) else { throw error }
             return try SetBackup(copier: copier, key: key, credentials: remote.credentials, host: replica).write(
                 to: words[0])
         }

@@ -37,7 +37,7 @@ final class HostControl: @unchecked Sendable {
         case "start" where words.count == 3:
             try host.start(shard: Int(words[1]) ?? -1, joins: words[2] == "join")
             return "yes"
-        default: throw CLIError(Configuration.choice(ofShards: host.shards.map(\.id), at: "host \(host.id)"))
+        default: throw CLIError(MissingShard.refusal(among: host.shards.map(\.id), at: "host \(host.id)"))
         }
     }
 }

@@ -18,7 +18,7 @@ struct StatusSource {
     func read() throws -> Reading {
         if let remote {
             do { return .replicas([try remote.page()]) } catch {
-                guard ShardOption.isMissing(error) else { throw error }
+                guard MissingShard.isCause(of: error) else { throw error }
                 return .hosts([try remote.hostStatus()], isCluster: false)
             }
         }

@@ -11,6 +11,8 @@ package struct ShardsBench: Sendable {
         case cores
         /// The CPU time and memory of a shard without commands.
         case idle
+        /// How long a subscriber of two shards waits for an event.
+        case lag
     }
     /// The links of the part `links`: each namespace has so many interfaces, eth0 and up.
     package static let links: Int = 4

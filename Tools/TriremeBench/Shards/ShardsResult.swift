@@ -110,7 +110,7 @@ package struct ShardsResult: Sendable {
             ])
         }
         return .object(
-            [JSON.Member(name: "schema", value: "trireme-shards/1")]
+            [JSON.Member(name: "schema", value: "trireme-bench-shards/1")]
                 + sections.map { JSON.Member(name: $0.part.rawValue, value: .array($0.figures.map(json))) })
     }
 
