@@ -106,7 +106,7 @@ public final class Replica: Sendable {
 
     package convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
-        machine: StateMachines, placement: Placement? = nil,
+        machine: StateMachines, placement: Placement? = nil, beforeVoting: @escaping @Sendable () -> String? = { nil },
         logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
         let start = Start(machine: machine)
@@ -120,7 +120,7 @@ public final class Replica: Sendable {
                         configuration, replica: id, dataDirectory: dataDirectory, format: format, joins: joins,
                         machine: start.machine,
                         load: nil, countersPath: dataDirectory + "/counters", placement: placement, logger: logger,
-                        wording: wording,
+                        wording: wording, beforeVoting: beforeVoting,
                         goesOn: { _ in !start.isCancelled.isSet },
                         onFailure: { failure in
                             let error = wording.of(failure)

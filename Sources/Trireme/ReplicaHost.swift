@@ -57,13 +57,15 @@ package final class ReplicaHost: Sendable {
     ///   - load: makes a source of commands that lives on the reactor's thread, instead of client ports.
     ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the number of processors.
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
+    ///   - beforeVoting: see `ReactorOptions`.
     ///   - goesOn: asked ten times a second while the replica starts; it gives up the start when that says no.
     ///   - onFailure: called on the logger's thread when a replica that has started ends by itself. Its ports and files are free then.
     package static func start(
         _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, joins: Bool = false,
         machine: StateMachines, load: ((BufferPool) -> any (Gateway & ReplySink))?, countersPath: String?,
         placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger = Logger(label: "trireme"),
-        wording: Wording = .command, goesOn: (StartProgress) -> Bool = { _ in true },
+        wording: Wording = .command, beforeVoting: @escaping @Sendable () -> String? = { nil },
+        goesOn: (StartProgress) -> Bool = { _ in true },
         onFailure: (@Sendable (TriremeError) -> Void)? = nil
     ) throws(TriremeError) -> ReplicaHost {
         let isWitness = configuration.member(replica)?.role == .witness
@@ -79,6 +81,7 @@ package final class ReplicaHost: Sendable {
             throw TriremeError(RuntimeError(refusal))
         }
         chosen.joins = joins
+        chosen.beforeVoting = beforeVoting
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
         let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)

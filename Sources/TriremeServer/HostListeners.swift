@@ -20,11 +20,13 @@ package final class HostListeners: Sendable {
                 "member \(host) has no clientPort; remote clients need one: add it to the cluster file"
             )
         }
-        (gate, directory, mailbox) = (try Gate(file), ShardDirectory(try file.shardMap), try Mailbox())
+        let (gate, directory, mailbox) = (try Gate(file), ShardDirectory(try file.shardMap), try Mailbox())
         try ListenerLoop(
             Signpost(served: nil, directory: directory), ListeningSocket(Self.place(own.address, port)), gate, mailbox,
             ListenerLimits(), warn: warn
         ).start()
+        // Only now, since `deinit` waits for the loop.
+        (self.gate, self.directory, self.mailbox) = (gate, directory, mailbox)
         for warning in gate.warnings { warn("clients: \(warning)") }
     }
     deinit { stop() }

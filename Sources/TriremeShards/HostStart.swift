@@ -27,6 +27,7 @@ package struct ShardStart: Sendable {
 
     let part: HostPlan.Part
     let mode: HostDirectory.Mode
+    let directory: HostDirectory
     let logger: Logger
     let onFailure: @Sendable (TriremeError) async -> Void
 
@@ -35,6 +36,7 @@ package struct ShardStart: Sendable {
     package func replica(_ machine: StateMachines) async throws(TriremeError) -> Replica {
         try await Replica(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
-            joins: mode == .join, machine: machine, placement: part.placement, logger: logger, onFailure: onFailure)
+            joins: mode == .join, machine: machine, placement: part.placement,
+            beforeVoting: { directory.endFounding(of: id) }, logger: logger, onFailure: onFailure)
     }
 }

@@ -1,10 +1,13 @@
 // The replicas of one host: their starts, their failures, their listeners and their end.
+import Glibc
 import Synchronization
 import TriremeServer
 
 final class LocalShards: Sendable {
     private struct Slot {
         var replica: Replica?
+        /// The one that a restart is stopping.
+        var former: Replica?
         var failure: TriremeError?
         /// Counts the shard's starts, so that the failure of an earlier replica is not taken for the present one's.
         var starts: Int = 0
@@ -92,7 +95,9 @@ final class LocalShards: Sendable {
         let shard = part.shard
         let (slot, directory) = state.withLock { state in
             let slot = state.slots[shard] ?? Slot()
-            if !slot.isStarting { state.slots[shard] = Slot(starts: slot.starts + 1, isStarting: true) }
+            if !slot.isStarting {
+                state.slots[shard] = Slot(former: slot.replica, starts: slot.starts + 1, isStarting: true)
+            }
             return (slot, state.directory)
         }
         guard !slot.isStarting else {
@@ -101,19 +106,25 @@ final class LocalShards: Sendable {
         defer { state.withLock { $0.slots[shard]?.isStarting = false } }
         guard let directory else { return Self.stopped }
         await slot.replica?.stop(within: .seconds(2))
+        state.withLock { $0.slots[shard]?.former = nil }
         let onFailure: @Sendable (TriremeError) async -> Void = { [weak self, starts = slot.starts + 1] error in
-            guard let handler = self?.note(part.explain(error), of: shard, starts: starts) else { return }
+            guard let handler = await self?.note(part.explain(error), of: shard, starts: starts) else { return }
             await handler(shard, part.explain(error))
         }
         do throws(TriremeError) {
-            let mode = try directory.mode(of: shard, at: part.directory, format: format, joins: joins)
+            // A disk that hangs must not take a thread from the other shards' tasks.
+            let mode = try await awayFromTasks {
+                Result { () throws(TriremeError) in try directory.mode(of: part, format: format, joins: joins) }
+            }.get()
             let replica = try await starting(
-                ShardStart(part: part, mode: mode, logger: part.logger(start.logger), onFailure: onFailure))
-            directory.noteStarted(shard)
+                ShardStart(
+                    part: part, mode: mode, directory: directory, logger: part.logger(start.logger),
+                    onFailure: onFailure))
+            await awayFromTasks { directory.noteStarted(shard) }
             try await adopt(replica, as: shard)
             return nil
         } catch {
-            _ = note(part.explain(error), of: shard, starts: slot.starts + 1)
+            _ = await note(part.explain(error), of: shard, starts: slot.starts + 1)
             return part.explain(error)
         }
     }
@@ -133,13 +144,13 @@ final class LocalShards: Sendable {
     }
 
     /// Returns who wants to hear of it, unless the shard was started again meanwhile.
-    private func note(_ failure: TriremeError, of shard: Int, starts: Int) -> ShardHost.FailureHandler? {
+    private func note(_ failure: TriremeError, of shard: Int, starts: Int) async -> ShardHost.FailureHandler? {
         let directory: HostDirectory? = state.withLock { state in
             guard state.slots[shard]?.starts == starts else { return nil }
             state.slots[shard]?.failure = failure
             return state.directory
         }
-        directory?.noteFailure(failure.message, of: shard)
+        await awayFromTasks { directory?.noteFailure(failure.message, of: shard) }
         return directory == nil ? nil : start.onFailure
     }
 
@@ -161,10 +172,13 @@ final class LocalShards: Sendable {
         await withDiscardingTaskGroup { group in
             for replica in replicas { group.addTask { await replica.stop(within: timeout) } }
         }
-        await awayFromTasks { [listeners] in listeners?.stop() }
+        await awayFromTasks { [self] in
+            while state.withLock({ $0.slots.values.contains(where: \.isStarting) }) { usleep(1_000) }
+            listeners?.stop()
+        }
         extendLifetime(directory)
     }
     private func retire() -> ([Replica], HostDirectory?) {
-        state.withLock { ($0.slots.values.compactMap(\.replica), $0.directory.take()) }
+        state.withLock { ($0.slots.values.compactMap { $0.replica ?? $0.former }, $0.directory.take()) }
     }
 }

@@ -165,11 +165,13 @@ public final class ShardHost: Sendable {
     public func reloadAccess() throws(TriremeError) { try local.reloadAccess() }
 
     /// Ends all replicas, and waits for their threads. Commands in flight get `outcomeUnknown`.
+    ///
+    /// A replica that ``restart(shard:joins:)`` is starting meanwhile ends before that call throws.
     public func stop() {
         local.stop()
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
-    /// Ends each replica as ``Replica/stop(within:)`` does, all side by side.
+    /// Ends each replica as ``Replica/stop(within:)`` does, all side by side. It also waits for a restart in progress.
     public func stop(within timeout: Duration) async {
         await local.stop(within: timeout)
         await router.close(timeout: min(timeout, .seconds(1)))

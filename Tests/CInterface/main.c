@@ -15,6 +15,7 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
     {"sessions-and-timers", test_sessions_and_timers}, {"partitions", test_partitions}, {"snapshots", test_snapshots},
     {"holds", test_holds}, {"closing", test_closing}, {"members", test_members},
     {"remote-client", test_remote_client}, {"failover", test_failover}, {"shards", test_shards}, {"one-shard", test_one_shard},
+    {"ended-shard", test_ended_shard},
 };
 
 // The shell may have started this program with some signals ignored, but SIGPIPE is reset below.

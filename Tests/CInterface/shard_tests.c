@@ -20,6 +20,7 @@ static void describe_hosts(cluster *c) {
     machine.create = NULL;
     machine.create_in_shard = create_in_shard;
     client_port = next_port;
+    created_shards = 0;
     describe(c, 0, machine,
              ", \"durability\": \"memory\", \"shards\": [{\"id\": 0, \"members\": [0, 1, 2], \"ranges\": [0, 4999]},"
              "{\"id\": 1, \"members\": [1, 2, 3], \"ranges\": [5000, 9999]}, {\"id\": 2, \"members\": [3], \"ranges\": [10000, 16383]}]");
@@ -262,4 +263,23 @@ void test_one_shard(void) {
     trireme_client_free(plain);
     trireme_client_free(client);
     end_cluster(&c);
+}
+
+// A host's client goes on at other hosts when the host's own replica has ended.
+void test_ended_shard(void) {
+    cluster c;
+    describe_hosts(&c);
+    for (int id = 0; id < HOSTS; id++) {
+        trireme_options options = options_of(&c, id, TRIREME_FORMAT);
+        OK(trireme_open_host(&options, &hosts[id], &error));
+    }
+    trireme_client *client;
+    trireme_replica *replica;
+    OK(trireme_attach_host(hosts[0], NULL, &client, &error));
+    add(client, 6, NULL);
+    OK(trireme_host_replica(hosts[0], 0, &replica, &error));
+    OK(trireme_stop(replica, 1000, &error));
+    add(client, 6, NULL);
+    trireme_client_free(client);
+    for (int id = 0; id < HOSTS; id++) end_host(&c, id);
 }

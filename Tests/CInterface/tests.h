@@ -98,4 +98,4 @@ void check_load(trireme_client *client, uint64_t count, void (*midway)(void *), 
 
 void test_values(void), test_wrong_options(void), test_attached_client(void), test_sessions_and_timers(void);
 void test_partitions(void), test_snapshots(void), test_holds(void), test_closing(void), test_members(void);
-void test_remote_client(void), test_failover(void), test_shards(void), test_one_shard(void);
+void test_remote_client(void), test_failover(void), test_shards(void), test_one_shard(void), test_ended_shard(void);

@@ -51,6 +51,11 @@ package final class HostDirectory: Sendable {
         change { Self.list(shard, at: directory, configuration, in: &$0, path) }
     }
 
+    package func mode(of part: HostPlan.Part, format: Bool, joins: Bool) throws(TriremeError) -> Mode {
+        if let refusal = part.refusal { throw refusal }
+        return try mode(of: part.shard, at: part.directory, format: format, joins: joins)
+    }
+
     /// A directory that has run is never formatted and never joins, whatever the flags say.
     package func mode(of shard: Int, at directory: String, format: Bool, joins: Bool) throws(TriremeError) -> Mode {
         guard Self.isEmpty(directory) else { return .open }
@@ -74,7 +79,20 @@ package final class HostDirectory: Sendable {
         return .open
     }
 
-    /// From now on the shard is never formatted here.
+    /// From now on the shard is never formatted here. Its replica must not vote before this has succeeded ◆.
+    ///
+    /// - Returns: what went wrong.
+    package func endFounding(of shard: Int) -> String? {
+        record.withLock { record in
+            guard record[shard]?.stage == .founding else { return nil }
+            var next = record
+            next[shard]?.stage = .started
+            if let problem = Self.write(next, in: path) { return problem }
+            record = next
+            return nil
+        }
+    }
+    /// The shard's replica runs.
     package func noteStarted(_ shard: Int) {
         change {
             $0[shard]?.stage = .started

@@ -1,7 +1,5 @@
 // Which shards one host runs, and with which directory, core and share of the host each does.
-import Dispatch
 import Logging
-import Synchronization
 import TriremeRuntime
 
 package struct HostPlan: Sendable {
@@ -13,6 +11,8 @@ package struct HostPlan: Sendable {
         package var configuration: Configuration
         package let directory: String
         package var placement: Placement
+        /// Why this shard must not start. The others may.
+        package let refusal: TriremeError?
 
         /// A logger whose lines name the shard.
         package func logger(_ base: Logger) -> Logger {
@@ -49,9 +49,7 @@ package struct HostPlan: Sendable {
         self.host = host
         let shards = whole.shards.filter { $0.seat(of: host) != nil }
         let disks = try ShardDisks(of: own, dataDirectory: absolute(dataDirectory), whole)
-        let directories = try shards.enumerated().map { (place, shard) throws(TriremeError) in
-            try disks.directory(of: shard, place: place)
-        }
+        let directories = shards.enumerated().map { disks.directory(of: $1, place: $0) }
         let seats = shards.compactMap { $0.seat(of: host) }
         let devices = zip(seats, directories).map { DiskDevice(holding: $0.logDevice ?? $1) }
         let neighbours = Set(whole.neighbours(of: host))
@@ -72,23 +70,7 @@ package struct HostPlan: Sendable {
             if let poll = whole.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
             return Part(
                 shard: shard.id, member: seats[place].id, configuration: configuration, directory: directories[place],
-                placement: placement)
+                placement: placement, refusal: disks.refusal(of: shard.id))
         }
-    }
-
-    /// Calls `start` for every part side by side, so that a long recovery holds up no other shard. It blocks until all have returned.
-    package func startEach<Started: Sendable>(
-        _ start: @escaping @Sendable (Part) throws(TriremeError) -> Started
-    ) -> [Result<Started, TriremeError>] {
-        let results = Mutex([Result<Started, TriremeError>?](repeating: nil, count: parts.count))
-        let group = DispatchGroup()
-        for (place, part) in parts.enumerated() {
-            DispatchQueue(label: "trireme-start").async(group: group) {
-                let result = Result { () throws(TriremeError) in try start(part) }.mapError(part.explain)
-                results.withLock { $0[place] = result }
-            }
-        }
-        group.wait()
-        return results.withLock { $0.compactMap(\.self) }
     }
 }

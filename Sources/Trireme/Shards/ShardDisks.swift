@@ -48,14 +48,15 @@ package struct ShardDisks {
     /// A shard stays on the disk where its directory is, whatever the configuration says by now.
     ///
     /// - Parameter place: among the shards of this host.
-    package func directory(of shard: Configuration.Shard, place: Int) throws(TriremeError) -> String {
-        let paths = found[shard.id] ?? []
-        guard paths.count < 2 else {
-            throw TriremeError(
-                .dataDirectory,
-                "shard \(shard.id) has two directories, \(paths[0]) and \(paths[1]): move away the one that it did not run in last"
-            )
-        }
-        return paths.first ?? roots[shard.disk ?? place % roots.count] + "/" + Self.name(shard.id)
+    package func directory(of shard: Configuration.Shard, place: Int) -> String {
+        found[shard.id]?.first ?? roots[shard.disk ?? place % roots.count] + "/" + Self.name(shard.id)
+    }
+
+    /// Why that directory must not be used.
+    func refusal(of shard: Int) -> TriremeError? {
+        guard let paths = found[shard], paths.count > 1 else { return nil }
+        return TriremeError(
+            .dataDirectory,
+            "it has two directories, \(paths[0]) and \(paths[1]): move away the one that it did not run in last")
     }
 }

@@ -69,7 +69,7 @@ extension Configuration {
         static var groupStride: Int { 32 }
 
         /// The ID under which the shard runs. It covers the ranges, so replicas, directories and clients with other ranges refuse each
-        /// other, and no key ever reaches two shards ◆. It is stored: never change how it is made.
+        /// other ◆. It is stored: never change how it is made.
         ///
         /// A shard 0 with all ranges has the cluster's own ID, so a cluster without shards can become one.
         package func clusterID(in cluster: ClusterID) -> ClusterID {

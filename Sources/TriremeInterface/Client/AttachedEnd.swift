@@ -8,6 +8,7 @@ import TriremeRuntime
 
 final class AttachedEnd: ShardEnd {
     @exclusivity(unchecked) fileprivate var client: Client
+    private let replica: Replica
     private let capacity: Int
     private let bell: Bell
     private let feeds: AttachedFeeds
@@ -20,7 +21,7 @@ final class AttachedEnd: ShardEnd {
         try check(reserved: options.reserved, of: "the options")
         let bell = try Bell()
         capacity = options.outstanding == 0 ? Client.defaultOutstanding : Int(options.outstanding)
-        (self.bell, feeds) = (bell, AttachedFeeds(of: replica, bell: bell))
+        (self.replica, self.bell, feeds) = (replica, bell, AttachedFeeds(of: replica, bell: bell))
         client = try replica.host.client(
             outstanding: capacity, durability: .quorumPlus(Int(options.extra_copies)), keepsReplica: true,
             onReplies: { bell.ring() })
@@ -30,6 +31,7 @@ final class AttachedEnd: ShardEnd {
 
     var descriptor: Int32 { bell.descriptor }
     var outstanding: Int { client.outstanding + feeds.outstanding }
+    var isUsedUp: Bool { replica.hasEnded && outstanding == 0 }
     var session: trireme_session { trireme_session(cluster: trireme_cluster(client.cluster), number: 0) }
     func waitUntilConnected(timeout: Duration?) {}
 

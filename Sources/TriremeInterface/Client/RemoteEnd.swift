@@ -13,6 +13,7 @@ final class RemoteEnd: ShardEnd {
 
     init(_ settings: RemoteSettings) throws(TriremeError) { client = try RemoteClient(settings) }
 
+    var isUsedUp: Bool { false }
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
     var outstanding: Int { client.outstanding }
     var session: trireme_session {

@@ -142,6 +142,7 @@ final class RoutedEnd: ClientEnd {
     // MARK: Completions
 
     func poll(into completions: inout Completions, timeout: Duration?) {
+        shards?.ends.beginPoll()
         shards?.merges.beginPoll()
         let deadline = ContinuousClock.now + (timeout ?? RemoteEnd.forever)
         var hasSlept = false

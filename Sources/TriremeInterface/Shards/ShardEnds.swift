@@ -12,6 +12,8 @@ protocol ShardEnd: ClientEnd {
     func ask(tag: UInt64, beyond time: UInt64)
     /// It holds for the entries that were not polled yet; `nil` once the subscription has ended.
     func progress(of tag: UInt64) -> FeedProgress?
+    /// Whether it can take no more requests, and has given back all tags.
+    var isUsedUp: Bool { get }
 }
 
 /// One descriptor for many.
@@ -49,6 +51,8 @@ final class ShardEnds {
     /// By `Use`: the slots that may have news, the longest waiting first.
     private var due: [Fifo<Int>] = [Fifo(), Fifo()]
     private var events: [epoll_event]
+    /// The caller may read the bytes of their last completions until the next poll.
+    private var replaced: [any ShardEnd] = []
 
     init(_ map: ShardMap, _ epoll: Epoll, make: @escaping Make) {
         (self.map, self.epoll, self.make) = (map, epoll, make)
@@ -64,10 +68,10 @@ final class ShardEnds {
     func end(at place: Int, for use: Use) throws(TriremeError) -> any ShardEnd {
         let slot = 2 &* place &+ use.rawValue
         if !exchange(&slots[slot].isUnflushed, with: true) { unflushed.append(slot) }
-        if let end = slots[slot].end { return end }
+        if let end = slots[slot].end, !end.isUsedUp { return end }
         let end = try make(map.shards[place], use)
         try epoll.add(end.descriptor, id: UInt64(slot))
-        slots[slot].end = end
+        if let former = exchange(&slots[slot].end, with: end) { replaced.append(former) }
         return end
     }
 
@@ -78,6 +82,8 @@ final class ShardEnds {
         }
         unflushed.removeAll(keepingCapacity: true)
     }
+
+    func beginPoll() { if !replaced.isEmpty { replaced = [] } }
 
     /// Notes the clients whose descriptors are readable.
     func look() {

@@ -39,6 +39,8 @@ public struct ReactorOptions: Sendable {
     public var tell: @Sendable (LogLine) -> Void = { _ in }
     /// Called on the reactor's thread once the data directory is locked, before the state machine gets any call.
     public var onLocked: @Sendable () -> Void = {}
+    /// Called after that, when the directory is formatted and the replica has promised nothing yet. A sentence ends the start.
+    package var beforeVoting: @Sendable () -> String? = { nil }
 
     public init(
         engine: EngineSettings, network: UDPNetworkOptions, identity: LogIdentity, geometry: LogGeometry,

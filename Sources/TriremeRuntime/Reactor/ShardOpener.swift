@@ -65,14 +65,20 @@ final class ShardOpener {
                 format: options.format, joiningAs: joiningEpoch)
             let generation = opened.generation
             directory = consume opened
-            pages.open(with: reactor.observer)
-            options.onLocked()
+            try noteLocked()
             return Log(
                 volatile: MemoryDevice(), identity: options.identity, generation: generation,
                 members: options.engine.core.members, geometry: options.geometry, options: options.logOptions,
                 memory: logMemory)
         }
         return Shard(engine, neighbours, pages: pages.take()!, directory: directory.take(), reactor)
+    }
+
+    private func noteLocked() throws(RuntimeError) {
+        // The directory is locked, so nobody else writes the page.
+        pages.open(with: reactor.observer)
+        options.onLocked()
+        if let refusal = options.beforeVoting() { throw RuntimeError(.storage(.io), refusal) }
     }
 
     private func open<Device: ReactorDevice & ~Copyable>(
@@ -180,9 +186,7 @@ final class ShardOpener {
                 &device, identity: options.identity, geometry: options.geometry, epoch: options.engine.core.epoch,
                 joiningAs: joiningEpoch)
         }
-        // The directory is locked, so nobody else writes the page.
-        pages.open(with: reactor.observer)
-        options.onLocked()
+        try noteLocked()
         var reached = StartProgress(readBytes: 0, snapshotBytes: 0)
         for (index, descriptor) in device.directory.ringFiles.enumerated()
         where trm_ring_update_file(ring, Self.storageFiles + UInt32(index), descriptor) != 0 {

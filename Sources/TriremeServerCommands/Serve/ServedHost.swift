@@ -66,9 +66,11 @@ final class ServedHost: Sendable {
         shard.start(part, adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init)) { [self] in
             ServedReplica(
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
-                mode: try directory.mode(of: part.shard, at: part.directory, format: format, joins: joins),
+                mode: try directory.mode(of: part, format: format, joins: joins),
                 placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(id: part.shard, redis: redis) { [site] in site.configurationInForce })
+                shard: ServedReplica.Shard(id: part.shard, redis: redis, directory: directory) { [site] in
+                    site.configurationInForce
+                })
         }
     }
 

@@ -24,6 +24,7 @@ struct ServedReplica: Sendable {
     struct Shard: Sendable {
         let id: Int
         let redis: RespClusterHost
+        let directory: HostDirectory
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
     }
@@ -52,6 +53,7 @@ struct ServedReplica: Sendable {
                 configuration, replica: id, dataDirectory: directory, format: mode == .format, joins: mode == .join,
                 machine: .keyValue(configuration, figures), load: nil, countersPath: directory + "/counters",
                 placement: placement, logger: logger,
+                beforeVoting: { [shard] in shard.flatMap { $0.directory.endFounding(of: $0.id) } },
                 goesOn: {
                     isEnded = isEnded || !supervisor.goesOn(starting: $0)
                     return !isEnded

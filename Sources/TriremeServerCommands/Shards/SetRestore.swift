@@ -54,6 +54,7 @@ package struct SetRestore {
     }
 
     private func checkIsNew(_ part: HostPlan.Part) throws {
+        if let refusal = part.refusal { throw part.explain(refusal) }
         // A backup knows none of the votes that this host has cast since.
         if let record = try HostDirectory.record(at: data), record[part.shard]?.stage == .started {
             throw CLIError(

@@ -68,7 +68,7 @@ import TriremeRuntime
                 clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "10.0.0.\($0 + 1)") },
                 interface: "a")
             whole.shards = Configuration.Shard.evenly(4, over: [0, 1, 2])
-            whole.members[1].disks = ["\(root)/a", "\(root)/b"]
+            for host in 0..<3 { whole.members[host].disks = ["\(root)/a", "\(root)/b"] }
             (whole.shards[2].disk, whole.shards[3].interface) = (1, "b")
             func plan() throws(TriremeError) -> [HostPlan.Part] {
                 try HostPlan(whole, host: 1, dataDirectory: root).parts
@@ -83,7 +83,7 @@ import TriremeRuntime
             try make("\(root)/b/shard-0")
             #expect(try plan()[0].directory == "\(root)/b/shard-0")
             try make("\(root)/a/shard-0")
-            #expect(#expect(throws: TriremeError.self) { try plan() }?.message.contains("two directories") == true)
+            #expect(try plan().map { $0.refusal?.message.contains("two directories") } == [true, nil, nil, nil])
             try make("\(root)/a/shard-9")
             #expect(#expect(throws: TriremeError.self) { try plan() }?.message.contains("the data of shard 9") == true)
         }

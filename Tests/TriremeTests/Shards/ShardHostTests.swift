@@ -198,6 +198,37 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         try await eventually { (try? await host.replicas[1]?.read([], .local)).map(tally) == 2 }
     }
 
+    @Test func aHostWhoseClientPortIsTakenSaysSo() async throws {
+        let (cluster, other) = (try Hosts(1, shards: [[0]]), try Hosts(1, shards: [[0]]))
+        try await cluster.start(0, format: true)
+        #expect(await failure { try await other.start(0, format: true) }?.code == .network)
+    }
+
+    @Test func aShardWithTwoDirectoriesStopsNoOther() async throws {
+        let cluster = try Hosts(1, shards: [[0], [0]])
+        cluster.configuration.members[0].disks = ["a", "b"].map { "\(cluster.directory)/\($0)" }
+        for disk in cluster.configuration.members[0].disks {
+            try FileManager.default.createDirectory(atPath: disk + "/shard-1", withIntermediateDirectories: true)
+        }
+        let host = try await cluster.start(0, format: true)
+        #expect(try await host.count(in: 0) == 1)
+        #expect(host.failures[1]?.message.contains("two directories") == true)
+    }
+
+    @Test func aShardDoesNotVoteWhileItCouldBeFormattedAgain() async throws {
+        let cluster = try Hosts(1, shards: [[0]], durability: .disk)
+        let record = cluster.directory + "/shards"
+        let error = await failure {
+            try await ShardHost(cluster.configuration, id: 0, dataDirectory: cluster.directory, format: true) { _ in
+                // No file can be renamed over a directory.
+                try? FileManager.default.removeItem(atPath: record)
+                try? FileManager.default.createDirectory(atPath: record, withIntermediateDirectories: false)
+                return Turnstile()
+            }
+        }
+        #expect(error?.message.contains("shards cannot be written") == true)
+    }
+
     @Test func theManualsCodeRuns() async throws {
         struct Enough: Error {}
         let cluster = try Hosts(1, shards: [[0], [0]])
