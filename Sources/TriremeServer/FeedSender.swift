@@ -27,7 +27,7 @@ final class FeedSender: Sendable {
 
     var byteCount: Int { state.withLock { $0.messages.count } }
 
-    /// - Returns: for a start at the newest entry, the position after which that is.
+    /// - Returns: for a start at the newest or the oldest entry, the position after which that is.
     func subscribe(id: UInt64, to kind: FeedKind, from start: FeedStart, of replica: Replica) throws(Malformed)
         -> FeedPosition?
     {
@@ -36,13 +36,11 @@ final class FeedSender: Sendable {
                 "a connection has \(ClientProtocol.subscriptionsMaximum) subscriptions at most, each with an id of its own"
             )
         }
-        let newest = start.kind == .newest ? replica.feedBounds(of: kind)?.newest : nil
-        let feed = replica.feed(kind, after: newest ?? start.position) { bytes, _, _ in InPlace(bytes: bytes) }
-        let isFromOldest = start.kind == .oldestKept || (start.kind == .newest && newest == nil)
+        let (feed, origin) = replica.feed(kind, from: start) { bytes, _, _ in InPlace(bytes: bytes) }
         let request = TimeRequest(to: replica)
-        let task = Task { await self.follow(isFromOldest ? feed.fromOldestKept() : feed, id: id, request) }
+        let task = Task { await self.follow(feed, id: id, request) }
         state.withLock { $0.tasks[id] = (task, request) }
-        return newest
+        return origin
     }
 
     /// It does nothing for a subscription that has ended.

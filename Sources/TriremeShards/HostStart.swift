@@ -37,6 +37,7 @@ package struct ShardStart: Sendable {
         try await Replica(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
             joins: mode == .join, machine: machine, placement: part.placement,
-            beforeVoting: { directory.endFounding(of: id) }, logger: logger, onFailure: onFailure)
+            beforeVoting: { [weak directory, id] in directory?.endFounding(of: id) }, logger: logger,
+            onFailure: onFailure)
     }
 }

@@ -14,7 +14,7 @@ final class NearestLink: ShardLink {
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
         if let replica = try local.replica(of: shard.id) {
             do { return try await replica.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {
-                guard leavesForOthers(error) else { throw error }
+                guard reasonsToLeave.contains(error.code) else { throw error }
             }
         }
         return try await remoteLink().submit(command, deadline: deadline, timeout: timeout)
@@ -23,21 +23,25 @@ final class NearestLink: ShardLink {
     func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
         if let replica = try local.replica(of: shard.id) {
             do { return try await replica.readWithPosition(query, strength, timeout: timeout) } catch {
-                guard leavesForOthers(error) else { throw error }
+                guard reasonsToLeave.contains(error.code) else { throw error }
             }
         }
         return try await remoteLink().read(query, strength, timeout: timeout)
     }
 
     /// Only refusals that say "not executed", and that concern this replica alone ◆.
-    private func leavesForOthers(_ error: TriremeError) -> Bool {
-        shard.addresses.count > 1 && [.stopped, .diskFull, .damagedLog].contains(error.code)
+    private var reasonsToLeave: [TriremeError.Code] {
+        shard.addresses.count > 1 ? [.stopped, .diskFull, .damagedLog] : []
     }
 
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
         guard let replica = try local.replica(of: shard.id) else { return try remoteLink().follow(kind, from: start) }
-        return LocalSource(TimedFeed(replica, kind, from: start)) { [self] (start) throws(TriremeError) in
-            try follow(kind, from: start)
+        return LocalSource(TimedFeed(replica, kind, from: start, failingOn: reasonsToLeave)) {
+            [self] (start, error) throws(TriremeError) in
+            if reasonsToLeave.contains(error.code) { return try remoteLink().follow(kind, from: start) }
+            // The only replica may have been restarted.
+            guard error.code == .stopped, try local.replica(of: shard.id) !== replica else { throw error }
+            return try follow(kind, from: start)
         }
     }
 
@@ -64,9 +68,12 @@ private final class LocalSource: ShardSource {
     }
     let origin: FeedPosition?
     private let state: Mutex<(reader: Reader, wanted: UInt64?)>
-    private let follow: @Sendable (FeedStart) throws(TriremeError) -> any ShardSource
+    private let follow: @Sendable (FeedStart, TriremeError) throws(TriremeError) -> any ShardSource
 
-    init(_ feed: TimedFeed, then follow: @escaping @Sendable (FeedStart) throws(TriremeError) -> any ShardSource) {
+    init(
+        _ feed: TimedFeed,
+        then follow: @escaping @Sendable (FeedStart, TriremeError) throws(TriremeError) -> any ShardSource
+    ) {
         (origin, self.follow) = (feed.origin, follow)
         state = Mutex((.own(feed), nil))
     }
@@ -75,8 +82,8 @@ private final class LocalSource: ShardSource {
         switch state.withLock({ $0.reader }) {
         case .successor(let source): return try await source.next()
         case .own(let feed):
-            do { return try await feed.next() } catch { guard error.code == .stopped else { throw error } }
-            let source = try follow(feed.start)
+            let source: any ShardSource
+            do { return try await feed.next() } catch { source = try follow(feed.start, error) }
             let wanted = state.withLock { state in
                 state.reader = .successor(source)
                 return state.wanted

@@ -3,7 +3,7 @@ import Synchronization
 
 /// All callers share one empty batch in flight, so there is no rate to choose.
 final class FeedNudge: Sendable {
-    /// The longest sleep for a clock that is behind, and the pause after a refusal.
+    /// The longest sleep for a clock that is behind.
     private static var pause: Duration { .milliseconds(100) }
     /// A shorter sleep would take longer than a commit.
     private static var leastSleepMicroseconds: UInt64 { 1_000 }
@@ -16,10 +16,7 @@ final class FeedNudge: Sendable {
             if let now = replica.agreedTime, time > now &+ Self.leastSleepMicroseconds {
                 try? await Task.sleep(for: min(.microseconds(time - now), Self.pause))
             }
-            guard let error = await shared(at: replica).value else { continue }
-            if error.code == .stopped || error.code == .unsupportedVersion { throw error }
-            // As any feed does, it waits while the shard cannot order.
-            try? await Task.sleep(for: Self.pause)
+            if let error = await shared(at: replica).value { throw error }
         }
     }
 

@@ -1,19 +1,11 @@
 // A replica's feed for a merge: entries in batches, and the time that the feed has passed.
-import Synchronization
 
 /// One task reads it, and any other may say which time it waits for.
 package final class TimedFeed: @unchecked Sendable {
-    private struct Wanted {
-        var time: UInt64?
-        var nudging: Task<Void, Never>?
-        var error: TriremeError?
-    }
-    private final class Shared: Sendable { let wanted: Mutex<Wanted> = Mutex(Wanted()) }
     /// So much is copied before the merge gets any of it.
     private static var batchBytes: Int { 64 << 10 }
 
-    private let replica: Replica
-    private let shared: Shared = Shared()
+    private let request: TimeRequest
     // The reading task's own.
     private var iterator: Feed<[UInt8]>.AsyncIterator
     private var laterError: TriremeError?
@@ -22,34 +14,24 @@ package final class TimedFeed: @unchecked Sendable {
     /// The position after which it has begun, where that is known.
     package let origin: FeedPosition?
 
-    package init(_ replica: Replica, _ kind: FeedKind, from start: FeedStart) {
-        self.replica = replica
-        self.start =
-            start.kind == .newest ? replica.feedBounds(of: kind).map { .after($0.newest) } ?? .oldestKept : start
-        origin = self.start.position
-        let feed = replica.feed(kind, after: origin) { bytes, _, _ in Array(bytes) }
-        iterator = (self.start.kind == .oldestKept ? feed.fromOldestKept() : feed).makeAsyncIterator()
+    /// - Parameter refusals: as for a ``TimeRequest``.
+    package init(_ replica: Replica, _ kind: FeedKind, from start: FeedStart, failingOn refusals: [TriremeError.Code]) {
+        let (feed, origin) = replica.feed(kind, from: start) { bytes, _, _ in Array(bytes) }
+        self.origin = origin ?? start.position
+        self.start = self.origin.map(FeedStart.after) ?? (start.kind == .newest ? .oldestKept : start)
+        (iterator, request) = (feed.makeAsyncIterator(), TimeRequest(to: replica, failingOn: refusals))
     }
-    deinit { shared.wanted.withLock { $0.nudging }?.cancel() }
+    deinit { request.cancel() }
 
     /// Waits for entries, or until the feed has passed the wanted time. It has no news when the task is cancelled.
     package func next() async throws(TriremeError) -> (entries: [FeedEntry<[UInt8]>], passed: UInt64) {
         if let laterError { throw laterError }
         var (entries, bytes) = ([FeedEntry<[UInt8]>](), 0)
-        let told = iterator.passedTime
         do throws(TriremeError) {
-            while bytes < Self.batchBytes {
-                let entry = try await iterator.next(isolation: nil) { [shared, hasEntries = bytes > 0] passed in
-                    hasEntries
-                        || shared.wanted.withLock {
-                            $0.error != nil || (told..<max(told, passed)).contains($0.time ?? .max)
-                        }
-                }
-                guard let entry else { break }
+            while bytes < Self.batchBytes, let entry = try await request.next(of: &iterator, waits: bytes == 0)?.entry {
                 entries.append(entry)
                 bytes += entry.value.count + MemoryLayout<FeedEntry<[UInt8]>>.stride
             }
-            laterError = shared.wanted.withLock { $0.error }
         } catch {
             laterError = error
         }
@@ -58,26 +40,22 @@ package final class TimedFeed: @unchecked Sendable {
     }
 
     /// Makes the order's time pass this one, and ``next()`` tell of it.
-    package func want(beyond time: UInt64) {
-        shared.wanted.withLock { wanted in
-            guard time > wanted.time ?? 0 || wanted.time == nil else { return }
-            wanted.time = time
-            wanted.nudging = wanted.nudging ?? Task { [replica, shared] in await Self.nudge(replica, shared) }
-        }
-    }
+    package func want(beyond time: UInt64) { request.ask(beyond: time) }
+}
 
-    private static func nudge(_ replica: Replica, _ shared: Shared) async {
-        var reached: UInt64?
-        while !Task.isCancelled {
-            let time: UInt64? = shared.wanted.withLock { wanted in
-                guard wanted.time == reached || wanted.error != nil else { return wanted.time }
-                wanted.nudging = nil
-                return nil
-            }
-            guard let time else { return }
-            do { try await replica.advanceFeeds(beyond: time) } catch { shared.wanted.withLock { $0.error = error } }
-            reached = time
-            replica.wakeFeeds()
+extension Replica {
+    /// - Returns: the feed, and for a start at the newest or the oldest entry the position after which that is. A merge's cursor needs it
+    ///   for a shard that has given no entry yet.
+    package func feed<Value>(_ kind: FeedKind, from start: FeedStart, decode: @escaping Feed<Value>.Decode)
+        -> (feed: Feed<Value>, origin: FeedPosition?)
+    {
+        guard start.kind == .newest || start.kind == .oldestKept else {
+            return (feed(kind, after: start.position, decode: decode), nil)
         }
+        let bounds = feedBounds(of: kind)
+        if start.kind == .newest, let newest = bounds?.newest {
+            return (feed(kind, after: newest, decode: decode), newest)
+        }
+        return (feed(kind, after: nil, decode: decode).fromOldestKept(), bounds?.oldest)
     }
 }

@@ -3,7 +3,7 @@ import TriremeProtocol
 
 /// What a merge has to know of a subscription beside its entries.
 package struct FeedProgress: Equatable, Sendable {
-    /// For a start at the newest entry: the position after which that was.
+    /// For a start at the newest or the oldest entry: the position after which that was.
     package var origin: FeedPosition?
     /// No entry that is still to come has an earlier time.
     package var passed: UInt64 = 0
@@ -68,7 +68,7 @@ struct Subscriptions {
     func progress(tag: UInt64) -> FeedProgress? { all.values.first { $0.tag == tag }?.progress }
     mutating func ask(tag: UInt64, beyond time: UInt64) {
         guard let (id, known) = all.first(where: { $0.value.tag == tag }), known.progress.passed <= time,
-            known.awaited.map({ $0.time < time }) ?? true
+            known.awaited?.time != time
         else { return }
         all[id]?.awaited = (time, false)
         hasUnsent = true

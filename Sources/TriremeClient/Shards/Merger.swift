@@ -90,7 +90,8 @@ final class Merger: Sendable {
                     guard let lane = state.lanes[shard] else { continue }
                     // A shard that has failed never passes the time, and is never left out ◆.
                     turn.error = turn.error ?? lane.error
-                    guard let time, lane.wanted.map({ $0 < lane.passed }) ?? true else { continue }
+                    // One request is open at a time. An earlier entry must not wait for a later one's request.
+                    guard let time, lane.wanted.map({ $0 < lane.passed || time < $0 }) ?? true else { continue }
                     state.lanes[shard]?.wanted = time
                     turn.wanted.append((lane.source, time))
                 }
@@ -105,7 +106,7 @@ final class Merger: Sendable {
             do { news = try await source.next() } catch {
                 failure = TriremeError(error.code, "shard \(shard): \(error.message)", cause: error.cause)
             }
-            let origin = source.origin ?? news.entries.first?.position.justBefore
+            let origin = news.entries.first?.position.justBefore ?? source.origin
             await withCheckedContinuation { task in
                 let (consumer, isPaused) = shared.state.withLock { state in
                     guard var lane = state.lanes[shard] else { return (state.consumer.take(), false) }

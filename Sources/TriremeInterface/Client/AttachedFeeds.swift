@@ -48,8 +48,7 @@ final class AttachedFeeds: Sendable {
 
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
         let (tag, kind, request) = (subscription.tag, subscription.kind, TimeRequest(to: replica))
-        let newest = subscription.start.kind == .newest ? replica.feedBounds(of: kind)?.newest : nil
-        let feed = feed(kind, from: newest.map(FeedStart.after) ?? subscription.start)
+        let (feed, origin) = replica.feed(kind, from: subscription.start) { bytes, _, _ in Array(bytes) }
         let isNew = state.withLock { state in
             guard state.running[tag] == nil else { return false }
             state.started += 1
@@ -57,7 +56,7 @@ final class AttachedFeeds: Sendable {
             let number = state.started
             state.running[tag] = Running(
                 number: number, task: Task.detached { await self.follow(feed, request, tag: tag, number: number) },
-                request: request, progress: FeedProgress(origin: newest))
+                request: request, progress: FeedProgress(origin: origin))
             return true
         }
         guard isNew else { throw .argument("a subscription has the tag \(tag) already; choose another one") }
@@ -90,12 +89,6 @@ final class AttachedFeeds: Sendable {
             return exchange(&state.waiting, with: [])
         }
         for continuation in resumed { continuation.resume() }
-    }
-
-    /// A replica that keeps no entries yet has no newest one.
-    private func feed(_ kind: FeedKind, from start: FeedStart) -> Feed<[UInt8]> {
-        let feed = kind == .events ? replica.events(after: start.position) : replica.commands(after: start.position)
-        return start.kind == .oldestKept || start.kind == .newest ? feed.fromOldestKept() : feed
     }
 
     private func follow(_ feed: Feed<[UInt8]>, _ request: TimeRequest, tag: UInt64, number: UInt64) async {

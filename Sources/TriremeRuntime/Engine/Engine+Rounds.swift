@@ -66,7 +66,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             damage.hasWork || loss.isStopped || core.snapshot.isLost
             || core.recalling.mayHaveLostVows
         rounds.isUnderWay = hasSnapshotWork || hasLostSomething || progress.standstill != nil
-        if rounds.isUnderWay { core.note(.hasWork) }
+        if rounds.isUnderWay || (settings.core.timing.restNanoseconds > 0 && doClientsWait) { core.note(.hasWork) }
+    }
+
+    /// A replica at rest would take the gaps between its turns for pauses of the process, and never refuse these clients.
+    private var doClientsWait: Bool {
+        reads.isActive || progress.since != nil || own.inFlight > 0 || execution.handed.firstSlot != .max
     }
 
     private var roundDue: UInt64 {

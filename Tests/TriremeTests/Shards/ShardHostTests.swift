@@ -121,6 +121,39 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         #expect(try await host.events(of: [1, 2], after: cursor).take(2).entries.map { tally($0.value) } == [2, 2])
     }
 
+    @Test(arguments: [0, 1]) func aCursorFromTheOldestEntriesNeverSkips(at id: Int) async throws {
+        let cluster = try Hosts(2, shards: [[0], [0]])
+        cluster.configuration.feeds.eventBytes = 4_096
+        let host = try await cluster.startAll()[id]
+        try await host.count(in: 0)
+        let cursor = try await host.events(after: nil).fromOldestKept().take(1).cursor
+        for _ in 0..<20 { try await host.count(in: 1, bytes: 3_000) }
+        #expect(await failure { try await host.events(after: cursor).fromOldestKept().take(1) }?.code == .trimmed)
+    }
+
+    @Test func anEarlierTimeReplacesAnOpenRequest() async throws {
+        let cluster = try Hosts(2, shards: [[0]])
+        for host in try await cluster.startAll() {
+            let source = try host.router.link(to: 0).follow(.events, from: .first)
+            let now = UInt64(Date.now.timeIntervalSince1970 * 1e6)
+            source.want(beyond: now + 86_400_000_000)
+            try await Task.sleep(for: .milliseconds(200))
+            source.want(beyond: now)
+            while try await source.next().passed <= now, !Task.isCancelled {}
+            #expect(!Task.isCancelled)
+        }
+    }
+
+    @Test func aReadOfAStuckShardIsRefused() async throws {
+        let cluster = try Hosts(1, shards: [[0]])
+        (cluster.configuration.execution, cluster.configuration.refuseAfterMilliseconds) = (.split, 1_500)
+        let switches = Misbehaving.Switches()
+        defer { switches.isBlocking.store(false, ordering: .relaxed) }
+        let host = try await cluster.start(0, format: true, Misbehaving(switches))
+        _ = await failure { try await host.submit(Misbehaving.command(.block), key: "a", timeout: .milliseconds(100)) }
+        #expect(await failure { try await host.read([], key: "a", .local) }?.code == .unavailable)
+    }
+
     @Test func aSubscriptionFailsWhereAShardHasLetItsPositionGo() async throws {
         let cluster = try Hosts(1, shards: [[0], [0]])
         cluster.configuration.feeds.eventBytes = 4_096
