@@ -57,7 +57,7 @@ package final class ReplicaHost: Sendable {
     ///   - load: makes a source of commands that lives on the reactor's thread, instead of client ports.
     ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the number of processors.
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
-    ///   - beforeVoting: see `ReactorOptions`.
+    ///   - beforeVoting: called once the directory is formatted and locked. If it returns a reason, the start fails.
     ///   - goesOn: asked ten times a second while the replica starts; it gives up the start when that says no.
     ///   - onFailure: called on the logger's thread when a replica that has started ends by itself. Its ports and files are free then.
     package static func start(

@@ -25,7 +25,7 @@ package final class HostListeners: Sendable {
             Signpost(served: nil, directory: directory), ListeningSocket(Self.place(own.address, port)), gate, mailbox,
             ListenerLimits(), warn: warn
         ).start()
-        // Only now, since `deinit` waits for the loop.
+        // The properties are set last. A throw after that would run `deinit`, which waits for the loop.
         (self.gate, self.directory, self.mailbox) = (gate, directory, mailbox)
         for warning in gate.warnings { warn("clients: \(warning)") }
     }

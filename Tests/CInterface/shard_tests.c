@@ -128,8 +128,8 @@ static void end_merge(trireme_client *client) {
 static void check_merges(trireme_client *remote, trireme_client *attached, size_t count) {
     event *events = calloc(count, sizeof *events);
     uint64_t totals[SHARDS] = {0};
-    char cursor[SHARDS * TRIREME_POSITION_TEXT];
-    size_t length;
+    char cursor[SHARDS * TRIREME_POSITION_TEXT] = "";
+    size_t length = 0;
     CHECK(events);
     OK(merge(remote, TRIREME_FROM_FIRST, NULL, NULL, 0));
     WRONG(merge(remote, TRIREME_FROM_FIRST, NULL, NULL, 0), "already");

@@ -39,7 +39,7 @@ public struct ReactorOptions: Sendable {
     public var tell: @Sendable (LogLine) -> Void = { _ in }
     /// Called on the reactor's thread once the data directory is locked, before the state machine gets any call.
     public var onLocked: @Sendable () -> Void = {}
-    /// Called after that, when the directory is formatted and the replica has promised nothing yet. A sentence ends the start.
+    /// Called after ``onLocked``, before the replica votes. If it returns a reason, the start fails with that reason.
     package var beforeVoting: @Sendable () -> String? = { nil }
 
     public init(
