@@ -78,6 +78,8 @@ struct FetchedSnapshotTests {
                             file: log.writtenSnapshot.description.file, slot: 20, cut: source.description.cut,
                             lengthBytes: source.description.lengthBytes, checksum: source.description.checksum),
                         name: source.name, blockBytes: source.blockBytes)
+                    // The torn block's read is short, and new memory may still have the rest of that block from an earlier log.
+                    log.snapshotBlock!.initializeMemory(as: UInt8.self, repeating: 0)
                     log.readSnapshotBlock(stored, of: file, into: log.snapshotBlock!.baseAddress!, for: .fetcher)
                     mine.complete(0)
                     _ = log.told()
