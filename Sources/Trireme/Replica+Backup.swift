@@ -225,7 +225,9 @@ extension ReplicaHost {
             throw TriremeError(.stateMachine, report.snapshotFailures.sentence)
         }
         guard report.snapshotRequest >= request || !report.isSnapshotRefused else {
-            throw TriremeError(.diskFull, "the replica's disk has no room for a snapshot; free some, and try again")
+            throw TriremeError(
+                .diskFull,
+                "the replica's disk has no room for a snapshot; free some (its log says how much), and try again")
         }
         return report.snapshotRequest >= request
     }

@@ -4,9 +4,7 @@ struct OtherHosts: Sendable {
     private var settings: RemoteSettings
 
     init(_ configuration: Configuration, user: ShardHost.User?) {
-        // They tell where a shard is once its members have changed.
-        let doors = configuration.members.compactMap { host in host.clientPort.map { "\(host.address):\($0)" } }
-        settings = RemoteSettings(addresses: Array(doors.prefix(256)), user: user?.name, secret: user?.secret)
+        settings = RemoteSettings(addresses: configuration.guideAddresses, user: user?.name, secret: user?.secret)
         settings.tls = configuration.tls.map { tls in
             let presents = tls.clientAuthority != nil
             return RemoteSettings.TLS(

@@ -70,7 +70,7 @@ says 'commands/s' grep -m 1 '^shard 1 .*commands/s' <(timeout 60 "$TRIREME" stat
 refuses 'is on hosts 1, 2, 3: ask there' "$TRIREME" status --at "$(at 0)" "${LOGIN[@]}" --shard 2
 refuses 'has shards 0, 1: name one with --shard' "$TRIREME" member list --data old-0
 refuses 'has shards 0, 1: name one with --shard' "$TRIREME" log stat old-0
-refuses 'has shards 0, 1, 2: name one with --shard' "$TRIREME" quorums old.json
+says '^2  *1, 2, 3' "$TRIREME" quorums old.json
 says 'Q1' "$TRIREME" quorums old.json --shard 2
 says 'shard-1' "$TRIREME" log stat old-0 --shard 1
 soon 'Any one replica may fail' "$TRIREME" member list --at "$(at 3)" "${LOGIN[@]}" --shard 2
@@ -99,7 +99,7 @@ fi
 
 soon 'go on without' "$TRIREME" member ok-to-stop 0 --data old-0
 stop 0
-refuses 'shard 0: .*do not stop it yet' "$TRIREME" member ok-to-stop 1 --data old-1
+refuses 'shard 0 (member 0 is host 0, .*do not stop it yet' "$TRIREME" member ok-to-stop 1 --data old-1
 rm -r small/old-0/shard-1
 refuses 'formatted already' "$TRIREME" serve --config old.json --replica 0 --data old-0 --format
 start old 0

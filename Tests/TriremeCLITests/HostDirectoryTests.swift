@@ -50,6 +50,26 @@ import TriremeStorage
         #expect(try start(format: true) == [nil, .format])
     }
 
+    @Test func aFileDropsAShardOnlyInALaterEpoch() throws {
+        here.cluster.shards[1].epoch = 3
+        try start(format: true, running: [0, 1])
+        func startWithoutShardOne(epoch: Int) -> String {
+            here.cluster.shards[1].epoch = epoch
+            do {
+                _ = try HostDirectory(
+                    at: here.folder + "/data", here.cluster, host: 0, directories: [0: path(0)], format: false
+                ) { Issue.record("\($0)") }
+                return "started"
+            } catch { return error.message }
+        }
+        here.cluster.shards[1].epoch = 1
+        try start()
+        for epoch in [1, 3] { #expect(startWithoutShardOne(epoch: epoch).hasPrefix("shard 1 has run here in epoch 3")) }
+        #expect(startWithoutShardOne(epoch: 4) == "started")
+        try here.remove("disk 1")
+        #expect(startWithoutShardOne(epoch: 1) == "started")
+    }
+
     @Test func aRestoredClusterIsNotFoundedEmpty() throws {
         here.cluster.clusterID = try #require(ClusterID(LogIdentity.drawCluster(backupChecksum: 7)))
         #expect(try start(format: true) == [nil, nil])

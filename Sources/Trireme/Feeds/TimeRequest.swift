@@ -23,9 +23,23 @@ package final class TimeRequest: Sendable {
     package func ask(beyond time: UInt64) {
         let former: Task<Void, Never>? = state.withLock { state in
             guard exchange(&state.time, with: time) != time else { return nil }
-            return exchange(&state.task, with: Task { await self.advance(beyond: time) })
+            guard state.task == nil else { return state.task }
+            begin(&state)
+            return nil
         }
         former?.cancel()
+    }
+
+    /// The next task begins when this one has ended, so tasks do not pile up behind a client that asks fast.
+    private func begin(_ state: inout State) {
+        guard let time = state.time, !replica.hasEnded else {
+            state.task = nil
+            return
+        }
+        state.task = Task {
+            await self.advance(beyond: time)
+            self.state.withLock { self.begin(&$0) }
+        }
     }
 
     /// The feed's next entry, or the answer to the request, or both; `nil` when the task is cancelled.
@@ -49,7 +63,12 @@ package final class TimeRequest: Sendable {
         }
     }
 
-    package func cancel() { state.withLock { $0.task.take() }?.cancel() }
+    package func cancel() {
+        state.withLock { state in
+            state.time = nil
+            return state.task
+        }?.cancel()
+    }
 
     /// It goes on until the request is answered, since a snapshot that is installed meanwhile takes the passed time back.
     private func advance(beyond time: UInt64) async {

@@ -30,6 +30,7 @@ package final class HostDirectory: Sendable {
         do throws(TriremeError) {
             record = try Self.record(at: path) ?? HostRecord(cluster: configuration.clusterID, host: host)
             try Self.adopt(&record, configuration.clusterID, path: path)
+            try Self.refuseOlderFile(configuration, than: record, shards: Set(directories.keys), path: path)
             record.host = host
             for (shard, directory) in directories { Self.list(shard, at: directory, configuration, in: &record, path) }
             if format { try Self.beginFounding(&record, directories, path: path) }
@@ -189,6 +190,22 @@ package final class HostDirectory: Sendable {
         record = HostRecord(cluster: cluster, host: record.host)
     }
 
+    /// A removal raises a shard's epoch. A file that drops this host without one is out of date, and the shard would lose a member unnoticed.
+    private static func refuseOlderFile(
+        _ configuration: Configuration, than record: HostRecord, shards: Set<Int>, path: String
+    ) throws(TriremeError) {
+        for entry in record.entries where !shards.contains(entry.shard) {
+            let directory = directory(of: entry, in: path)
+            guard let epoch = configuration.shard(entry.shard)?.epoch, epoch <= entry.epoch, hasRun(directory) else {
+                continue
+            }
+            throw TriremeError(
+                .invalidConfiguration,
+                "shard \(entry.shard) has run here in epoch \(entry.epoch), and the cluster file lists its members of epoch \(epoch) without this host: "
+                    + "use the current file, or move \(directory) away if the shard has removed this host")
+        }
+    }
+
     private static func list(
         _ shard: Int, at directory: String, _ configuration: Configuration, in record: inout HostRecord, _ path: String
     ) {
@@ -196,7 +213,9 @@ package final class HostDirectory: Sendable {
         let (whole, inside) = (absolute(directory), absolute(path) + "/")
         let stored = whole.hasPrefix(inside) ? String(whole.dropFirst(inside.count).drop { $0 == "/" }) : whole
         record[shard] = HostRecord.Entry(
-            shard: shard, stage: record[shard]?.stage ?? .listed, ranges: configuration.rangeWords(ofShard: shard),
+            shard: shard, stage: record[shard]?.stage ?? .listed,
+            epoch: max(record[shard]?.epoch ?? 1, configuration.shard(shard)?.epoch ?? 1),
+            ranges: configuration.rangeWords(ofShard: shard),
             directory: stored.filter { !$0.isNewline })
     }
 

@@ -11,6 +11,8 @@ package struct HostRecord: Sendable, Equatable {
     package struct Entry: Sendable, Equatable {
         package var shard: Int
         package var stage: Stage
+        /// The highest epoch in which a cluster file gave this host the shard.
+        package var epoch: Int
         /// Such as "0-8191", without spaces.
         package var ranges: String
         /// Absolute, or relative to the host's data directory.
@@ -37,8 +39,8 @@ package struct HostRecord: Sendable, Equatable {
 
     var text: String {
         let lines = entries.flatMap { entry in
-            ["\(entry.shard) \(entry.stage.rawValue) \(entry.ranges) \(entry.directory)"]
-                + (entry.failure.map { ["\(entry.shard) failure - \($0.printable)"] } ?? [])
+            ["\(entry.shard) \(entry.stage.rawValue) \(entry.epoch) \(entry.ranges) \(entry.directory)"]
+                + (entry.failure.map { ["\(entry.shard) failure - - \($0.printable)"] } ?? [])
         }
         return (["\(Self.heading) \(cluster) \(host)"] + lines + ["end\n"]).joined(separator: "\n")
     }
@@ -47,17 +49,18 @@ package struct HostRecord: Sendable, Equatable {
 extension HostRecord {
     /// `nil` unless the text is whole.
     init?(text: String) {
-        let lines = text.split(separator: "\n").map { $0.split(separator: " ", maxSplits: 3).map(String.init) }
+        let lines = text.split(separator: "\n").map { $0.split(separator: " ", maxSplits: 4).map(String.init) }
         guard let first = lines.first, first.count == 3, first[0] == Self.heading, let cluster = ClusterID(first[1]),
             let host = Int(first[2]), lines.last == ["end"]
         else { return nil }
         self.init(cluster: cluster, host: host)
         for words in lines.dropFirst().dropLast() {
-            guard words.count == 4, let shard = Int(words[0]) else { return nil }
+            guard words.count == 5, let shard = Int(words[0]) else { return nil }
             if let stage = Stage(rawValue: words[1]) {
-                self[shard] = Entry(shard: shard, stage: stage, ranges: words[2], directory: words[3])
+                guard let epoch = Int(words[2]) else { return nil }
+                self[shard] = Entry(shard: shard, stage: stage, epoch: epoch, ranges: words[3], directory: words[4])
             } else {
-                self[shard]?.failure = words[3]
+                self[shard]?.failure = words[4]
             }
         }
     }

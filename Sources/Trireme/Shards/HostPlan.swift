@@ -70,7 +70,7 @@ package struct HostPlan: Sendable {
             if let poll = whole.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
             return Part(
                 shard: shard.id, member: seats[place].id, configuration: configuration, directory: directories[place],
-                placement: placement, refusal: disks.refusal(of: shard.id))
+                placement: placement, refusal: disks.refusal(of: shard.id, at: directories[place]))
         }
     }
 }

@@ -4,6 +4,8 @@ import Glibc
 package struct ShardDisks {
     /// The disks, or the data directory where the host lists none.
     private let roots: [String]
+    /// The listed disks that are no directories.
+    private let absent: [String]
     /// The paths of the shards' directories that are there.
     private let found: [Int: [String]]
 
@@ -13,6 +15,7 @@ package struct ShardDisks {
             throw TriremeError(.dataDirectory, "the data directory is \"\"; a path is needed, such as /var/lib/trireme")
         }
         roots = host.disks.isEmpty ? [dataDirectory] : host.disks
+        absent = host.disks.filter { access($0 + "/.", F_OK) != 0 && [ENOENT, ENOTDIR].contains(errno) }
         var (found, seen) = ([Int: [String]](), Set<[UInt64]>())
         for root in roots + [dataDirectory] {
             var facts = stat()
@@ -53,7 +56,13 @@ package struct ShardDisks {
     }
 
     /// Why that directory must not be used.
-    func refusal(of shard: Int) -> TriremeError? {
+    func refusal(of shard: Int, at directory: String) -> TriremeError? {
+        if let disk = absent.first(where: { directory == $0 + "/" + Self.name(shard) }) {
+            return TriremeError(
+                .dataDirectory,
+                "\(disk), which is to hold \(Self.name(shard)), is not a directory. If its disk is not mounted, mount it. "
+                    + "Otherwise make the directory, or correct disks in the cluster file")
+        }
         guard let paths = found[shard], paths.count > 1 else { return nil }
         return TriremeError(
             .dataDirectory,

@@ -117,7 +117,9 @@ package final class HostSite: AdminPages {
                 if other == host { continue }
                 return "host \(other) has shard \(shard.id), which does not run here: ask host \(other) itself"
             }
-            if let refusal = try replica.refusalToStop(seat.id) { return "shard \(shard.id): \(refusal)" }
+            guard let refusal = try replica.refusalToStop(seat.id) else { continue }
+            let hosts = shard.members.map { "member \($0.id) is host \($0.host)" }.joined(separator: ", ")
+            return "shard \(shard.id) (\(hosts)): \(refusal)"
         }
         return nil
     }

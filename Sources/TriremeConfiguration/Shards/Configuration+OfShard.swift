@@ -1,6 +1,11 @@
 // Between the configuration of a cluster with shards and the ordinary configurations under which its shards run.
 
 extension Configuration {
+    /// The hosts' addresses at which a remote client learns where a shard is, as many as a client takes.
+    package var guideAddresses: [String] {
+        Array(members.compactMap { host in host.clientPort.map { "\(host.address):\($0)" } }.prefix(256))
+    }
+
     /// The shard with this number.
     public func shard(_ id: Int) -> Shard? { shards.first { $0.id == id } }
 

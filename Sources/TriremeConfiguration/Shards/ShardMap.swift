@@ -52,7 +52,7 @@ public struct ShardMap: Sendable, Equatable {
         if let first = owners.firstIndex(of: .max) {
             let last = (owners[first...].firstIndex { $0 != .max } ?? KeyRange.count) - 1
             throw invalid(
-                "no shard has the ranges \(first) to \(last); the shards together need all from 0 to \(KeyRange.count - 1)"
+                "no shard has the \(first == last ? "range \(first)" : "ranges \(first) to \(last)"); the shards together need all from 0 to \(KeyRange.count - 1)"
             )
         }
         (self.cluster, self.shards, self.owners) = (cluster, shards, owners)

@@ -41,7 +41,7 @@ final class HostHandle: @unchecked Sendable {
             throw error
         }
         (self.started, self.notices, self.machines) = (started, notices, machines)
-        guides = configuration.members.compactMap { host in host.clientPort.map { "\(host.address):\($0)" } }
+        guides = configuration.guideAddresses
     }
 
     private static func machines(_ options: trireme_options, _ configuration: Configuration) throws(TriremeError)
@@ -87,7 +87,7 @@ final class HostHandle: @unchecked Sendable {
 
     fileprivate func client(_ options: trireme_connect_options) throws(TriremeError) -> RoutedEnd {
         var settings = try RemoteSettings(options)
-        if settings.addresses.isEmpty { settings.addresses = Array(guides.prefix(256)) }
+        if settings.addresses.isEmpty { settings.addresses = guides }
         let own = started.handles.withLock { $0.mapValues(\.replica) }.filter { !$0.value.host.isWitness }
         return try RoutedEnd(host.map) { [settings] (shard, use) throws(TriremeError) in
             guard let replica = own[shard.id], !replica.hasEnded || shard.addresses.count < 2 else {

@@ -59,6 +59,9 @@ struct QuorumsCommand: ParsableCommand {
         let comparison = QuorumComparison(members: QuorumAlternative.usual, failureRate: failureRate)
         if table { return Terminal.say(comparison.markdown) }
         do {
+            if !json, shard.id == nil, let file = try config.map(ClusterFile.load), !file.shards.isEmpty {
+                return try list(shardsOf: file)
+            }
             let (system, checked, announced) = try chosen()
             let report = QuorumReport(
                 "\(system)", QuorumAnalysis(checked), failureRate: failureRate, announced: announced)
@@ -76,6 +79,17 @@ struct QuorumsCommand: ParsableCommand {
             Terminal.say(QuorumReport.json(text, sets: refusal.sets).text)
             throw ExitCode(1)
         }
+    }
+
+    private func list(shardsOf file: Configuration) throws {
+        let rows = try file.shards.map { shard in
+            [
+                "\(shard.id)", Configuration.words(shard.members.map(\.host)),
+                "\(try file.ofShard(shard.id).listedQuorums)",
+            ]
+        }
+        Format.table([["shard", "hosts", "quorums"]] + rows).forEach(Terminal.say)
+        Terminal.say("\nThe file is valid. --shard says which failures a shard survives.")
     }
 
     /// The system as it was said and as it was checked, and how many members a round names.

@@ -64,12 +64,13 @@ struct ServedReplica: Sendable {
         }
         defer { host.stop() }
         supervisor.started(host)
-        site?.attach(host)
         let address = IPv4.description(host.board.report.members[id].address)
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
         let server = try port.map { try listen(at: address, $0, for: host, figures) }
         defer { if let server { blocking { await server.stop() } } }
+        // Only now: a replica that waits for its port is not ready.
+        site?.attach(host)
         let control = ReplicaControl(
             host, configuration, directory: directory, logger: logger, fileInForce: shard?.fileInForce)
         site?.control.attach(control)

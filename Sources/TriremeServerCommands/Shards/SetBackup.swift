@@ -50,13 +50,27 @@ struct SetBackup {
         let asked: Int
         /// Has the user's secret, which is asked for once.
         var earlier: RemoteReplica?
+        /// They come last from then on, since each may cost a timeout.
+        var failed: Set<Int> = []
+
+        var reachesOthers: Bool { file.tls != nil && file.usersFile != nil }
 
         /// Tries the host that was named first, and then the shard's other hosts.
         mutating func copy(_ shard: Configuration.Shard, to place: BackupPlace) throws -> BackupDescription {
             let place = try place.encrypted(withKeyFile: backup.key)
             let hosts = shard.members.filter { $0.role != .witness }.map(\.host)
+            guard hosts.contains(asked) || reachesOthers else {
+                throw CLIError(
+                    "host \(asked) does not run shard \(shard.id), and another host gives a backup only with tls and usersFile in the cluster file: "
+                        + "set those, or back up each shard on one of its hosts with --shard, and run trireme backup collect"
+                )
+            }
             var refusals: [String] = []
-            for host in hosts.filter({ $0 == asked }) + hosts.filter({ $0 != asked }) {
+            func rank(_ host: Int) -> Int { failed.contains(host) ? 2 : host == asked ? 0 : 1 }
+            for host in hosts.sorted(by: { rank($0) < rank($1) }) where host == asked || reachesOthers {
+                if !refusals.isEmpty {
+                    Terminal.complain("shard \(shard.id): \(refusals[refusals.count - 1]); asking host \(host)")
+                }
                 do {
                     let found = try backup.copier.copy(from: try link(to: shard.id, at: host), to: place)
                     Terminal.say(
@@ -66,6 +80,7 @@ struct SetBackup {
                 } catch {
                     guard !Interruption.isPending else { throw SnapshotCopier.Interrupted() }
                     refusals.append("host \(host): \(error)")
+                    failed.insert(host)
                 }
             }
             throw CLIError("no host gives shard \(shard.id) (\(refusals.joined(separator: "; ")))")
@@ -73,9 +88,7 @@ struct SetBackup {
 
         private mutating func link(to shard: Int, at host: Int) throws -> any ReplicaLink {
             guard host != asked else { return try backup.host.link(toShard: shard) }
-            guard file.tls != nil, file.usersFile != nil else {
-                throw CLIError("another host gives a backup only with tls and usersFile in the cluster file")
-            }
+
             guard let address = file.member(host)?.reachableAdminAddress else {
                 throw CLIError("it has no adminAddress that this machine reaches")
             }

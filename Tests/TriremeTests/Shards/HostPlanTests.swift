@@ -81,6 +81,11 @@ import TriremeRuntime
             #expect(try plan().map(\.configuration.share?.shardsOnLink) == [3, 3, 3, 1])
 
             try make("\(root)/b/shard-0")
+            #expect(try plan().allSatisfy { $0.refusal == nil })
+            whole.shards[1].disk = 0
+            #expect(
+                try plan()[1].refusal?.message.hasPrefix("\(root)/a, which is to hold shard-1, is not a directory")
+                    == true)
             #expect(try plan()[0].directory == "\(root)/b/shard-0")
             try make("\(root)/a/shard-0")
             #expect(try plan().map { $0.refusal?.message.contains("two directories") } == [true, nil, nil, nil])
