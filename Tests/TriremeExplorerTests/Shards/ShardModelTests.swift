@@ -1,0 +1,41 @@
+// The models of transactions and of moves, searched whole: with all their rules they hold, and without any one of them they do not.
+import Testing
+
+@Suite struct ShardModelTests {
+    @Test(arguments: [2, 3]) func aTransactionIsAtomicInEveryState(shards: Int) {
+        let search = ModelSearch(TransactionModel(shards: shards))
+        #expect(search.failure == nil)
+        #expect(search.states.contains { $0.allSatisfy { $0.commits == 1 && $0.answers.contains(.forgotten) } })
+    }
+
+    @Test(
+        arguments: [
+            \TransactionRules.askingRecordsNo, \.abortNeedsNo, \.commitNeedsAll, \.latePrepareIsRefused,
+            \.keptUntilDeadline,
+            \.keptUntilAllFinished, \.commitsAreCountedFirst, \.forgottenIsUnknown, \.prepareIsSentOnce,
+        ] as [WritableKeyPath<TransactionRules, Bool> & Sendable])
+    func aTransactionNeedsEachRule(_ rule: WritableKeyPath<TransactionRules, Bool> & Sendable) {
+        var model = TransactionModel(shards: 2)
+        model.rules[keyPath: rule] = false
+        #expect(ModelSearch(model).failure != nil)
+    }
+
+    @Test func aMoveLosesNoWriteInAnyState() {
+        let search = ModelSearch(MoveModel(freezes: 2, writes: 2))
+        #expect(search.failure == nil)
+        #expect(
+            search.states.contains { $0.moves.map(\.source) == [0, 1] && $0.shards[0].owns && $0.acknowledged == .one })
+    }
+
+    @Test(
+        arguments: [
+            \MoveRules.ownerIsCheckedAtExecution, \.freezeWaitsForLocks, \.frozenRefusesWrites, \.frozenRefusesPrepares,
+            \.sourceNumbersFreezes, \.sourceVotesForItsFreeze, \.targetNeedsAllPieces, \.preparedTargetKeepsPieces,
+            \.preparedServesNoReads, \.preparedStaysFrozen,
+        ] as [WritableKeyPath<MoveRules, Bool> & Sendable])
+    func aMoveNeedsEachRule(_ rule: WritableKeyPath<MoveRules, Bool> & Sendable) {
+        var model = MoveModel(freezes: 2, writes: 1)
+        model.rules[keyPath: rule] = false
+        #expect(ModelSearch(model).failure != nil)
+    }
+}
