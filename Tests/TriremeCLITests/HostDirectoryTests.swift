@@ -50,6 +50,18 @@ import TriremeStorage
         #expect(try start(format: true) == [nil, .format])
     }
 
+    @Test func aFileWithOtherDisksIsToldWhereTheDataIs() throws {
+        try start(format: true, running: [0, 1])
+        let host = try HostDirectory(
+            at: here.folder + "/data", here.cluster, host: 0, directories: [0: path(0), 1: path(2)], format: false
+        ) { Issue.record("\($0)") }
+        #expect(
+            here.refusal { try host.mode(of: 1, at: path(2), format: false, joins: true) }.contains(
+                "its data is in disk 1"))
+        try FileManager.default.moveItem(atPath: path(1), toPath: path(2))
+        #expect(try host.mode(of: 1, at: path(2), format: false, joins: false) == .open)
+    }
+
     @Test func aFileDropsAShardOnlyInALaterEpoch() throws {
         here.cluster.shards[1].epoch = 3
         try start(format: true, running: [0, 1])

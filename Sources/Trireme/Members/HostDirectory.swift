@@ -49,7 +49,10 @@ package final class HostDirectory: Sendable {
 
     /// Lists a shard that the host gets while it runs, or whose directory has changed.
     package func list(_ shard: Int, at directory: String, _ configuration: Configuration) {
-        change { Self.list(shard, at: directory, configuration, in: &$0, path) }
+        // It looks at disks, and one that hangs must not hold the lock.
+        var copy = record.withLock { $0 }
+        Self.list(shard, at: directory, configuration, in: &copy, path)
+        change { $0[shard] = copy[shard] }
     }
 
     package func mode(of part: HostPlan.Part, format: Bool, joins: Bool) throws(TriremeError) -> Mode {
@@ -60,6 +63,13 @@ package final class HostDirectory: Sendable {
     /// A directory that has run is never formatted and never joins, whatever the flags say.
     package func mode(of shard: Int, at directory: String, format: Bool, joins: Bool) throws(TriremeError) -> Mode {
         guard Self.isEmpty(directory) else { return .open }
+        if let former = record.withLock({ $0[shard] }).map({ Self.directory(of: $0, in: path) }), Self.hasRun(former) {
+            throw TriremeError(
+                .dataDirectory,
+                "its data is in \(former), and the cluster file leads to \(directory): list that disk in disks again, or move the directory; "
+                    + "if that disk is failing, delete the directory, and start once with --join"
+            )
+        }
         guard !joins else { return .join }
         let (cluster, entries) = record.withLock { ($0.cluster, $0.entries) }
         let identity = LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: .init(0))
@@ -209,6 +219,10 @@ package final class HostDirectory: Sendable {
     private static func list(
         _ shard: Int, at directory: String, _ configuration: Configuration, in record: inout HostRecord, _ path: String
     ) {
+        // It remembers data that a changed `disks` has left behind.
+        if let former = record[shard].map({ Self.directory(of: $0, in: path) }), isEmpty(directory), hasRun(former) {
+            return
+        }
         // The data directory may be moved with the shards in it.
         let (whole, inside) = (absolute(directory), absolute(path) + "/")
         let stored = whole.hasPrefix(inside) ? String(whole.dropFirst(inside.count).drop { $0 == "/" }) : whole

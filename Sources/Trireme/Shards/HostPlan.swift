@@ -25,7 +25,7 @@ package struct HostPlan: Sendable {
         package func explain(_ error: TriremeError) -> TriremeError {
             let hint =
                 error.code == .wrongCluster
-                ? "; a shard's ID follows from clusterID, its id and its ranges, so write those as they were when it was founded"
+                ? "; check the host's id, and that clusterID, the shard's id and its ranges are as they were when it was founded"
                 : ""
             return TriremeError(error.code, "shard \(shard): \(error.message)\(hint)", cause: error.cause)
         }

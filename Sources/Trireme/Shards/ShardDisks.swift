@@ -4,7 +4,7 @@ import Glibc
 package struct ShardDisks {
     /// The disks, or the data directory where the host lists none.
     private let roots: [String]
-    /// The listed disks that are no directories.
+    /// The listed disks that are not directories.
     private let absent: [String]
     /// The paths of the shards' directories that are there.
     private let found: [Int: [String]]

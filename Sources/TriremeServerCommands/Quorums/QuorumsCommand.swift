@@ -84,11 +84,11 @@ struct QuorumsCommand: ParsableCommand {
     private func list(shardsOf file: Configuration) throws {
         let rows = try file.shards.map { shard in
             [
-                "\(shard.id)", Configuration.words(shard.members.map(\.host)),
+                "\(shard.id)", Configuration.words(shard.members.filter { $0.role != .learner }.map(\.host)),
                 "\(try file.ofShard(shard.id).listedQuorums)",
             ]
         }
-        Format.table([["shard", "hosts", "quorums"]] + rows).forEach(Terminal.say)
+        Format.table([["shard", "hosts that vote", "quorums"]] + rows).forEach(Terminal.say)
         Terminal.say("\nThe file is valid. --shard says which failures a shard survives.")
     }
 

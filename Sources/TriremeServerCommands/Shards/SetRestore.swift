@@ -64,7 +64,7 @@ package struct SetRestore {
         let stage = try DirectoryStage(of: part.directory)
         guard stage != .restoring, stage.refusalOfFormat(part.directory) != nil else { return }
         throw CLIError(
-            "\(part.directory) is not empty: name an empty directory, or finish an interrupted restore shard by shard with --shard"
+            "\(part.directory) is not empty: name an empty directory, or finish an interrupted restore with --shard for each shard that it has not restored"
         )
     }
 }

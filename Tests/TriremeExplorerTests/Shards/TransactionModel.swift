@@ -1,4 +1,4 @@
-// A model of one transaction (PROTOCOL §19). A shard executes steps one at a time. Any step may be lost, late or repeated, except that a
+// A model of one transaction over several shards, by two-phase commit. A shard executes steps one at a time. Any step may be lost, late or repeated, except that a
 // prepare is executed once at most. The coordinator may stop anywhere, any number of finishers run, and each shard's deadline passes when it likes.
 
 /// The rules as parts that can be left out, to see what each is for.
