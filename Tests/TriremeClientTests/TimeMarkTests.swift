@@ -73,7 +73,7 @@ private let cluster = ClusterID(high: 1, low: 2)
     @Test func aMapArrivesAsItWasSent() throws { #expect(try decoded()?.shards == [Self.shard]) }
 
     @Test(arguments: [
-        (16, UInt32(1_025), "1025 shards"), (20, 1_024, "id 1024"), (44, 1, "no shard has the ranges 0 to 0"),
+        (16, UInt32(1_025), "1025 shards"), (20, 1_024, "id 1024"), (44, 1, "no shard has the range 0"),
         (44, 20_000, "20000 to 16383"), (48, 16_384, "0 to 16384"), (52, 257, "257 addresses"),
     ])
     func aWrongMapIsRefused(offset: Int, word: UInt32, words: String) {
