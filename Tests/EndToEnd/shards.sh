@@ -70,7 +70,7 @@ says 'commands/s' grep -m 1 '^shard 1 .*commands/s' <(timeout 60 "$TRIREME" stat
 refuses 'is on hosts 1, 2, 3: ask there' "$TRIREME" status --at "$(at 0)" "${LOGIN[@]}" --shard 2
 refuses 'has shards 0, 1: name one with --shard' "$TRIREME" member list --data old-0
 refuses 'has shards 0, 1: name one with --shard' "$TRIREME" log stat old-0
-says '^2  *1, 2, 3' "$TRIREME" quorums old.json
+says '^ *2  *1, 2, 3' "$TRIREME" quorums old.json
 says 'Q1' "$TRIREME" quorums old.json --shard 2
 says 'shard-1' "$TRIREME" log stat old-0 --shard 1
 soon 'Any one replica may fail' "$TRIREME" member list --at "$(at 3)" "${LOGIN[@]}" --shard 2
