@@ -49,7 +49,7 @@ package final class HostDirectory: Sendable {
 
     /// Lists a shard that the host gets while it runs, or whose directory has changed.
     package func list(_ shard: Int, at directory: String, _ configuration: Configuration) {
-        // It looks at disks, and one that hangs must not hold the lock.
+        // Listing reads the disks. A disk that hangs must not hold the lock.
         var copy = record.withLock { $0 }
         Self.list(shard, at: directory, configuration, in: &copy, path)
         change { $0[shard] = copy[shard] }
@@ -219,7 +219,7 @@ package final class HostDirectory: Sendable {
     private static func list(
         _ shard: Int, at directory: String, _ configuration: Configuration, in record: inout HostRecord, _ path: String
     ) {
-        // It remembers data that a changed `disks` has left behind.
+        // The entry keeps the old directory while that still has the data, so `mode` can name it.
         if let former = record[shard].map({ Self.directory(of: $0, in: path) }), isEmpty(directory), hasRun(former) {
             return
         }

@@ -69,7 +69,7 @@ struct ServedReplica: Sendable {
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
         let server = try port.map { try listen(at: address, $0, for: host, figures) }
         defer { if let server { blocking { await server.stop() } } }
-        // Only now: a replica that waits for its port is not ready.
+        // The site gets the replica after its port is open, so a replica that waits for its port is not ready.
         site?.attach(host)
         let control = ReplicaControl(
             host, configuration, directory: directory, logger: logger, fileInForce: shard?.fileInForce)

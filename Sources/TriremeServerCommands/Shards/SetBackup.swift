@@ -50,7 +50,7 @@ struct SetBackup {
         let asked: Int
         /// Has the user's secret, which is asked for once.
         var earlier: RemoteReplica?
-        /// They come last from then on, since each may cost a timeout.
+        /// Hosts that have failed to give a shard. They are asked last, since each may cost a timeout.
         var failed: Set<Int> = []
 
         var reachesOthers: Bool { file.tls != nil && file.usersFile != nil }
