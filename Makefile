@@ -112,7 +112,7 @@ walks: simulator
 # replays.
 soak: test-build
 	TRIREME_IO=threads $(SUITES) --filter ClusterFault
-	TRIREME_HUNT=1 TRIREME_CORE_SEEDS=5000 $(SUITES) --filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests'
+	TRIREME_HUNT=1 TRIREME_CORE_SEEDS=5000 $(SUITES) --filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests|TransactionHistoryTests'
 	$(BINARY) simulate --soak $(if $(HOURS),$$(awk 'BEGIN { print $(HOURS) * 3600 }'),$(or $(SECONDS),600)) --corpus $(CORPUS) $(ARGS)
 
 # After a change, in three minutes at most: what compiles in debug, formatting, and the suites that need no long runs.

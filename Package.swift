@@ -63,7 +63,9 @@ let package = Package(
         .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeStateMachine", swiftSettings: settings),
         .target(name: "TriremeWire", dependencies: ["TriremeStateMachine"], swiftSettings: settings),
-        .target(name: "TriremeTyped", dependencies: ["TriremeStateMachine", "TriremeWire"], swiftSettings: settings),
+        .target(
+            name: "TriremeTyped", dependencies: ["TriremeConfiguration", "TriremeStateMachine", "TriremeWire"],
+            swiftSettings: settings),
         .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
         .target(
@@ -100,7 +102,7 @@ let package = Package(
         .target(
             name: "TriremeShards",
             dependencies: [
-                "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer",
+                "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer", "TriremeWire",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
         .target(

@@ -12,7 +12,7 @@
 #   make bench-snapshot [SIZE=MiB]  latencies beside snapshots of a large state, and without
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
-#   make bench-shards [PARTS=links,cores,idle,lag]   throughput by the number of shards (links: root), an idle shard, a merged feed
+#   make bench-shards [PARTS=links,cores,idle,lag,transactions]   throughput by the number of shards (links: root), an idle shard, a merged feed
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
 #   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
@@ -70,7 +70,7 @@ bench-catch-up: build
 bench-cores: build
 	$(BINARY) bench-cores $(if $(CORES),--cores $(CORES)) --report .build/bench-cores.html $(ARGS)
 
-bench-shards: PARTS ?= links,cores,idle,lag
+bench-shards: PARTS ?= links,cores,idle,lag,transactions
 bench-shards: build
 	$(if $(findstring links,$(PARTS)),Benchmarks/network/run --shards --link-rate 100mbit,$(BINARY) bench-shards) --parts $(PARTS) \
 	  --json .build/bench-shards.json --report .build/bench-shards.html $(ARGS)

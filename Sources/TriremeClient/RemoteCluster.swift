@@ -27,6 +27,7 @@ public final class RemoteCluster: Sendable {
     public var session: SessionID? { thread.facts.session }
     /// HOST:PORT of the replica that serves the client at present.
     public var replica: String? { thread.facts.replica?.description }
+    var isConnected: Bool { thread.facts.replica != nil }
 
     /// Submits a command, again if need be, and waits for its reply.
     ///

@@ -82,6 +82,7 @@ extension ServiceCoder {
         do {
             return try decode()
         } catch {
+            guard error.code != .conflict else { throw error }
             throw TriremeError(
                 error.code, "the cluster may run another service than this program's \(Service.self); if not, \(error)",
                 cause: error)

@@ -9,14 +9,15 @@
 public struct RemoteShardedService<Service: ShardedService>: Sendable {
     /// The same client in the raw layer.
     public let raw: RemoteShards
-    private let coder: ServiceCoder<Service>
+    private let router: ServiceRouter<Service>
 
     /// Returns once a host has told the map.
     ///
     /// - Throws: as ``RemoteShards/init(_:)``, and `invalidArgument` when one of the service's types has no encoding.
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
-        coder = try ServiceCoder()
+        let coder = try ServiceCoder<Service>()
         raw = try await RemoteShards(settings)
+        router = ServiceRouter(raw.router, coder, isRemote: true)
     }
 
     /// Submits a command to its shard, again if need be, and waits for its reply. It is executed once at most.
@@ -29,9 +30,14 @@ public struct RemoteShardedService<Service: ShardedService>: Sendable {
     public func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
-        let (bytes, key) = (coder.wires.command.encode(command), Service.key(of: command))
-        let (reply, position) = try await raw.submitWithPosition(bytes, key: key, deadline: deadline, timeout: timeout)
-        return (try coder.remoteReply(reply, to: bytes), position)
+        try await router.submit(command, deadline: deadline, timeout: timeout)
+    }
+
+    /// Executes the commands together or not at all, in whichever shards their keys are. It works as `ServiceHost.transact` does.
+    public func transact(_ commands: [Service.Command], timeout: Duration = .seconds(10)) async throws(TriremeError)
+        -> TransactionOutcome<Service.Reply> where Service: TransactionalService
+    {
+        try await router.transact(commands, timeout: timeout)
     }
 
     /// Asks the state of the query's shard. A query that throws had no effect.
@@ -44,18 +50,16 @@ public struct RemoteShardedService<Service: ShardedService>: Sendable {
     public func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
-        let (bytes, key) = (coder.wires.query.encode(query), Service.key(ofQuery: query))
-        let (answer, position) = try await raw.readWithPosition(bytes, key: key, strength, timeout: timeout)
-        return (try coder.remoteAnswer(answer, to: bytes), position)
+        try await router.query(query, strength, timeout: timeout)
     }
 
     /// The events of some shards in one order, or of all for `nil`. It throws `unsupportedVersion` for one that it cannot decode.
     public func events(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Event> {
-        raw.events(of: shards, after: cursor).events(coder)
+        raw.events(of: shards, after: cursor).events(router.coder)
     }
     /// The executed commands of some shards in one order. Those that this program cannot decode are left out.
     public func commands(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Command> {
-        raw.commands(of: shards, after: cursor).commands(coder)
+        raw.commands(of: shards, after: cursor).commands(router.coder)
     }
 
     /// Ends all sessions and connections.

@@ -66,6 +66,8 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         public static let unauthenticated = Code("unauthenticated")
         /// The remote client's user lacks the permission.
         public static let notPermitted = Code("notPermitted")
+        /// A transaction has locked the key. The command, query or transaction had no effect, and may be sent again.
+        public static let conflict = Code("conflict")
         /// A mistake in Trireme itself.
         public static let `internal` = Code("internal")
     }

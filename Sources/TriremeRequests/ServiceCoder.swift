@@ -16,6 +16,7 @@ import TriremeWire
 
     package func reply(_ reply: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
         guard !reply.isEmpty else { throw refusal(of: command) }
+        guard !wires.reply.isLockNotice(reply) else { throw .conflict }
         do {
             return try wires.reply.decode(reply)
         } catch {
@@ -24,6 +25,7 @@ import TriremeWire
     }
 
     package func answer(_ answer: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {
+        guard !wires.answer.isLockNotice(answer) else { throw .conflict }
         do {
             guard answer.isEmpty else { return try wires.answer.decode(answer) }
             _ = try wires.query.decode(query)
@@ -83,4 +85,11 @@ import TriremeWire
     package static func unreadableReply(_ error: WireError) -> TriremeError {
         TriremeError(.outcomeUnknown, "the command was executed, and its reply does not decode: \(error)", cause: error)
     }
+}
+
+extension TriremeError {
+    package static let conflict: TriremeError = TriremeError(
+        .conflict,
+        "a transaction has locked the key, so this had no effect: try again, and if the lock stays, check that all shards run"
+    )
 }

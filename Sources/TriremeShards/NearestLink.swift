@@ -11,6 +11,8 @@ final class NearestLink: ShardLink {
         (self.shard, self.local, self.others) = (shard, local, others)
     }
 
+    var isConnected: Bool { (try? local.replica(of: shard.id)) != nil || remote.withLock { $0 }?.isConnected == true }
+
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
         if let replica = try local.replica(of: shard.id) {
             do { return try await replica.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {

@@ -11,7 +11,8 @@ import TriremeExecution
 public struct ServiceHost<Service: ShardedService>: Sendable {
     /// The same host in the raw layer, with the map, the failures and the restarts.
     public let raw: ShardHost
-    private let coder: ServiceCoder<Service>
+    private let router: ServiceRouter<Service>
+    private var coder: ServiceCoder<Service> { router.coder }
 
     /// Starts the host's shards, as ``ShardHost`` does.
     ///
@@ -23,7 +24,7 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     ) async throws(TriremeError) {
         try await self.init(
             HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
-            services: { [service($0)] }, machine: { StateMachines(ServiceMachine($0[0], wires: $1)) })
+            services: { [service($0)] }, machine: { StateMachines(ServiceMachine($0[0], wires: $1, signal: $2)) })
     }
 
     /// The same with each shard's state in `Configuration.partitions` parts that execute side by side.
@@ -36,25 +37,29 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
         try await self.init(
             HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
             services: { shard in (0..<configuration.partitions).map { partition(shard, $0) } },
-            machine: { services, wires in
+            machine: { services, wires, _ in
                 StateMachines(partitions: services.count) { ServiceMachine(services[$0], wires: wires) }
             })
     }
 
     private init(
         _ start: HostStart, services: @escaping @Sendable (Int) -> [Service],
-        machine: @escaping @Sendable ([Service], ServiceWires<Service>) -> StateMachines
+        machine: @escaping @Sendable ([Service], ServiceWires<Service>, TransactionSignal?) -> StateMachines
     ) async throws(TriremeError) {
         let coder = try ServiceCoder<Service>()
-        self.coder = coder
+        let signals = Service.self is any TransactionalService.Type ? try Finisher<Service>.signals(for: start) : [:]
         raw = try await ShardHost(start) { (shard) throws(TriremeError) in
             let services = services(shard.id)
             let history = try ServiceHistory(
                 directory: shard.part.directory, coder.wires,
                 initialDigest: services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1) }, logger: shard.logger)
-            let replica = try await shard.replica(machine(services, coder.wires))
+            let replica = try await shard.replica(machine(services, coder.wires, signals[shard.id]))
             history.noteStart(logger: shard.logger)
             return replica
+        }
+        router = ServiceRouter(raw.router, coder)
+        for (shard, signal) in signals {
+            Finisher.start(shard: shard, signal: signal, of: raw, coder, logger: start.logger)
         }
     }
 
@@ -70,7 +75,31 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     public func submitWithPosition(_ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil)
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
     {
-        try await raw.router.submit(command, coder, deadline: deadline, timeout: timeout)
+        try await router.submit(command, deadline: deadline, timeout: timeout)
+    }
+
+    /// Executes the commands together or not at all, in whichever shards their keys are. It tries again while a key is locked.
+    ///
+    /// - Parameter commands: up to 256, each with a key of its own.
+    /// - Throws: `outcomeUnknown` where the transaction may have committed, or may still do so. After every other error it has no effect.
+    public func transact(_ commands: [Service.Command], timeout: Duration = .seconds(10)) async throws(TriremeError)
+        -> TransactionOutcome<Service.Reply> where Service: TransactionalService
+    {
+        try await router.transact(commands, timeout: timeout)
+    }
+
+    /// Runs `body` while no transaction is unfinished in any shard. Backups that it makes have each transaction wholly or not at all.
+    ///
+    /// Transactions over several shards wait meanwhile. Everything else goes on.
+    ///
+    /// - Parameter limit: after so long the shards go on, also if this process has died.
+    /// - Throws: what `body` throws; `expired` where a transaction has begun after the limit; or why a shard cannot be reached. Discard the backups then.
+    public func pausingTransactions<Value>(
+        atMost limit: Duration, isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> Value
+    )
+        async throws -> Value where Service: TransactionalService
+    {
+        try await router.pausingTransactions(atMost: limit, isolation: isolation, body)
     }
 
     /// Asks the state of the query's shard. A query that throws had no effect.
@@ -85,15 +114,13 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     )
         async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
     {
-        let bytes = coder.wires.query.encode(query)
-        let (answer, position) = try await raw.readWithPosition(
-            bytes, key: Service.key(ofQuery: query), strength, timeout: timeout)
-        return (try coder.answer(answer, to: bytes), position)
+        try await router.query(query, strength, timeout: timeout)
     }
 
     /// Makes a session for all shards, as ``ShardHost/session(idle:)`` does.
     public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ServiceShardSession<Service> {
-        ServiceShardSession(raw: try raw.session(idle: idle), coder: coder)
+        let session = try raw.session(idle: idle)
+        return ServiceShardSession(raw: session, router: ServiceRouter(session.router, coder))
     }
 
     /// The events of some shards in one order; of all for `nil`. Without a cursor it begins with the very first event of each.
@@ -118,7 +145,7 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
 public struct ServiceShardSession<Service: ShardedService>: Sendable {
     /// The same session in the raw layer.
     public let raw: ShardSession
-    fileprivate let coder: ServiceCoder<Service>
+    fileprivate let router: ServiceRouter<Service>
 
     /// Submits a command to the shard of its key, again if need be, and waits for its reply. It is executed once at most.
     @discardableResult public func submit(
@@ -126,19 +153,8 @@ public struct ServiceShardSession<Service: ShardedService>: Sendable {
     )
         async throws(TriremeError) -> Service.Reply
     {
-        try await raw.router.submit(command, coder, deadline: deadline, timeout: timeout).reply
+        try await router.submit(command, deadline: deadline, timeout: timeout).reply
     }
     /// Ends its session in every shard.
     public func close(timeout: Duration = .seconds(1)) async { await raw.close(timeout: timeout) }
-}
-
-extension ShardRouter {
-    fileprivate func submit<Service: ShardedService>(
-        _ command: Service.Command, _ coder: ServiceCoder<Service>, deadline: Deadline?, timeout: Duration?
-    ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
-        let bytes = coder.wires.command.encode(command)
-        let (reply, position) = try await link(for: Service.key(of: command))
-            .submit(bytes, deadline: deadline, timeout: timeout)
-        return (try coder.reply(reply, to: bytes), position)
-    }
 }

@@ -30,7 +30,7 @@ public final class ShardHost: Sendable {
     public let configuration: Configuration
     /// Which of the configuration's members this host is.
     public let id: Int
-    private let local: LocalShards
+    let local: LocalShards
     private let others: OtherHosts
     package let router: ShardRouter
 
@@ -126,7 +126,7 @@ public final class ShardHost: Sendable {
     /// - Throws: `invalidArgument`.
     public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ShardSession {
         try SessionID.check(idle: idle)
-        return ShardSession(map, local, others, idle: idle)
+        return ShardSession(router, local, others, idle: idle)
     }
 
     // MARK: Feeds

@@ -7,10 +7,13 @@ import Synchronization
 /// goes on through the failure of a replica. Commands to different shards may overtake each other.
 public final class ShardSession: Sendable {
     let router: ShardRouter
+    /// The host finishes transactions only while somebody has its router.
+    private let host: ShardRouter
 
-    init(_ map: ShardMap, _ local: LocalShards, _ others: OtherHosts, idle: Duration) {
+    init(_ host: ShardRouter, _ local: LocalShards, _ others: OtherHosts, idle: Duration) {
+        self.host = host
         let others = others.forSession(idle: idle)
-        router = ShardRouter(map) { (shard) throws(TriremeError) in
+        router = ShardRouter(host.map) { (shard) throws(TriremeError) in
             guard let replica = try local.replica(of: shard.id) else {
                 return try others.link(to: shard, failure: local.failure(of: shard.id))
             }
@@ -50,6 +53,8 @@ private final class SessionLink: ShardLink {
     private let stage: Mutex<Stage> = Mutex(.unopened)
 
     init(_ replica: Replica, idle: Duration) { (self.replica, self.idle) = (replica, idle) }
+
+    var isConnected: Bool { !replica.hasEnded }
 
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
         let begin = ContinuousClock.now

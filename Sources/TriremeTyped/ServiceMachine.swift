@@ -6,7 +6,7 @@ import TriremeWire
 /// `Replica.recover`.
 ///
 /// Its commands, replies, queries, answers and events are the bytes of `Wire`. An empty reply means that the command was refused. Its snapshot
-/// is the service's stored properties, and then its timers.
+/// is the service's stored properties, and then its timers and its transactions.
 public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyable {
     /// The state as it is now.
     public internal(set) var service: Service
@@ -17,8 +17,8 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     /// - Throws: when one of its types has no encoding. The message names the property.
     public init(_ service: Service) throws(WireError) { self.init(service, wires: try ServiceWires()) }
 
-    package init(_ service: Service, wires: ServiceWires<Service>) {
-        runtime = ServiceRuntime(wires)
+    package init(_ service: Service, wires: ServiceWires<Service>, signal: TransactionSignal? = nil) {
+        runtime = ServiceRuntime(wires, signal: signal)
         self.service = service
     }
 
@@ -37,34 +37,35 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public mutating func fire(at moment: Moment, events: inout EventWriter) {
         let runtime = runtime
         while let timer = runtime.timers.takeDue(at: moment.timestamp) {
-            runtime.between(moment, number: timer, session: nil, events: &events) {
-                service.deliver(timer: timer, in: &$0)
-            }
+            runtime.offer(.timer(timer), to: &service, at: moment, events: &events)
         }
     }
     /// Tells the service.
     public mutating func sessionEnded(
         _ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter
     ) {
-        let runtime = runtime
-        runtime.between(moment, number: session, session: session, events: &events) {
-            service.sessionEnded(session, reason: reason, in: &$0)
-        }
+        runtime.offer(
+            reason == .closed ? .sessionClosed(session) : .sessionExpired(session), to: &service, at: moment,
+            events: &events)
     }
 
     /// Writes the whole state at once.
     public func snapshot(to writer: inout SnapshotWriter) throws {
         try runtime.wires.state.write(service, to: &writer)
         try runtime.timers.write(to: &writer)
+        try runtime.participant.write(to: &writer)
     }
     /// Replaces the whole state.
     public mutating func restore(from reader: inout SnapshotReader) throws {
         service = try runtime.wires.state.read(from: &reader)
         runtime.timers = try Timers(from: &reader)
+        // Any other service leaves them unread, so the replica refuses the snapshot.
+        guard let type = Service.self as? any TransactionalService.Type else { return }
+        try runtime.participant.restore(from: &reader, transactionsVersion: type.transactionsVersion)
     }
 
     /// The service's. It is 0, with which no replica starts, where the service's property is not `static`.
     public var newestVersion: Int { service.newestVersion == .min ? Service.newestVersion : 0 }
-    /// Covers the service and its timers.
-    public var digest: UInt64 { service.digest &+ runtime.timers.digest }
+    /// Covers the service, its timers and its transactions.
+    public var digest: UInt64 { service.digest &+ runtime.timers.digest &+ runtime.participant.digest }
 }

@@ -11,7 +11,12 @@ public final class ServiceRuntime<Service: ReplicatedService> {
     /// Holds one reply or event between its encoding and its copy.
     @usableFromInline @exclusivity(unchecked) var buffer = WireBuffer()
 
-    init(_ wires: ServiceWires<Service>) { self.wires = wires }
+    /// Part of the replicated state. It stays empty unless the service has transactions.
+    @usableFromInline let participant: Participant
+
+    init(_ wires: ServiceWires<Service>, signal: TransactionSignal?) {
+        (self.wires, participant) = (wires, Participant(signal: signal))
+    }
 
     /// What became of a command.
     @usableFromInline enum Outcome {
@@ -19,12 +24,17 @@ public final class ServiceRuntime<Service: ReplicatedService> {
         case refused
         /// It has changed the state, and gave no reply.
         case unanswered
+        /// A transaction has locked its key.
+        case locked
     }
 
     /// Calls `body` for each command that decodes and whose version is in force. A refused command gets an empty reply.
+    ///
+    /// - Parameter undecoded: gives the reply to bytes that are not a command.
     @inlinable @inline(__always)
     func execute(
         _ batch: borrowing CommandBatch, replies: inout ReplyWriter,
+        undecoded: (UnsafeRawBufferPointer, borrowing ServiceContext<Service>) -> [UInt8] = { _, _ in [] },
         _ body: (Service.Command, inout ServiceContext<Service>) -> Outcome
     ) {
         let (wires, now, version) = (wires, batch.timestamp, batch.version)
@@ -32,26 +42,37 @@ public final class ServiceRuntime<Service: ReplicatedService> {
             var commands = batch.commands
             for index in 0..<batch.count {
                 guard let bytes = commands.next() else { return }
-                guard let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) }),
-                    Service.version(of: command) <= version
-                else {
+                guard let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) }) else {
+                    let context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
+                    let reply = bytes.withUnsafeBytes { undecoded($0, context) }
+                    replies.pointee.write(reply)
+                    continue
+                }
+                guard Service.version(of: command) <= version else {
                     replies.pointee.finish()
                     continue
                 }
-                let origin = batch.context(of: index)
-                var context = ServiceContext(
-                    position: origin.position, now: now, session: origin.session, version: version, runtime: self,
-                    events: ReplyWriter.events(of: replies), cause: .command(origin.position.index))
+                var context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
                 switch body(command, &context) {
                 case .executed(let reply): write(reply, by: wires.reply, to: &replies.pointee)
                 case .refused: replies.pointee.finish()
                 case .unanswered: replies.pointee.finishAsMissing()
+                case .locked: replies.pointee.write(wires.reply.lockNotice)
                 }
             }
         }
     }
 
-    /// The same for queries. `body` refuses one with `nil`.
+    @inlinable @inline(__always)
+    func context(of origin: CommandContext, now: UInt64, version: Int, replies: UnsafeMutablePointer<ReplyWriter>)
+        -> ServiceContext<Service>
+    {
+        ServiceContext(
+            position: origin.position, now: now, session: origin.session, version: version, runtime: self,
+            events: ReplyWriter.events(of: replies), cause: .command(origin.position.index))
+    }
+
+    /// As ``execute(_:replies:undecoded:_:)``, for queries. `body` refuses one with `nil`.
     @inlinable @inline(__always)
     func answer(
         _ queries: borrowing CommandBatch, replies: inout ReplyWriter, _ body: (Service.Query) -> Service.Answer?
@@ -76,10 +97,32 @@ public final class ServiceRuntime<Service: ReplicatedService> {
         }
     }
 
+    /// Tells the service of a timer or of a session's end, unless that has to wait for a transaction.
+    func offer(_ item: WaitingWork.Item, to service: inout Service, at moment: Moment, events: inout EventWriter) {
+        guard participant.postpones(item, of: service) else {
+            return deliver(item, to: &service, at: moment, events: &events)
+        }
+        if case .timer(let timer) = item { timers.set(timer, at: WaitingWork.parkedAt) }
+    }
+    func deliver(_ item: WaitingWork.Item, to service: inout Service, at moment: Moment, events: inout EventWriter) {
+        func end(_ session: UInt64, _ reason: SessionEnd) {
+            between(moment, number: session, session: session, events: &events) {
+                service.sessionEnded(session, reason: reason, in: &$0)
+            }
+        }
+        switch item {
+        case .timer(let timer):
+            timers.cancel(timer)
+            between(moment, number: timer, session: nil, events: &events) { service.deliver(timer: timer, in: &$0) }
+        case .sessionClosed(let session): end(session, .closed)
+        case .sessionExpired(let session): end(session, .expired)
+        }
+    }
+
     /// Gives `body` the context of a timer, or of a session's end.
     ///
     /// - Parameter number: the timer's or the session's, which gives each its own random numbers.
-    func between(
+    private func between(
         _ moment: Moment, number: UInt64, session: UInt64?, events: inout EventWriter,
         _ body: (inout ServiceContext<Service>) -> Void
     ) {

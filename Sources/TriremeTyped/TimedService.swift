@@ -2,7 +2,8 @@
 
 /// A service that acts at an agreed time. Its context sets and cancels timers.
 public protocol TimedService: ReplicatedService {
-    /// Tells that a timer of ``ServiceContext/schedule(_:at:)`` is due. Timers fire before the first command of their time or later.
+    /// Tells that a timer of ``ServiceContext/schedule(_:at:)`` is due. Timers fire before the first command of their time or later,
+    /// unless they wait for a transaction's locks: see ``TransactionalService/keys(ofTimer:)``.
     mutating func fire(_ timer: UInt64, in context: inout Context)
 }
 

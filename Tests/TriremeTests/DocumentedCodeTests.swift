@@ -20,7 +20,7 @@ import Testing
         ("docs/RAW_LAYER.md", "RawLayerExamples"), ("docs/READS.md", "ReadingExamples"),
         ("docs/SESSIONS.md", "SessionExamples"), ("docs/TIMERS.md", "SessionExamples"),
         ("docs/EVENTS.md", "Feeds/FeedExamples"), ("docs/CLIENTS.md", "Remote/RemoteExamples"),
-        ("docs/SHARDS.md", "Shards/ShardExamples"),
+        ("docs/SHARDS.md", "Shards/ShardExamples"), ("docs/TRANSACTIONS.md", "Transactions/TransactionExamples"),
     ])
     func everyBlockIsCompiled(page: String, file: String) throws {
         let source = try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")

@@ -18,6 +18,7 @@ package struct ServiceHistory {
     private let file: SmallFile
     private var content = Content()
     private let own: Entry
+    private let transactions: TransactionsRecord
 
     /// - Parameter initialDigest: of the state that the service begins with.
     /// - Throws: where the service does not fit an earlier program's.
@@ -28,6 +29,7 @@ package struct ServiceHistory {
         own = Entry(
             version: Service.newestVersion, initialDigest: initialDigest, command: wires.command.layout,
             event: wires.event.layout)
+        transactions = try TransactionsRecord(Service.self, directory: directory)
         var change: String?
         do {
             let bytes = file.read()
@@ -47,6 +49,7 @@ package struct ServiceHistory {
             )
             content = Content()
         }
+        try transactions.check(afterVersion: content.entries.map(\.version).filter { $0 <= own.version }.max())
         guard let change else { return }
         throw TriremeError(
             .stateMachine,
@@ -56,10 +59,16 @@ package struct ServiceHistory {
 
     /// Call this once the replica has the directory.
     package func noteStart(logger: Logger) {
-        guard !content.entries.contains(own) else { return }
-        var content = content
-        content.entries = content.entries.filter { $0.version != own.version } + [own]
-        guard let bytes = try? Wire().encode(content), !file.write(bytes) else { return }
+        guard transactions.noteStart() else { return warn(transactions.file, logger) }
+        // The engine has accepted this program, so no later version has been in force here.
+        var next = content
+        next.entries = content.entries.filter { $0.version < own.version } + [own]
+        guard next.entries == content.entries || (try? Wire().encode(next)).map(file.write) == true else {
+            return warn(file, logger)
+        }
+        transactions.forgetLaterVersion()
+    }
+    private func warn(_ file: SmallFile, _ logger: Logger) {
         logger.warning(
             "\(file.path) cannot be written, so a later change of the service's types goes unnoticed: make room on the disk"
         )

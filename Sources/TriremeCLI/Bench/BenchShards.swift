@@ -17,10 +17,11 @@ struct BenchShards: ParsableCommand {
             cores: one and two shards of one replica each, in one process.
             idle: the CPU time and memory that a shard without commands adds to `trireme serve`.
             lag: how long after the reply a subscriber of two shards gets a command's event.
+            transactions: a transaction over two shards beside a command, and how long a dead coordinator's locks stay.
             """)
 
     @Option(help: ArgumentHelp("The parts to run, with commas between them.", valueName: "list"))
-    var parts: String = "cores,idle,lag"
+    var parts: String = "cores,idle,lag,transactions"
     @Option(help: ArgumentHelp("How often to measure each figure.", valueName: "n"))
     var rounds: Int = 5
     @Option(help: ArgumentHelp("How long to measure in each round.", valueName: "seconds"))
@@ -41,7 +42,8 @@ struct BenchShards: ParsableCommand {
         try parts.split(separator: ",", omittingEmptySubsequences: false).map { word in
             if let part = ShardsBench.Part(rawValue: String(word)) { return part }
             throw ValidationError(
-                "--parts has \"\(word)\"; the parts are links, cores, idle and lag, with commas between them")
+                "--parts has \"\(word)\"; the parts are links, cores, idle, lag and transactions, with commas between them"
+            )
         }
     }
 
@@ -88,6 +90,9 @@ struct BenchShards: ParsableCommand {
         case .lag:
             let figures = try blocking { try await MergeLag(bench, say: say).measure() }
             result.add(figures, title: "A subscriber of two durable shards", as: part)
+        case .transactions:
+            let figures = try blocking { try await TransactionCost(bench, say: say).measure() }
+            result.add(figures, title: "Transactions over two durable shards", as: part)
         }
     }
 }

@@ -54,6 +54,7 @@ package func makeRemoteLink(_ settings: RemoteSettings, to shard: ShardMap.Entry
 private struct RemoteLink: ShardLink {
     let shard: Int
     let cluster: RemoteCluster
+    var isConnected: Bool { cluster.isConnected }
 
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
         do { return try await cluster.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {

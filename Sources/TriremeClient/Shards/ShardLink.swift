@@ -4,6 +4,9 @@
 package protocol ShardLink: Sendable {
     typealias Reply = (reply: [UInt8], position: CommandPosition)
 
+    /// Whether a replica serves the link at present. Only a hint.
+    var isConnected: Bool { get }
+
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply
     func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply
     /// The subscription ends when nobody refers to its source.

@@ -9,20 +9,21 @@ public enum KeyRange {
     ///
     /// If something stands between the key's first `{` and the next `}`, only that counts. So `{ada}.in` and `{ada}.out` share a shard.
     public static func of(_ key: UnsafeRawBufferPointer) -> Int {
-        var hashed = key[...]
-        if let open = key.firstIndex(of: UInt8(ascii: "{")),
-            let close = key[(open + 1)...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
-        {
-            hashed = key[(open + 1)..<close]
-        }
         var sum: UInt16 = 0
-        for byte in hashed {
+        for byte in tag(of: key) {
             // One byte of the polynomial 0x1021, without a table.
             var top = sum >> 8 ^ UInt16(byte)
             top ^= top >> 4
             sum = sum << 8 ^ top << 12 ^ top << 5 ^ top
         }
         return Int(sum) & (count - 1)
+    }
+    /// What counts of a key.
+    static func tag(of key: UnsafeRawBufferPointer) -> Slice<UnsafeRawBufferPointer> {
+        guard let open = key.firstIndex(of: UInt8(ascii: "{")),
+            let close = key[(open + 1)...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
+        else { return key[...] }
+        return key[(open + 1)..<close]
     }
     /// The range of a key's bytes.
     public static func of(_ key: [UInt8]) -> Int { key.withUnsafeBytes(of) }
@@ -37,13 +38,21 @@ public enum KeyRange {
 public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     /// The key's range.
     public let range: Int
+    /// What a transaction locks: the 64-bit FNV-1a of the key, or of its tag. It is replicated state, so it never changes.
+    package let lock: UInt64
 
     /// A key of text.
-    public init(_ key: String) { range = KeyRange.of(key) }
+    public init(_ key: String) {
+        var key = key
+        self = key.withUTF8 { ShardKey(UnsafeRawBufferPointer($0)) }
+    }
     /// A key of bytes.
-    public init(_ key: [UInt8]) { range = KeyRange.of(key) }
+    public init(_ key: [UInt8]) { self = key.withUnsafeBytes { ShardKey($0) } }
     /// A key of bytes.
-    public init(_ key: UnsafeRawBufferPointer) { range = KeyRange.of(key) }
+    public init(_ key: UnsafeRawBufferPointer) {
+        range = KeyRange.of(key)
+        lock = KeyRange.tag(of: key).reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+    }
     /// A number, such as an account's. It is the same key as its decimal digits, in every language.
     public init(_ key: some BinaryInteger) { self.init(String(key)) }
     /// A key of text.

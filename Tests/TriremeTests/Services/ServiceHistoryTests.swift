@@ -14,6 +14,16 @@ private struct Shop<Command: Release>: ReplicatedService {
     }
 }
 
+private struct Market<Command: Release, Since: Release>: TransactionalService {
+    var stock = 100
+    static var newestVersion: Int { Command.number }
+    static var transactionsVersion: Int { Since.number }
+    static func key(of command: Command) -> ShardKey { "stock" }
+    mutating func execute(_ command: Command, in context: inout Context) -> Int { stock }
+    func prepare(_ command: Command, in context: borrowing Context) -> Vote { .yes(stock) }
+    mutating func commit(_ command: Command, replies: [Int], in context: inout Context) {}
+}
+
 @Suite(.serialized, .timeLimit(.minutes(5))) struct ServiceHistoryTests {
     private enum First: Release {
         case buy(seat: Int, price: Int)
@@ -69,10 +79,34 @@ private struct Shop<Command: Release>: ReplicatedService {
         #expect(try await cluster.start(0, service: Shop<Second>()).submit(.swap([:])) == 98)
     }
 
+    @Test func theVersionThatBroughtTransactionsNeverChanges() async throws {
+        let cluster = TestCluster(members: 1)
+        func refusal(_ service: some ReplicatedService & Sendable, format: Bool = false) async -> String {
+            defer { cluster.stop(0) }
+            return await thrown { try await cluster.start(0, format: format, service: service) }?.message ?? ""
+        }
+        #expect(await refusal(Shop<First>(), format: true) == "")
+        #expect(await refusal(Market<First, Second>()).contains("must be from 1 to its newestVersion"))
+        #expect(await refusal(Market<First, First>()).contains("transactionsVersion to 2"))
+        #expect(await refusal(Market<Second, First>()).contains("transactionsVersion to 2"))
+        for _ in 0..<2 { #expect(await refusal(Market<Second, Second>()) == "") }
+        #expect(await refusal(Market<Second, First>()).contains("since version 2"))
+        #expect(await refusal(Shop<Second>()).contains("this program has none"))
+    }
+
     @Test func anUpgradeCanBeTakenBackUntilItsVersionIsInForce() async throws {
         // Member 1 keeps the old program, which holds version 2 back.
         let cluster = TestCluster()
         for id in 0..<2 { try await cluster.start(id, format: true, service: Shop<First>()) }
+        cluster.stop(0)
+        // Neither attempt binds the next one.
+        try await cluster.start(0, service: Shop<Second>())
+        cluster.stop(0)
+        try await cluster.start(0, service: Shop<First>())
+        cluster.stop(0)
+        try await cluster.start(0, service: Market<Second, Second>())
+        cluster.stop(0)
+        try await cluster.start(0, service: Shop<First>())
         cluster.stop(0)
         try await cluster.start(0, service: Shop<Second>())
         cluster.stop(0)

@@ -4,42 +4,6 @@ import Synchronization
 import Testing
 import TriremeShards
 
-private final class Hosts {
-    var configuration: Configuration
-    let directory = NSTemporaryDirectory() + "trireme-test-\(UUID().uuidString)"
-    var running: [Int: ShardHost] = [:]
-
-    /// - Parameter shards: the hosts of each shard.
-    init(_ count: Int, shards: [[Int]], durability: Configuration.Durability = .memory) throws {
-        configuration = TestCluster(members: count, durability: durability).configuration
-        (configuration.group.port, configuration.allowSingleCopy) = (TestPorts.shards, true)
-        for id in 0..<count { configuration.members[id].clientPort = TestPorts.shards + UInt16(id) * 8 }
-        configuration.shards = zip(Configuration.Shard.evenly(shards.count, over: [0]), shards).map {
-            .init(id: $0.id, hosts: $1, ranges: $0.ranges)
-        }
-        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-    }
-    deinit {
-        for host in running.values { host.stop() }
-        try? FileManager.default.removeItem(atPath: directory)
-    }
-
-    @discardableResult func start(
-        _ id: Int, format: Bool = false, _ machine: some StateMachine & Sendable = Turnstile()
-    ) async throws(TriremeError) -> ShardHost {
-        running[id]?.stop()
-        let host = try await ShardHost(configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format) {
-            _ in machine
-        }
-        running[id] = host
-        return host
-    }
-    func startAll() async throws -> [ShardHost] {
-        for id in configuration.members.indices { try await start(id, format: true) }
-        return configuration.members.map { running[$0.id]! }
-    }
-}
-
 extension ShardHost {
     fileprivate func key(in shard: Int) -> ShardKey {
         (0...).lazy.map { ShardKey($0) }.first { map.shard(of: $0) == shard }!
@@ -56,11 +20,6 @@ extension MergedFeed<[UInt8]> {
         return (entries, iterator.cursor)
     }
 }
-private func failure(_ body: () async throws -> some Any) async -> TriremeError? {
-    do { _ = try await body() } catch { return error as? TriremeError }
-    return nil
-}
-
 @Suite(.serialized, .timeLimit(.minutes(5))) struct ShardHostTests {
     @Test func anyHostReachesEveryShard() async throws {
         let cluster = try Hosts(4, shards: [[0, 1], [1, 2], [2]])
@@ -76,12 +35,12 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
                 let session = try host.session()
                 #expect(tally(try await session.submit([1], key: key)) == 2 * place + 2)
                 await session.close()
-                #expect(await failure { try await session.submit([1], key: key) }?.code == .stopped)
+                #expect(await thrown { try await session.submit([1], key: key) }?.code == .stopped)
             }
         }
         let foreign = try await hosts[0].submitWithPosition([1], key: hosts[0].key(in: 0)).position
         #expect(
-            await failure { try await hosts[2].read([], key: hosts[0].key(in: 2), .atLeast(foreign)) }?.code
+            await thrown { try await hosts[2].read([], key: hosts[0].key(in: 2), .atLeast(foreign)) }?.code
                 == .wrongCluster)
     }
 
@@ -107,7 +66,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
             (pieces, cursor) = (pieces + piece.entries, piece.cursor)
         }
         #expect(pieces == all)
-        #expect(await failure { try await hosts[0].events(of: [9], after: nil).take(1) }?.code == .invalidArgument)
+        #expect(await thrown { try await hosts[0].events(of: [9], after: nil).take(1) }?.code == .invalidArgument)
     }
 
     @Test func aCursorFromTheNewestEntriesHasEveryShard() async throws {
@@ -128,7 +87,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         try await host.count(in: 0)
         let cursor = try await host.events(after: nil).fromOldestKept().take(1).cursor
         for _ in 0..<20 { try await host.count(in: 1, bytes: 3_000) }
-        #expect(await failure { try await host.events(after: cursor).fromOldestKept().take(1) }?.code == .trimmed)
+        #expect(await thrown { try await host.events(after: cursor).fromOldestKept().take(1) }?.code == .trimmed)
     }
 
     @Test func anEarlierTimeReplacesAnOpenRequest() async throws {
@@ -150,8 +109,8 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         let switches = Misbehaving.Switches()
         defer { switches.isBlocking.store(false, ordering: .relaxed) }
         let host = try await cluster.start(0, format: true, Misbehaving(switches))
-        _ = await failure { try await host.submit(Misbehaving.command(.block), key: "a", timeout: .milliseconds(100)) }
-        #expect(await failure { try await host.read([], key: "a", .local) }?.code == .unavailable)
+        _ = await thrown { try await host.submit(Misbehaving.command(.block), key: "a", timeout: .milliseconds(100)) }
+        #expect(await thrown { try await host.read([], key: "a", .local) }?.code == .unavailable)
     }
 
     @Test func aSubscriptionFailsWhereAShardHasLetItsPositionGo() async throws {
@@ -160,7 +119,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         let host = try await cluster.startAll()[0]
         try await host.count(in: 0)
         for _ in 0..<20 { try await host.count(in: 1, bytes: 3_000) }
-        let error = await failure { try await host.events(after: nil).take(1) }
+        let error = await thrown { try await host.events(after: nil).take(1) }
         #expect(error?.code == .trimmed && error?.message.hasPrefix("shard 1: ") == true)
         #expect(try await host.events(after: nil).fromOldestKept().take(2).entries.map(\.shard) == [0, 1])
     }
@@ -179,7 +138,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         try await host.restart(shard: 0)
         #expect(tally(try await #require(host.replicas[0]).submit([0])) == 3)
         host.stop()
-        #expect(await failure { try await host.count(in: 0) }?.code == .stopped)
+        #expect(await thrown { try await host.count(in: 0) }?.code == .stopped)
     }
 
     @Test func aStuckShardHoldsUpNoOther() async throws {
@@ -187,7 +146,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         let switches = Misbehaving.Switches()
         defer { switches.isBlocking.store(false, ordering: .relaxed) }
         let host = try await cluster.start(0, format: true, Misbehaving(switches))
-        let stuck = await failure {
+        let stuck = await thrown {
             try await host.submit(Misbehaving.command(.block), key: host.key(in: 0), timeout: .milliseconds(100))
         }
         #expect(stuck != nil)
@@ -208,7 +167,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         )
         let router = try await cluster.start(1, format: true)
         #expect(try await router.count(in: 0) == 1)
-        #expect(await failure { try await router.submit([1], key: router.key(in: 1), timeout: .seconds(1)) } != nil)
+        #expect(await thrown { try await router.submit([1], key: router.key(in: 1), timeout: .seconds(1)) } != nil)
 
         let edited = try await cluster.start(0)
         #expect(edited.replicas.keys.sorted() == [0])
@@ -222,7 +181,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
         try await cluster.startAll()[0].count(in: 1)
         cluster.running[0]?.stop()
         try FileManager.default.removeItem(atPath: cluster.directory + "/0/shard-1")
-        #expect(await failure { try await cluster.start(0, format: true) }?.code == .dataDirectory)
+        #expect(await thrown { try await cluster.start(0, format: true) }?.code == .dataDirectory)
         let host = try await cluster.start(0)
         #expect(host.failures.keys.sorted() == [1])
         #expect(try await host.count(in: 1) == 2)
@@ -234,7 +193,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
     @Test func aHostWhoseClientPortIsTakenSaysSo() async throws {
         let (cluster, other) = (try Hosts(1, shards: [[0]]), try Hosts(1, shards: [[0]]))
         try await cluster.start(0, format: true)
-        #expect(await failure { try await other.start(0, format: true) }?.code == .network)
+        #expect(await thrown { try await other.start(0, format: true) }?.code == .network)
     }
 
     @Test func aShardWithTwoDirectoriesStopsNoOther() async throws {
@@ -251,7 +210,7 @@ private func failure(_ body: () async throws -> some Any) async -> TriremeError?
     @Test func aShardDoesNotVoteWhileItCouldBeFormattedAgain() async throws {
         let cluster = try Hosts(1, shards: [[0]], durability: .disk)
         let record = cluster.directory + "/shards"
-        let error = await failure {
+        let error = await thrown {
             try await ShardHost(cluster.configuration, id: 0, dataDirectory: cluster.directory, format: true) { _ in
                 // No file can be renamed over a directory.
                 try? FileManager.default.removeItem(atPath: record)

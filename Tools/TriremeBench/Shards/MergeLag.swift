@@ -1,5 +1,4 @@
 // How long after a command's reply a subscriber of two shards gets its event. Three durable hosts in this process, with one clock.
-import Logging
 import TriremeShards
 import TriremeTerminal
 
@@ -39,21 +38,10 @@ package struct MergeLag: Sendable {
     }
 
     package func measure() async throws -> [ShardFigure] {
-        let configuration = try ShardsBench.cluster(shards: 2, hosts: ShardsBench.loopback(hosts: 3), durability: .disk)
-        let workspace = try BenchWorkspace(parent: bench.data, isDurable: true)
-        var hosts: [ServiceHost<Bell>] = []
-        defer {
-            for host in hosts { host.raw.stop() }
-            workspace.remove()
-        }
-        var logger = Logger(label: "trireme")
-        logger.logLevel = .error
-        for id in configuration.members.indices {
-            hosts.append(
-                try await ServiceHost(
-                    configuration, id: id, dataDirectory: workspace.replica(id), format: true, logger: logger
-                ) { _ in Bell() })
-        }
+        try await bench.withHosts(of: Bell()) { try await measure($0) }
+    }
+
+    private func measure(_ hosts: [ServiceHost<Bell>]) async throws -> [ShardFigure] {
         var figures: [ShardFigure] = []
         var feed = hosts[0].events(after: nil).makeAsyncIterator()
         for neighbour in Neighbour.allCases {
@@ -76,7 +64,7 @@ package struct MergeLag: Sendable {
     private func round(
         at host: ServiceHost<Bell>, beside neighbour: Neighbour, following feed: inout MergedFeed<Int>.AsyncIterator
     ) async throws -> Round {
-        let keys = (0..<2).map { shard in (0...).first { host.raw.map.shard(of: ShardKey($0)) == shard } ?? 0 }
+        let keys = (0..<2).map { shard in host.key(in: shard) }
         let load = Task {
             while neighbour == .busy { _ = try await host.submit(.init(key: keys[1], isHeard: false)) }
         }

@@ -13,6 +13,8 @@ package struct ShardsBench: Sendable {
         case idle
         /// How long a subscriber of two shards waits for an event.
         case lag
+        /// What a transaction over two shards takes.
+        case transactions
     }
     /// The links of the part `links`: each namespace has so many interfaces, eth0 and up.
     package static let links: Int = 4

@@ -1,6 +1,5 @@
 // A typed service whose keys are spread over shards.
 import TriremeConfiguration
-import TriremeTyped
 
 /// A service that says which key each command and query concerns. Each shard has one value of this type, with the keys of its ranges.
 ///

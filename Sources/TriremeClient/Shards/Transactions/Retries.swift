@@ -1,0 +1,32 @@
+// When a caller tries again after it has met a lock.
+
+struct Retries {
+    /// Without a timeout, a caller waits so long for a lock.
+    private static let lockTimeout: Duration = .seconds(10)
+    private static let longestPause: Duration = .milliseconds(100)
+
+    private let timeout: Duration?
+    private let begin: ContinuousClock.Instant = .now
+    private var attemptBegin: ContinuousClock.Instant?
+    private var attempts: Int = 0
+
+    init(timeout: Duration?) { self.timeout = timeout.map { min(max(.zero, $0), .seconds(1 << 32)) } }
+
+    /// For the next attempt.
+    var timeLeft: Duration? { timeout.map { max(.zero, $0 - begin.duration(to: attemptBegin ?? begin)) } }
+
+    mutating func beginAttempt() { attemptBegin = .now }
+
+    /// Sleeps for a random time that grows with each attempt, so that rivals do not meet again. Returns whether to try again.
+    mutating func pause() async -> Bool {
+        let (now, limit) = (ContinuousClock.now, timeout ?? Self.lockTimeout)
+        let last = (attemptBegin ?? begin).duration(to: now)
+        attempts += 1
+        let pause = min(last * (1 << min(attempts, 12)), max(last, Self.longestPause)) * Double.random(in: 0...1)
+        // An attempt that runs out of time would turn "no effect" into "unknown".
+        guard begin.duration(to: now) + pause + max(last * 4, limit / 10) < limit else { return false }
+        try? await Task.sleep(for: pause)
+        beginAttempt()
+        return !Task.isCancelled
+    }
+}

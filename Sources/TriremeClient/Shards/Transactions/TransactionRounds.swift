@@ -1,0 +1,118 @@
+// The two rounds of a transaction, over the links to its shards. A coordinator begins with prepares, and a finisher with questions.
+import TriremeWire
+
+package struct TransactionRounds: Sendable {
+    /// A longer wait for one shard would outlast its deadline.
+    private static let stepTimeout: Duration = .microseconds(TransactionHeader.lifeMicroseconds)
+    /// The shards themselves finish what takes longer.
+    private static let lastRoundTimeout: Duration = .seconds(1)
+    /// After these errors a step was not executed, and never will be ◆.
+    private static let refusals: Set<TriremeError.Code> = [
+        .unavailable, .overloaded, .commandTooLarge, .stopped, .notSubmitted, .diskFull, .damagedLog, .unauthenticated,
+        .notPermitted,
+        .invalidConfiguration, .wrongCluster, .network, .unsupportedVersion, .tooManySessions,
+    ]
+    /// After these errors another try may work.
+    static let passing: Set<TriremeError.Code> = [
+        .outcomeUnknown, .replyDropped, .unavailable, .overloaded, .notSubmitted,
+    ]
+
+    private let router: ShardRouter
+    private let encode: @Sendable (TransactionStep) -> [UInt8]
+
+    package init<Command>(_ router: ShardRouter, commands: Wire<Command>) {
+        (self.router, encode) = (router, { TransactionCoding.encode($0, beside: commands) })
+    }
+
+    /// - Parameter first: each member's step of the first round. Not a closure: Swift 6.3 specializes this function for one, and that code crashes.
+    /// - Returns: the verdict, if the shards have given one in time; and the error that kept a shard from voting.
+    func run(
+        _ header: TransactionHeader, timeout: Duration, first: [TransactionStep]
+    ) async
+        -> (verdict: VoteCount.Verdict?, failure: TriremeError?)
+    {
+        var count = VoteCount(header)
+        var failure: TriremeError?
+        let end = ContinuousClock.now + timeout
+        await withTaskGroup(of: (Int, TransactionStanding?, TriremeError?).self) { group in
+            for (member, shard) in header.members.map(\.shard).enumerated() {
+                group.addTask { [step = first[member], question = count.question(for: member)] in
+                    let (standing, error) = await vote(of: shard, step, then: question, until: end)
+                    return (member, standing, error)
+                }
+            }
+            for await (member, standing, error) in group where count.verdict == nil {
+                standing.map { count.note($0, from: member) }
+                // An error with a standing is the verdict's cause.
+                failure = standing == nil ? failure ?? error : count.verdict == nil ? failure : error
+                // One no is enough. The other shards' locks do not wait for a slow shard.
+                if count.verdict != nil { group.cancelAll() }
+            }
+        }
+        guard let verdict = count.verdict else { return (nil, failure) }
+        // A caller that is cancelled still releases its locks.
+        let last = Task.isCancelled ? await Task { [count] in await lastRound(count) }.value : await lastRound(count)
+        return (verdict == .forgotten ? last.verdict : verdict, failure)
+    }
+
+    /// Asks all participants, and ends the transaction as they say. Returns the error that has kept it from that.
+    @discardableResult package func finish(_ header: TransactionHeader, timeout: Duration) async -> TriremeError? {
+        let (verdict, failure) = await run(
+            header, timeout: timeout, first: header.members.indices.map(VoteCount(header).question))
+        return verdict == nil ? failure : nil
+    }
+
+    private func lastRound(_ first: VoteCount) async -> VoteCount {
+        await withTaskGroup(of: (Int, TransactionStanding?).self) { group in
+            for (member, step) in first.lastSteps {
+                group.addTask {
+                    (
+                        member,
+                        try? await send(step, to: first.header.members[member].shard, timeout: Self.lastRoundTimeout)
+                    )
+                }
+            }
+            return await group.reduce(into: first) { count, answer in answer.1.map { count.note($0, from: answer.0) } }
+        }
+    }
+
+    private func vote(
+        of shard: Int, _ first: TransactionStep, then question: TransactionStep, until end: ContinuousClock.Instant
+    ) async
+        -> (TransactionStanding?, TriremeError?)
+    {
+        var step = first
+        while true {
+            do {
+                return (try await send(step, to: shard, timeout: min(Self.stepTimeout, max(.zero, end - .now))), nil)
+            } catch {
+                // The only prepare is gone, so the shard will never vote yes.
+                if case .prepare = step, Self.refusals.contains(error.code) { return (.refused(.abandoned), error) }
+                guard step != question || Self.passing.contains(error.code) else { return (nil, error) }
+                if step == question { try? await Task.sleep(for: .milliseconds(20)) }
+                guard !Task.isCancelled, .now < end else { return (nil, error) }
+                step = question
+            }
+        }
+    }
+
+    @discardableResult package func send(_ step: TransactionStep, to shard: Int, timeout: Duration)
+        async throws(TriremeError) -> TransactionStanding
+    {
+        let reply = try await router.link(to: shard).submit(encode(step), deadline: nil, timeout: timeout).reply
+        if let standing = try? TransactionCoding.standings.decode(reply) { return standing }
+        guard reply.isEmpty else {
+            throw TriremeError(.internal, "shard \(shard) has given an unknown reply: check that it runs this service")
+        }
+        throw .takesNoTransactions(shard)
+    }
+}
+
+extension TriremeError {
+    static func takesNoTransactions(_ shard: Int) -> TriremeError {
+        TriremeError(
+            .unsupportedVersion,
+            "shard \(shard) takes no transactions: give all its members a TransactionalService, and wait until transactionsVersion is in force"
+        )
+    }
+}

@@ -1,0 +1,115 @@
+// What coordinators and shards tell each other (PROTOCOL §19). Steps stay in logs, so these types follow the rules for commands in docs/ENCODING.md.
+import TriremeWire
+
+/// What each participant knows of the whole transaction, so that any of them can finish it.
+package struct TransactionHeader: Sendable, Equatable {
+    package struct ID: Sendable, Hashable {
+        package let number: UInt128
+        package init(_ number: UInt128) { self.number = number }
+    }
+    package struct Member: Sendable, Equatable {
+        package let shard: Int
+        /// In that shard's own time, so no two clocks are ever compared.
+        package let deadline: UInt64
+        package init(shard: Int, deadline: UInt64) { (self.shard, self.deadline) = (shard, deadline) }
+    }
+    package static let commandsMaximum: Int = 256
+    /// A commit carries all replies, and has to fit into the smallest `maximumCommandBytes`. Each command gets an equal share.
+    package static let replyBytesMaximum: Int = 48 * 1_024
+    /// A coordinator sets each deadline so far ahead. A shard accepts three times that.
+    package static let lifeMicroseconds: UInt64 = 5_000_000
+
+    package let id: ID
+    package let members: [Member]
+    package let commandCount: Int
+
+    package init(id: ID, members: [Member], commandCount: Int) {
+        (self.id, self.members, self.commandCount) = (id, members, commandCount)
+    }
+}
+
+/// A command or a reply, with its place in the transaction.
+package struct TransactionPart: Sendable, Equatable {
+    package let index: Int
+    package let bytes: [UInt8]
+    package init(index: Int, bytes: [UInt8]) { (self.index, self.bytes) = (index, bytes) }
+}
+
+package enum TransactionStep: Sendable, Equatable {
+    /// It must never be sent twice ◆, since a shard does not record a no.
+    case prepare(TransactionHeader, member: Int, commands: [TransactionPart])
+    case ask(TransactionHeader.ID, deadline: UInt64)
+    case commit(TransactionHeader.ID, replies: [[UInt8]])
+    case abort(TransactionHeader.ID, deadline: UInt64)
+    case forget(TransactionSweep)
+    /// Refuses transactions with other shards for so long at most. It must never be sent twice either ◆.
+    case pause(TransactionHeader.ID, microseconds: UInt64)
+    /// Its answer is `done` only if no such transaction was prepared since the pause.
+    case resume(TransactionHeader.ID)
+}
+
+/// A shard's answer to a step.
+package enum TransactionStanding: Sendable, Equatable {
+    /// The shard has voted yes, under this version of the service.
+    case prepared(replies: [TransactionPart], version: Int)
+    case committed(replies: [[UInt8]])
+    /// The transaction has not committed, and never will.
+    case refused(TransactionRefusal)
+    /// The deadline has passed, and there is no record. The shard has never voted, or all participants have finished.
+    case forgotten
+    /// The answer to the steps that ask nothing.
+    case done
+}
+
+package enum TransactionRefusal: Sendable, Equatable {
+    case declined(reply: TransactionPart)
+    case locked
+    /// Somebody has asked before the prepare came, or has aborted the transaction.
+    case abandoned
+    /// The deadline has passed, or is too far ahead.
+    case untimely(now: UInt64)
+    case full
+    case paused
+    /// The command does not decode, or its version is not in force.
+    case unknownCommand(index: Int)
+    case unfitReply(index: Int)
+    case malformed
+    /// The shards have different versions in force, so one may not understand another's replies. Only the count of the votes finds this.
+    case mixedVersions
+}
+
+/// What a shard still has to finish or to forget.
+package struct TransactionBacklog: Sendable, Equatable {
+    package let prepared: [TransactionHeader]
+    /// How many transactions the shard has numbered as finished.
+    package let finishedCount: UInt64
+    /// The earliest deadline of those that it still keeps.
+    package let dueAt: UInt64?
+    /// The other participants of its commits.
+    package let partners: [Int]
+}
+
+/// Says which finished transactions a shard may forget.
+package struct TransactionSweep: Sendable, Equatable {
+    /// As it was before the partners were asked ◆.
+    package let finishedCount: UInt64
+    /// Only earlier deadlines count.
+    package let before: UInt64
+    package var asked: [Int] = []
+    /// What those partners still have prepared.
+    package var unfinished: [TransactionHeader.ID] = []
+
+    package init(of backlog: TransactionBacklog, before: UInt64) {
+        (finishedCount, self.before) = (backlog.finishedCount, before)
+    }
+
+    /// - Parameter backlog: the partner's, from a linearizable read ◆.
+    package mutating func note(_ backlog: TransactionBacklog, of partner: Int, for shard: Int) {
+        let ids = backlog.prepared.filter { $0.members.contains { $0.shard == shard && $0.deadline < before } }.map(
+            \.id)
+        // More would not fit into a command.
+        guard unfinished.count + ids.count <= 3_000 else { return }
+        asked.append(partner)
+        unfinished += ids
+    }
+}
