@@ -165,7 +165,7 @@ let package = Package(
         .target(
             name: "TriremeService",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeAccess", "TriremeRuntime",
+                "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeRuntime",
                 program("NIOCore", "swift-nio"),
                 program("NIOPosix", "swift-nio"),
                 program("NIOSSL", "swift-nio-ssl"),
@@ -184,7 +184,8 @@ let package = Package(
             dependencies: [
                 "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
                 "TriremeAccess", "TriremeAdmin", "TriremeEncryption", "TriremeRuntime",
-                "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
+                "TriremeServer", "TriremeService", "TriremeShards", "TriremeStorage", "TriremeTerminal",
+                "TriremeTuning",
                 program("ArgumentParser", "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: settings),
@@ -232,7 +233,8 @@ let package = Package(
             name: "TriremeSimulator",
             dependencies: [
                 "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRequests",
-                "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", encryption,
+                "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped",
+                "TriremeWire", encryption,
             ],
             path: "Tools/TriremeSimulator", swiftSettings: settings),
         .executableTarget(

@@ -17,12 +17,15 @@ public final class RemoteShards: Sendable {
     /// - Parameter settings: its addresses are the `clientPort` of any host, or the port of any shard. Its limits hold for each shard.
     /// - Throws: as ``RemoteCluster/init(_:)``.
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
-        router = ShardRouter(try await ShardMap(fetchingWith: settings)) { (shard) throws(TriremeError) in
+        let atlas = ShardAtlas(try await ShardMap(fetchingWith: settings)) { () throws(TriremeError) in
+            try await ShardMap(fetchingWith: settings)
+        }
+        router = ShardRouter(atlas) { (shard) throws(TriremeError) in
             try makeRemoteLink(settings, to: shard)
         }
     }
 
-    /// Which shard owns each key.
+    /// Which shard owns each key, as far as this client has learnt of moves.
     public var map: ShardMap { router.map }
 
     /// Submits a command to the shard of its key, and waits for its reply. It throws as ``RemoteCluster/submit(_:deadline:timeout:)``.

@@ -96,6 +96,7 @@ extension Configuration {
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)
+        try checkRangesCanFollow()
         if let pollMicroseconds { try Self.check("pollMicroseconds", pollMicroseconds, Self.pollMicrosecondsAllowed) }
     }
 

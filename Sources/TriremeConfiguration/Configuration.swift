@@ -282,6 +282,9 @@ public struct Configuration: Sendable, Equatable {
     /// busy meanwhile. 0: the thread never polls. `nil`: 50 with four processors or more for the replica; with fewer, the thread polls only while
     /// its clients wait for a decision that comes quickly.
     public var pollMicroseconds: Int?
+    /// With shards: a range moves to a shard in another site once that site has sent three quarters of its commands for so long. `nil`: ranges
+    /// move only on request.
+    public var rangesFollowSeconds: Int?
     /// Clients are refused when nothing of theirs was decided for so long (``TriremeError/Code/unavailable``), and the outcome of what is
     /// under way stays unknown. 0: they wait for ever.
     public var refuseAfterMilliseconds: Int = 2_000

@@ -16,7 +16,7 @@ import TriremeWire
 
     package func reply(_ reply: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
         guard !reply.isEmpty else { throw refusal(of: command) }
-        guard !wires.reply.isLockNotice(reply) else { throw .conflict }
+        if let notice = wires.reply.notice(in: reply) { throw TriremeError(notice) }
         do {
             return try wires.reply.decode(reply)
         } catch {
@@ -25,7 +25,7 @@ import TriremeWire
     }
 
     package func answer(_ answer: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {
-        guard !wires.answer.isLockNotice(answer) else { throw .conflict }
+        if let notice = wires.answer.notice(in: answer) { throw TriremeError(notice) }
         do {
             guard answer.isEmpty else { return try wires.answer.decode(answer) }
             _ = try wires.query.decode(query)
@@ -88,8 +88,14 @@ import TriremeWire
 }
 
 extension TriremeError {
-    package static let conflict: TriremeError = TriremeError(
-        .conflict,
-        "a transaction has locked the key, so this had no effect: try again, and if the lock stays, check that all shards run"
-    )
+    package init(_ notice: ShardNotice) {
+        let text =
+            switch notice {
+            case .locked:
+                "a transaction or a move has locked the key, so this had no effect: try again, and if the lock stays, check that all shards run"
+            case .moved(let run):
+                "the key has moved to shard \(run.shard), so this had no effect: send it there, or through a host"
+            }
+        self.init(.conflict, text)
+    }
 }

@@ -10,6 +10,8 @@ package struct VoteCount: Sendable {
     }
 
     package let header: TransactionHeader
+    /// Those of the shards that have committed at this count's request.
+    package private(set) var outputs: [TransactionPart] = []
     private var standings: [TransactionStanding?]
 
     package init(_ header: TransactionHeader) { (self.header, standings) = (header, header.members.map { _ in nil }) }
@@ -17,7 +19,9 @@ package struct VoteCount: Sendable {
     /// Takes the answers of both rounds, since that to an abort may settle what `forgotten` left open.
     package mutating func note(_ standing: TransactionStanding, from member: Int) {
         switch (standings[member], standing) {
-        case (_, .done), (.committed, _), (.refused, _), (.prepared, .forgotten): break
+        case (_, .executed(let replies, let own)):
+            (standings[member], outputs) = (.committed(replies: replies), outputs + own)
+        case (_, .done), (_, .frozen), (_, .named), (.committed, _), (.refused, _), (.prepared, .forgotten): break
         default: standings[member] = standing
         }
     }
@@ -34,7 +38,7 @@ package struct VoteCount: Sendable {
             case .prepared(let replies, let version):
                 (parts, votes) = (parts + replies, votes + 1)
                 versions.insert(version)
-            case .forgotten, .done, nil: break
+            case .forgotten, .done, .executed, .frozen, .named, nil: break
             }
         }
         if let refusal { return refusal }

@@ -24,10 +24,11 @@ enum Admission: Sendable {
 #if Encryption
     final class Gate: Sendable {
         private let access: Access
+        private let least: Permission
         private let tls: Mutex<TLSContext?> = Mutex(nil)
 
-        init(_ configuration: Configuration) throws(TriremeError) {
-            access = try Access(configuration)
+        init(_ configuration: Configuration, onlyAdministrators: Bool = false) throws(TriremeError) {
+            (access, least) = (try Access(configuration), onlyAdministrators ? .administer : .read)
             try adoptCertificates()
         }
 
@@ -57,6 +58,7 @@ enum Admission: Sendable {
 
         private func admission(_ verdict: Access.Verdict) -> Admission {
             switch verdict {
+            case .admitted(let user) where user.permission < least: .refused
             case .admitted(let user):
                 .admitted(Caller(mayWrite: user.permission >= .write) { [access] in access.isCurrent(user) })
             case .refused: .refused
@@ -66,7 +68,7 @@ enum Admission: Sendable {
     }
 #else
     final class Gate: Sendable {
-        init(_ configuration: Configuration) throws(TriremeError) {
+        init(_ configuration: Configuration, onlyAdministrators: Bool = false) throws(TriremeError) {
             guard configuration.tls == nil, configuration.usersFile == nil else {
                 throw TriremeError(
                     .invalidConfiguration,

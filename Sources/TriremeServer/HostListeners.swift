@@ -12,15 +12,21 @@ package final class HostListeners: Sendable {
 
     /// Opens the host's `clientPort`.
     ///
-    /// - Parameter file: the whole configuration, with its shards.
-    package init(_ file: Configuration, host: Int, warn: @escaping @Sendable (String) -> Void) throws(TriremeError) {
+    /// - Parameters:
+    ///   - file: the whole configuration, with its shards.
+    ///   - onlyAdministrators: other users do not get in.
+    package init(
+        _ file: Configuration, host: Int, onlyAdministrators: Bool = false, warn: @escaping @Sendable (String) -> Void
+    ) throws(TriremeError) {
         guard let own = file.member(host), let port = own.clientPort else {
             throw TriremeError(
                 .invalidConfiguration,
                 "member \(host) has no clientPort; remote clients need one: add it to the cluster file"
             )
         }
-        let (gate, directory, mailbox) = (try Gate(file), ShardDirectory(try file.shardMap), try Mailbox())
+        let (gate, directory, mailbox) = (
+            try Gate(file, onlyAdministrators: onlyAdministrators), ShardDirectory(try file.shardMap), try Mailbox()
+        )
         try ListenerLoop(
             Signpost(served: nil, directory: directory), ListeningSocket(Self.place(own.address, port)), gate, mailbox,
             ListenerLimits(), warn: warn
@@ -33,6 +39,9 @@ package final class HostListeners: Sendable {
 
     /// It follows the members of the shards that this host serves.
     package var map: ShardMap { directory.map }
+
+    /// Takes a configuration with added shards.
+    package func adopt(_ file: Configuration) throws(TriremeError) { directory.ofFile = try file.shardMap }
 
     /// Listens for a shard until its replica ends, in the place of an earlier replica of that shard. A witness gets no port.
     package func serve(shard: Int, _ replica: Replica) throws(TriremeError) {

@@ -49,6 +49,8 @@ final class ListenerLoop: @unchecked Sendable {
     deinit { Glibc.close(epoll) }
 
     func start() throws(TriremeError) {
+        // On the caller's thread, so that of a replica's two listeners the later one is announced.
+        served?.bulletin.begin()
         do { try detachThread(named: "trireme-clients") { self.run() } } catch {
             mailbox.close()
             throw error
@@ -56,7 +58,6 @@ final class ListenerLoop: @unchecked Sendable {
     }
 
     private func run() {
-        served?.bulletin.begin()
         var events = [epoll_event](repeating: epoll_event(), count: 256)
         var tickedAt = monotonicNanoseconds()
         while !isStopped {

@@ -10,10 +10,15 @@ final class ShardDirectory: Sendable {
         let address: String
     }
 
-    private let ofFile: ShardMap
+    private let stored: Mutex<ShardMap>
     private let locals: Mutex<[Int: Local]> = Mutex([:])
 
-    init(_ map: ShardMap) { ofFile = map }
+    init(_ map: ShardMap) { stored = Mutex(map) }
+
+    var ofFile: ShardMap {
+        get { stored.withLock { $0 } }
+        set { stored.withLock { $0 = newValue } }
+    }
 
     var cluster: ClusterID { ofFile.cluster }
     func add(_ replica: Replica, shard: Int, at address: String) {

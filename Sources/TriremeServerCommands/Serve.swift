@@ -10,6 +10,7 @@ import TriremeAdmin
 import TriremeCLISupport
 import TriremeCore
 import TriremeRuntime
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 import TriremeTuning
@@ -63,6 +64,7 @@ struct Serve: ParsableCommand {
     @Flag(help: .hidden)
     var quiet = false
     @OptionGroup(title: OwnSettings.title) var own: OwnSettings
+    @OptionGroup(title: "For a host with shards") var host: HostOptions
     @OptionGroup(title: "For the admin address after --join") var credentials: RemoteCredentials
 
     func run() throws {
@@ -74,7 +76,8 @@ struct Serve: ParsableCommand {
             let (member, joins) = try chosenMember()
             let hasShards = !member.configuration.shards.isEmpty
             subject = ": \(hasShards ? "host" : "replica") \(member.id)"
-            if format { try member.configuration.checkFounds() }
+            if format { try member.configuration.checkFounds(host: member.id) }
+            try host.check(member)
             if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }
         } catch {
             throw fail("serve" + subject, error)
@@ -160,7 +163,7 @@ struct Serve: ParsableCommand {
     }
 
     private func serveShards(_ member: ServedMember, _ signals: SignalWatch) throws {
-        let host = try prepareHost(member)
+        let (founding, host) = (host.found, try prepareHost(member))
         let (file, served) = (member.configuration, host.served)
         let admin = try member.entry.adminAddress.flatMap(HostPort.init).flatMap {
             try ReplicaAdmin.start(served.site, at: $0, mustListen: !quiet)
@@ -168,16 +171,18 @@ struct Serve: ParsableCommand {
         defer { if let admin { blocking { await admin.stop() } } }
         Announcer.warn(member.keep(in: data))
         let signals = ServeSignals(
-            signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger
+            signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
+            onReload: served.links.reloadAccess
         ) { served.shards.filter { $0.failure == nil }.map(\.keys) }
         let control = HostControl(served, directory: data)
-        for part in host.plan.parts { served.start(part, of: file, joins: join) }
+        for part in host.plan.parts { served.start(part, of: file, joins: join, founds: part.shard == founding) }
         served.site.control.attach(control)
         var watch = HostWatch(host: member.id, announcer)
         var anyRuns: Bool { served.shards.contains { $0.failure == nil } }
         while anyRuns, signals.goesOn() {
             control.serve(milliseconds: 100)
             watch.review(served.shards)
+            served.recordRanges()
         }
         let hasFailed = !anyRuns
         Announcer.warn(announcer.manager.stopping())
@@ -201,7 +206,8 @@ struct Serve: ParsableCommand {
         let hasClients = plan.parts.contains { $0.configuration.member($0.member)?.role != .witness }
         let access = try access(for: member, hasClients: hasClients)
         let served = try ServedHost(
-            member, plan: plan, path: data, format: format, access: access, announcer: announcer, logger: logger
+            member, plan: plan, path: data, format: format, access: access, user: try host.user(), announcer: announcer,
+            logger: logger
         ) { [config, data, own, skipLost] in
             var again = try ServedMember(file: config, id: member.id, directory: data, joins: false)
             try again.apply(own)

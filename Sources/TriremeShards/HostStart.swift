@@ -11,6 +11,8 @@ package struct HostStart: Sendable {
     let user: ShardHost.User?
     let logger: Logger
     let onFailure: ShardHost.FailureHandler?
+    var hasTransactions: Bool = false
+    var hasMoves: Bool = false
 
     package init(
         _ configuration: Configuration, _ id: Int, _ dataDirectory: String, _ format: Bool, _ joins: Bool,
@@ -18,6 +20,11 @@ package struct HostStart: Sendable {
     ) {
         (self.configuration, self.id, self.dataDirectory) = (configuration, id, absolute(dataDirectory))
         (self.format, self.joins, self.user, self.logger, self.onFailure) = (format, joins, user, logger, onFailure)
+    }
+
+    func checkReach(in file: Configuration) throws(TriremeError) {
+        guard hasTransactions, let obstacle = HostLinks.obstacle(in: file, at: id, hasUser: user != nil) else { return }
+        throw TriremeError(.invalidConfiguration, obstacle)
     }
 }
 

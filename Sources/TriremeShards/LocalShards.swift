@@ -3,7 +3,7 @@ import Glibc
 import Synchronization
 import TriremeServer
 
-final class LocalShards: Sendable {
+final class LocalShards: LocalReplicas {
     private struct Slot {
         var replica: Replica?
         /// The one that a restart is stopping.
@@ -15,13 +15,13 @@ final class LocalShards: Sendable {
     }
     private struct State {
         var slots: [Int: Slot]
+        var parts: [HostPlan.Part]
         /// It holds the directory's lock; `nil` once the host has stopped.
         var directory: HostDirectory?
     }
 
-    private let start: HostStart
+    let start: HostStart
     private let starting: ShardStart.Starter
-    private let parts: [HostPlan.Part]
     private let listeners: HostListeners?
     private let state: Mutex<State>
 
@@ -35,9 +35,11 @@ final class LocalShards: Sendable {
         let (parts, directory) = try await awayFromTasks {
             Result { () throws(TriremeError) in try Self.open(start, warn) }
         }.get()
-        (self.start, self.starting, self.parts) = (start, starting, parts)
+        (self.start, self.starting) = (start, starting)
         state = Mutex(
-            State(slots: Dictionary(uniqueKeysWithValues: parts.map { ($0.shard, Slot()) }), directory: directory))
+            State(
+                slots: Dictionary(uniqueKeysWithValues: parts.map { ($0.shard, Slot()) }), parts: parts,
+                directory: directory))
         let listens = start.configuration.member(start.id)?.clientPort != nil
         listeners = listens ? try HostListeners(start.configuration, host: start.id, warn: warn) : nil
         let errors = await withTaskGroup { group in
@@ -61,7 +63,7 @@ final class LocalShards: Sendable {
         -> ([HostPlan.Part], HostDirectory)
     {
         let parts = try HostPlan(start.configuration, host: start.id, dataDirectory: start.dataDirectory).parts
-        if start.format { try start.configuration.checkFounds() }
+        if start.format { try start.configuration.checkFounds(host: start.id) }
         let directory = try HostDirectory(
             at: start.dataDirectory, start.configuration, host: start.id,
             directories: Dictionary(uniqueKeysWithValues: parts.map { ($0.shard, $0.directory) }), format: start.format,
@@ -80,18 +82,43 @@ final class LocalShards: Sendable {
         guard !isStopped else { throw Self.stopped }
         return replica?.hasEnded == false && replica?.host.isWitness == false ? replica : nil
     }
+    var hasStopped: Bool { state.withLock { $0.directory == nil } }
     func failure(of shard: Int) -> TriremeError? { state.withLock { $0.slots[shard]?.failure } }
 
     // MARK: Starts
 
     func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
-        guard let part = parts.first(where: { $0.shard == shard }) else {
+        guard let part = state.withLock({ $0.parts.first { $0.shard == shard } }) else {
             throw TriremeError(.invalidArgument, start.configuration.absence(ofShard: shard, at: start.id))
         }
         if let error = await run(part, format: start.format && !joins, joins: joins) { throw error }
     }
 
-    private func run(_ part: HostPlan.Part, format: Bool, joins: Bool) async -> TriremeError? {
+    func reload(_ file: Configuration, founding: Int?) async throws(TriremeError) {
+        let planned = try await awayFromTasks { [start] in
+            Result { () throws(TriremeError) in
+                try HostPlan(file, host: start.id, dataDirectory: start.dataDirectory).parts
+            }
+        }.get()
+        try listeners?.adopt(file)
+        let (directory, added) = state.withLock { state in
+            let added = planned.filter { part in !state.parts.contains { $0.shard == part.shard } }
+            state.parts += added
+            return (state.directory, added)
+        }
+        guard let directory else { throw Self.stopped }
+        for part in added { await awayFromTasks { directory.list(part.shard, at: part.directory, file) } }
+        var failure: TriremeError?
+        for part in planned
+        where added.contains(where: { $0.shard == part.shard }) || part.shard == founding && replicas[part.shard] == nil
+        {
+            let error = await run(part, format: false, joins: false, founds: part.shard == founding)
+            failure = failure ?? error
+        }
+        if let failure { throw failure }
+    }
+
+    private func run(_ part: HostPlan.Part, format: Bool, joins: Bool, founds: Bool = false) async -> TriremeError? {
         let shard = part.shard
         let (slot, directory) = state.withLock { state in
             let slot = state.slots[shard] ?? Slot()
@@ -114,7 +141,9 @@ final class LocalShards: Sendable {
         do throws(TriremeError) {
             // A disk that hangs must not take a thread from the other shards' tasks.
             let mode = try await awayFromTasks {
-                Result { () throws(TriremeError) in try directory.mode(of: part, format: format, joins: joins) }
+                Result { () throws(TriremeError) in
+                    try founds ? directory.mode(ofAdded: part) : directory.mode(of: part, format: format, joins: joins)
+                }
             }.get()
             let replica = try await starting(
                 ShardStart(

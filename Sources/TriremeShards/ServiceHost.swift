@@ -44,10 +44,15 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
 
     private init(
         _ start: HostStart, services: @escaping @Sendable (Int) -> [Service],
-        machine: @escaping @Sendable ([Service], ServiceWires<Service>, TransactionSignal?) -> StateMachines
+        machine: @escaping @Sendable ([Service], ServiceWires<Service>, ShardSignal?) -> StateMachines
     ) async throws(TriremeError) {
         let coder = try ServiceCoder<Service>()
-        let signals = Service.self is any TransactionalService.Type ? try Finisher<Service>.signals(for: start) : [:]
+        var start = start
+        start.hasTransactions = Service.self is any TransactionalService.Type
+        start.hasMoves = Service.self is any MovableService.Type
+        try start.configuration.validate()
+        try start.checkReach(in: start.configuration)
+        let signals = ShardSignals()
         raw = try await ShardHost(start) { (shard) throws(TriremeError) in
             let services = services(shard.id)
             let history = try ServiceHistory(
@@ -57,10 +62,8 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
             history.noteStart(logger: shard.logger)
             return replica
         }
-        router = ServiceRouter(raw.router, coder)
-        for (shard, signal) in signals {
-            Finisher.start(shard: shard, signal: signal, of: raw, coder, logger: start.logger)
-        }
+        router = ServiceRouter(raw.router, coder, usage: raw.links.usage)
+        if start.hasTransactions { raw.links.tend(signals, coder.wires.steps, logger: start.logger) }
     }
 
     /// Submits a command to the shard of its key, and waits for its reply.
@@ -88,7 +91,7 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
         try await router.transact(commands, timeout: timeout)
     }
 
-    /// Runs `body` while no transaction is unfinished in any shard. Backups that it makes have each transaction wholly or not at all.
+    /// Runs `body` while no transaction is unfinished in any shard. Backups that it makes have each transaction and move wholly or not at all.
     ///
     /// Transactions over several shards wait meanwhile. Everything else goes on.
     ///
@@ -99,7 +102,27 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     )
         async throws -> Value where Service: TransactionalService
     {
-        try await router.pausingTransactions(atMost: limit, isolation: isolation, body)
+        try await TransactionPause(router.coordinator.rounds).run(atMost: limit, isolation: isolation, body)
+    }
+
+    /// Moves ranges to a shard, from wherever they are. A few ranges at a time refuse commands for a moment, and all others go on.
+    ///
+    /// After an error, a cancellation or a crash, each range is whole in one shard. The same call goes on with the rest.
+    ///
+    /// - Parameter progress: called whenever some ranges have moved.
+    @discardableResult public func move(
+        ranges: some Sequence<Int>, to shard: Int, progress: (@Sendable (MoveProgress) -> Void)? = nil
+    )
+        async throws(TriremeError) -> MoveProgress where Service: MovableService
+    {
+        try await Mover(router.coordinator, to: shard).move(try KeyRanges(checking: ranges), progress: progress)
+    }
+
+    /// Asks all shards which ranges they own. The result has every move that had finished before the call.
+    public func presentMap(timeout: Duration = .seconds(10)) async throws(TriremeError) -> ShardMap
+    where Service: MovableService {
+        try await router.coordinator.rounds.learnAllRanges(timeout: timeout)
+        return raw.map
     }
 
     /// Asks the state of the query's shard. A query that throws had no effect.
@@ -120,7 +143,7 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     /// Makes a session for all shards, as ``ShardHost/session(idle:)`` does.
     public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ServiceShardSession<Service> {
         let session = try raw.session(idle: idle)
-        return ServiceShardSession(raw: session, router: ServiceRouter(session.router, coder))
+        return ServiceShardSession(raw: session, router: ServiceRouter(session.router, coder, usage: raw.links.usage))
     }
 
     /// The events of some shards in one order; of all for `nil`. Without a cursor it begins with the very first event of each.

@@ -31,8 +31,8 @@ public final class ShardHost: Sendable {
     /// Which of the configuration's members this host is.
     public let id: Int
     let local: LocalShards
-    private let others: OtherHosts
-    package let router: ShardRouter
+    let links: HostLinks
+    package var router: ShardRouter { links.router }
 
     /// Starts the host's shards side by side, and returns when each of them runs or has failed.
     ///
@@ -72,15 +72,20 @@ public final class ShardHost: Sendable {
     }
 
     package init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
+        guard start.configuration.rangesFollowSeconds == nil || start.hasMoves else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "rangesFollowSeconds is set, and only the ranges of a MovableService can move: make the service one, or take the setting out"
+            )
+        }
         let local = try await LocalShards(start, starting: starting)
-        let others = OtherHosts(start.configuration, user: start.user)
-        (self.local, self.others, configuration, id) = (local, others, start.configuration, start.id)
-        router = ShardRouter(try start.configuration.shardMap) { NearestLink(to: $0, local, others) }
+        (self.local, configuration, id) = (local, start.configuration, start.id)
+        links = try HostLinks(start.configuration, host: start.id, user: start.user, local: local)
     }
 
     /// The map that remote clients get, which follows changes of members; `nil` without a client port.
     package var servedMap: ShardMap? { local.servedMap }
-    /// Which shard owns each key.
+    /// Which shard owns each key, as far as this host has learnt of moves.
     public var map: ShardMap { router.map }
 
     // MARK: Commands and reads
@@ -126,7 +131,7 @@ public final class ShardHost: Sendable {
     /// - Throws: `invalidArgument`.
     public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ShardSession {
         try SessionID.check(idle: idle)
-        return ShardSession(router, local, others, idle: idle)
+        return ShardSession(links, idle: idle)
     }
 
     // MARK: Feeds
@@ -159,6 +164,18 @@ public final class ShardHost: Sendable {
     /// - Throws: `invalidArgument` for a shard that does not list this host; `stopped`; or what a replica's start throws.
     public func restart(shard: Int, joins: Bool = false) async throws(TriremeError) {
         try await local.restart(shard, joins: joins)
+    }
+
+    /// Takes a configuration with added shards, and starts those of them that list this host. The running shards go on as they are.
+    ///
+    /// - Parameter founding: the operator's word that this added shard has never run, on any host.
+    /// - Throws: `invalidConfiguration` where other shards or ranges have changed; or what the start of a new replica throws.
+    public func reload(_ configuration: Configuration, founding: Int? = nil) async throws(TriremeError) {
+        try configuration.checkFollows(links.configuration)
+        if let founding { try configuration.checkMayFound(added: founding, at: id) }
+        try local.start.checkReach(in: configuration)
+        try links.adopt(configuration)
+        try await local.reload(configuration, founding: founding)
     }
 
     /// Reads the files that `usersFile` and `tls` name again, for remote clients and other hosts.

@@ -7,15 +7,15 @@ import Synchronization
 /// goes on through the failure of a replica. Commands to different shards may overtake each other.
 public final class ShardSession: Sendable {
     let router: ShardRouter
-    /// The host finishes transactions only while somebody has its router.
-    private let host: ShardRouter
+    /// The host finishes transactions only while somebody has its links.
+    private let host: HostLinks
 
-    init(_ host: ShardRouter, _ local: LocalShards, _ others: OtherHosts, idle: Duration) {
+    init(_ host: HostLinks, idle: Duration) {
         self.host = host
-        let others = others.forSession(idle: idle)
-        router = ShardRouter(host.map) { (shard) throws(TriremeError) in
+        let local = host.local
+        router = ShardRouter(host.router.atlas) { (shard) throws(TriremeError) in
             guard let replica = try local.replica(of: shard.id) else {
-                return try others.link(to: shard, failure: local.failure(of: shard.id))
+                return try host.others.forSession(idle: idle).link(to: shard, failure: local.failure(of: shard.id))
             }
             return SessionLink(replica, idle: idle)
         }

@@ -89,6 +89,9 @@ package enum ClusterFileText {
         if let window = configuration.windowBatches {
             all.append(.init(name: "windowBatches", value: .integer(window)))
         }
+        if let seconds = configuration.rangesFollowSeconds {
+            all.append(.init(name: "rangesFollowSeconds", value: .integer(seconds)))
+        }
         if let poll = configuration.pollMicroseconds {
             all.append(.init(name: "pollMicroseconds", value: .integer(poll)))
         }

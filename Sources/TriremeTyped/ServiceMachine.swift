@@ -17,7 +17,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     /// - Throws: when one of its types has no encoding. The message names the property.
     public init(_ service: Service) throws(WireError) { self.init(service, wires: try ServiceWires()) }
 
-    package init(_ service: Service, wires: ServiceWires<Service>, signal: TransactionSignal? = nil) {
+    package init(_ service: Service, wires: ServiceWires<Service>, signal: ShardSignal? = nil) {
         runtime = ServiceRuntime(wires, signal: signal)
         self.service = service
     }
@@ -59,9 +59,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public mutating func restore(from reader: inout SnapshotReader) throws {
         service = try runtime.wires.state.read(from: &reader)
         runtime.timers = try Timers(from: &reader)
-        // Any other service leaves them unread, so the replica refuses the snapshot.
-        guard let type = Service.self as? any TransactionalService.Type else { return }
-        try runtime.participant.restore(from: &reader, transactionsVersion: type.transactionsVersion)
+        try runtime.participant.restore(from: &reader)
     }
 
     /// The service's. It is 0, with which no replica starts, where the service's property is not `static`.

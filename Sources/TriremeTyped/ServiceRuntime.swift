@@ -12,10 +12,10 @@ public final class ServiceRuntime<Service: ReplicatedService> {
     @usableFromInline @exclusivity(unchecked) var buffer = WireBuffer()
 
     /// Part of the replicated state. It stays empty unless the service has transactions.
-    @usableFromInline let participant: Participant
+    @usableFromInline let participant: TypedParticipant
 
-    init(_ wires: ServiceWires<Service>, signal: TransactionSignal?) {
-        (self.wires, participant) = (wires, Participant(signal: signal))
+    init(_ wires: ServiceWires<Service>, signal: ShardSignal?) {
+        (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
     }
 
     /// What became of a command.
@@ -24,8 +24,8 @@ public final class ServiceRuntime<Service: ReplicatedService> {
         case refused
         /// It has changed the state, and gave no reply.
         case unanswered
-        /// A transaction has locked its key.
-        case locked
+        /// Its key is locked or elsewhere, and these bytes say so.
+        case noticed([UInt8])
     }
 
     /// Calls `body` for each command that decodes and whose version is in force. A refused command gets an empty reply.
@@ -57,7 +57,7 @@ public final class ServiceRuntime<Service: ReplicatedService> {
                 case .executed(let reply): write(reply, by: wires.reply, to: &replies.pointee)
                 case .refused: replies.pointee.finish()
                 case .unanswered: replies.pointee.finishAsMissing()
-                case .locked: replies.pointee.write(wires.reply.lockNotice)
+                case .noticed(let notice): replies.pointee.write(notice)
                 }
             }
         }

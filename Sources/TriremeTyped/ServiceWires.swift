@@ -17,5 +17,8 @@ import TriremeWire
         answer = try Wire()
         event = try Wire()
         state = try Wire()
+        _ = try (Service.self as? any MovableService.Type)?.contentsLayout()
     }
+
+    package var steps: TransactionCoding.Encoder { .init(commands: command, queries: query) }
 }

@@ -45,7 +45,7 @@ has_keys "$SECOND" || die "redis-cli -c does not find its keys"
 counts=$(for shard in 0 1 2 3; do ask $((SECOND + shard)) keys 'cli:*' | grep -c cli; done | xargs)
 [[ $((${counts// /+})) = 40 && " $counts " != *' 0 '* ]] || die "the shards have $counts of 40 keys"
 grep -q '^MOVED 12182 127.0.0.1:' <(redis-cli -p "$FIRST" get foo) || die "a node serves another shard's key"
-grep -q '^CROSSSLOT' <(ask "$FIRST" mget foo bar) || die "keys of two shards were not refused"
+grep -q '^CROSSSLOT' <(ask "$FIRST" rename foo bar) || die "a RENAME between two shards was not refused"
 benchmark "$FIRST"
 say "redis-cluster: redis-cli -c and redis-benchmark --cluster use four shards"
 

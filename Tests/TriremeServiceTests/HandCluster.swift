@@ -21,6 +21,7 @@ final class HandCluster: @unchecked Sendable {
     private(set) var harness: RespHarness!
     private(set) var client: RespHarness.Client!
     let configuration: Configuration
+    private(set) var host: RespClusterHost!
 
     init(access: HandAccess? = nil, _ change: (inout Configuration) -> Void = { _ in }) throws {
         var file = Configuration(
@@ -34,7 +35,7 @@ final class HandCluster: @unchecked Sendable {
         change(&file)
         configuration = file
         let eventLoop = EmbeddedEventLoop()
-        let host = try RespClusterHost(file, host: 0, on: eventLoop) { [unowned self] node in
+        host = try RespClusterHost(file, host: 0, on: eventLoop) { [unowned self] node in
             probes += 1
             switch answers[node.host] ?? .state(RespNodeState(isReady: true)) {
             case .state(let state): return eventLoop.makeSucceededFuture(state)

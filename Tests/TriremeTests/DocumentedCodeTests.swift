@@ -20,11 +20,12 @@ import Testing
         ("docs/RAW_LAYER.md", "RawLayerExamples"), ("docs/READS.md", "ReadingExamples"),
         ("docs/SESSIONS.md", "SessionExamples"), ("docs/TIMERS.md", "SessionExamples"),
         ("docs/EVENTS.md", "Feeds/FeedExamples"), ("docs/CLIENTS.md", "Remote/RemoteExamples"),
-        ("docs/SHARDS.md", "Shards/ShardExamples"), ("docs/TRANSACTIONS.md", "Transactions/TransactionExamples"),
+        ("docs/MOVING_RANGES.md", "Moves/MoveExamples"), ("docs/SHARDS.md", "Shards/ShardExamples"),
+        ("docs/TRANSACTIONS.md", "Transactions/TransactionExamples"),
     ])
     func everyBlockIsCompiled(page: String, file: String) throws {
         let source = try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
-        let compiled = [4, 8].map { indentation in
+        let compiled = [0, 4, 8].map { indentation in
             source.map {
                 $0.hasPrefix(String(repeating: " ", count: indentation)) ? String($0.dropFirst(indentation)) : $0
             }

@@ -17,10 +17,9 @@ extension Configuration {
             "host \(host) does not run shard \(id), which is on \(Self.list("host", shard.members.map(\.host))): ask there"
     }
 
-    /// Such as "0-99,200-299".
+    /// The ranges with which a shard was founded.
     package func rangeWords(ofShard id: Int) -> String {
-        let spans = (shard(id)?.ranges ?? []).map { "\($0.lowerBound)-\($0.upperBound)" }
-        return spans.isEmpty ? "none" : spans.joined(separator: ",")
+        ShardMap.Entry(id: id, cluster: clusterID, ranges: shard(id)?.ranges ?? [], addresses: []).rangeWords
     }
 
     /// A shard's configuration in which each member has its host's admin address.
@@ -88,5 +87,13 @@ extension Configuration.Member {
         else { return nil }
         let keepsHost = admin.address == 0 || (admin.address >> 24 == 127 && address >> 24 != 127)
         return "\(HostPort(address: keepsHost ? admin.address : address, port: port))"
+    }
+}
+
+extension ShardMap.Entry {
+    /// One word, such as "0-99,200-299". It ends with "…" where there are many.
+    package var rangeWords: String {
+        let spans = ranges.map { "\($0.lowerBound)-\($0.upperBound)" }
+        return spans.isEmpty ? "none" : (spans.count > 8 ? spans.prefix(8) + ["…"] : spans[...]).joined(separator: ",")
     }
 }

@@ -90,6 +90,20 @@ package final class HostDirectory: Sendable {
         return .open
     }
 
+    /// For a shard that was added to a running cluster, and of which the operator says that it has never run.
+    package func mode(ofAdded part: HostPlan.Part) throws(TriremeError) -> Mode {
+        guard try mode(of: part, format: false, joins: true) == .join else { return .open }
+        // ◆ Its directory is empty, and others may rely on the votes that were in it.
+        guard record.withLock({ $0[part.shard]?.stage }) != .started else {
+            throw TriremeError(
+                .dataDirectory,
+                "data directory \(part.directory): it is empty, and the shard has run here: mount its disk, or start it once with --join"
+            )
+        }
+        change { $0[part.shard]?.stage = .founding }
+        return .format
+    }
+
     /// From now on the shard is never formatted here. Its replica must not vote before this has succeeded ◆.
     ///
     /// - Returns: what went wrong.
@@ -110,6 +124,12 @@ package final class HostDirectory: Sendable {
             $0[shard]?.failure = nil
         }
     }
+    package func noteRanges(of shards: [ShardMap.Entry]) {
+        change { record in
+            for shard in shards { record[shard.id]?.ranges = shard.rangeWords }
+        }
+    }
+
     package func noteFailure(_ failure: String, of shard: Int) { change { $0[shard]?.failure = failure } }
 
     private func change(_ body: (inout HostRecord) -> Void) {

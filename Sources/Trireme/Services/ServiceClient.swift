@@ -119,7 +119,7 @@ extension ServiceCoder {
                     "the service has refused the command: its version is not in force, it does not decode, or execute(_:across:) gave no reply"
                 ))
         }
-        guard !wires.reply.isLockNotice(Array(reply)) else { return .refused(.conflict) }
+        if let notice = wires.reply.notice(in: Array(reply)) { return .refused(TriremeError(notice)) }
         do {
             return .reply(try wires.reply.decode(Array(reply)))
         } catch {

@@ -18,7 +18,8 @@ package struct ServiceHistory {
     private let file: SmallFile
     private var content = Content()
     private let own: Entry
-    private let transactions: TransactionsRecord
+    private let features: [FeatureRecord]
+    private let contents: ContentsHistory
 
     /// - Parameter initialDigest: of the state that the service begins with.
     /// - Throws: where the service does not fit an earlier program's.
@@ -29,7 +30,8 @@ package struct ServiceHistory {
         own = Entry(
             version: Service.newestVersion, initialDigest: initialDigest, command: wires.command.layout,
             event: wires.event.layout)
-        transactions = try TransactionsRecord(Service.self, directory: directory)
+        features = try FeatureRecord.all(of: Service.self, directory: directory)
+        contents = try ContentsHistory(of: Service.self, directory: directory)
         var change: String?
         do {
             let bytes = file.read()
@@ -49,7 +51,9 @@ package struct ServiceHistory {
             )
             content = Content()
         }
-        try transactions.check(afterVersion: content.entries.map(\.version).filter { $0 <= own.version }.max())
+        for feature in features {
+            try feature.check(afterVersion: content.entries.map(\.version).filter { $0 <= own.version }.max())
+        }
         guard let change else { return }
         throw TriremeError(
             .stateMachine,
@@ -59,14 +63,15 @@ package struct ServiceHistory {
 
     /// Call this once the replica has the directory.
     package func noteStart(logger: Logger) {
-        guard transactions.noteStart() else { return warn(transactions.file, logger) }
+        if let unwritten = features.first(where: { !$0.noteStart() }) { return warn(unwritten.file, logger) }
+        if !contents.noteStart() { warn(contents.file, logger) }
         // The engine has accepted this program, so no later version has been in force here.
         var next = content
         next.entries = content.entries.filter { $0.version < own.version } + [own]
         guard next.entries == content.entries || (try? Wire().encode(next)).map(file.write) == true else {
             return warn(file, logger)
         }
-        transactions.forgetLaterVersion()
+        for feature in features { feature.forgetLaterVersion() }
     }
     private func warn(_ file: SmallFile, _ logger: Logger) {
         logger.warning(

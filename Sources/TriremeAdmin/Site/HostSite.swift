@@ -23,10 +23,17 @@ package final class HostSite: AdminPages {
     package let control: ControlRoute
     private let host: Int
     private let log: RecentLogLines
+    private let owners: @Sendable () -> [ShardMap.Entry]
     private let state: Mutex<State>
 
-    /// - Parameter configuration: with shards.
-    package init(_ configuration: Configuration, host: Int, log: RecentLogLines, wording: Wording, gate: AdminGate) {
+    /// - Parameters:
+    ///   - configuration: with shards.
+    ///   - owners: tells where ranges have moved.
+    package init(
+        _ configuration: Configuration, host: Int, log: RecentLogLines, wording: Wording, gate: AdminGate,
+        owners: @escaping @Sendable () -> [ShardMap.Entry] = { [] }
+    ) {
+        self.owners = owners
         self.gate = gate
         self.host = host
         self.log = log
@@ -43,6 +50,8 @@ package final class HostSite: AdminPages {
         }
         address.map(site.listens)
     }
+
+    package func adopt(_ configuration: Configuration) { state.withLock { $0.configuration = configuration } }
 
     /// The shard has removed this host, and no longer counts for its health.
     package func leave(_ shard: Int) { state.withLock { _ = $0.left.insert(shard) } }
@@ -126,8 +135,9 @@ package final class HostSite: AdminPages {
 
     package var status: HostStatus {
         let (configuration, sites) = (state.withLock { $0.configuration }, Dictionary(uniqueKeysWithValues: sites))
+        let owners = owners()
         let shards = configuration.shards.map { shard in
-            let ranges = configuration.rangeWords(ofShard: shard.id)
+            let ranges = owners.first { $0.id == shard.id }?.rangeWords ?? configuration.rangeWords(ofShard: shard.id)
             guard let site = sites[shard.id] else { return elsewhere(shard, ranges: ranges, configuration) }
             return site.status(asShard: shard.id, ranges: ranges)
         }

@@ -18,7 +18,8 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
 
     let router: ShardRouter
     let kind: FeedKind
-    let shards: [Int]
+    /// `nil` for all, also those that are added later.
+    let shards: [Int]?
     let cursor: ShardCursor
     var otherStart: FeedStart = .first
     let decode: Decode
@@ -60,6 +61,7 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
         public private(set) var cursor: ShardCursor
         private let feed: MergedFeed
         private var merger: Merger?
+        private var firstShards: [Int] = []
         private var hasOrigins: Bool = false
         private var entries: ArraySlice<ShardEntry<[UInt8]>> = []
 
@@ -67,10 +69,9 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
 
         /// The next entry; `nil` when the task is cancelled.
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError) -> Element? {
-            if merger == nil { merger = try subscribe() }
-            guard let merger else { return nil }
             while !Task.isCancelled {
                 guard let first = entries.first else {
+                    let merger = try presentMerger()
                     entries = try await merger.next(isolation: actor)[...]
                     // A shard that has given no entry yet must not begin somewhere else after a restart ◆.
                     if !entries.isEmpty, !exchange(&hasOrigins, with: true), feed.otherStart != .first {
@@ -94,16 +95,25 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
         /// The next entry; `nil` when the task is cancelled.
         public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
 
-        private func subscribe() throws(TriremeError) -> Merger {
-            guard !feed.shards.isEmpty else {
+        private mutating func presentMerger() throws(TriremeError) -> Merger {
+            if let merger, !merger.isOutdated { return merger }
+            if let merger, feed.otherStart != .first { cursor.positions.merge(merger.origins) { own, _ in own } }
+            let shards = Set(feed.shards ?? feed.router.map.shards.map(\.id)).sorted()
+            guard !shards.isEmpty else {
                 throw TriremeError(.invalidArgument, "the list of shards is empty; name one at least, or none for all")
             }
+            if merger == nil { firstShards = shards }
             var sources: [Int: any ShardSource] = [:]
-            for shard in Set(feed.shards).sorted() {
-                let start = cursor.positions[shard].map(FeedStart.after) ?? feed.otherStart
+            for shard in shards {
+                // ◆ A shard that was added meanwhile may have entries already.
+                let start =
+                    cursor.positions[shard].map(FeedStart.after)
+                    ?? (firstShards.contains(shard) ? feed.otherStart : .first)
                 sources[shard] = try feed.router.link(to: shard).follow(feed.kind, from: start)
             }
-            return Merger(sources)
+            let next = Merger(sources, allOf: feed.shards == nil ? feed.router.atlas : nil)
+            (merger, hasOrigins) = (next, false)
+            return next
         }
     }
 }

@@ -17,6 +17,7 @@ final class Merger: Sendable {
         var lanes: [Int: Lane]
         var consumer: CheckedContinuation<Void, Never>?
         var hasNews: Bool = false
+        var isOutdated: Bool = false
     }
     /// The tasks must not keep the merger alive.
     private final class Shared: Sendable {
@@ -29,12 +30,27 @@ final class Merger: Sendable {
     private let shared: Shared
     private let tasks: [Task<Void, Never>]
 
-    init(_ sources: [Int: any ShardSource]) {
+    /// - Parameter atlas: given for a feed of all its shards.
+    init(_ sources: [Int: any ShardSource], allOf atlas: ShardAtlas? = nil) {
         let shared = Shared(
             State(merge: FeedMerge(shards: sources.keys), lanes: sources.mapValues { Lane(source: $0) }))
         self.shared = shared
-        tasks = sources.map { shard, source in Task { await Self.read(source, of: shard, into: shared) } }
+        let readers = sources.map { shard, source in Task { await Self.read(source, of: shard, into: shared) } }
+        tasks =
+            readers
+            + (atlas.map { atlas in [Task { [count = sources.count] in await Self.watch(atlas, beyond: count, shared) }]
+            } ?? [])
     }
+
+    private static func watch(_ atlas: ShardAtlas, beyond count: Int, _ shared: Shared) async {
+        await atlas.awaitShards(moreThan: count)
+        shared.state.withLock { state in
+            state.isOutdated = true
+            return state.consumer.take()
+        }?.resume()
+    }
+    /// The cluster has gained a shard that this merge lacks.
+    var isOutdated: Bool { shared.state.withLock { $0.isOutdated } }
     deinit {
         for task in tasks { task.cancel() }
         let lanes = shared.state.withLock { exchange(&$0.lanes, with: [:]) }
@@ -44,9 +60,9 @@ final class Merger: Sendable {
     /// The positions after which the shards have begun. By the first delivery all of them have told.
     var origins: [Int: FeedPosition] { shared.state.withLock { $0.lanes.compactMapValues(\.origin) } }
 
-    /// All entries that can be delivered now, and one at least; none when the task is cancelled.
+    /// All entries that can be delivered now, and one at least; none when the task is cancelled, or the merge is outdated.
     func next(isolation: isolated (any Actor)?) async throws(TriremeError) -> [ShardEntry<[UInt8]>] {
-        while !Task.isCancelled {
+        while !Task.isCancelled, !isOutdated {
             let turn = shared.state.withLock { Self.turn(&$0) }
             for task in turn.resumed { task.resume() }
             for (source, time) in turn.wanted { source.want(beyond: time) }
@@ -55,7 +71,7 @@ final class Merger: Sendable {
             await withTaskCancellationHandler {
                 await withCheckedContinuation { consumer in
                     let waits = shared.state.withLock { state in
-                        if !state.hasNews, !Task.isCancelled { state.consumer = consumer }
+                        if !state.hasNews, !state.isOutdated, !Task.isCancelled { state.consumer = consumer }
                         return state.consumer != nil
                     }
                     if !waits { consumer.resume() }

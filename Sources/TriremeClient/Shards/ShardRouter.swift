@@ -2,38 +2,41 @@
 import Synchronization
 
 package final class ShardRouter: Sendable {
-    package let map: ShardMap
+    package let atlas: ShardAtlas
     private let makeLink: @Sendable (ShardMap.Entry) throws(TriremeError) -> any ShardLink
-    /// In the order of the map's shards; `nil` once the router is closed.
-    private let links: Mutex<[(any ShardLink)?]?>
+    /// By shard; `nil` once the router is closed.
+    private let links: Mutex<[(any ShardLink)?]?> = Mutex([])
 
     /// - Parameter link: called at a shard's first use, under a lock, so it must not wait. If it throws, the next use calls it again.
-    package init(_ map: ShardMap, link: @escaping @Sendable (ShardMap.Entry) throws(TriremeError) -> any ShardLink) {
-        (self.map, makeLink) = (map, link)
-        links = Mutex(map.shards.map { _ in nil })
+    package init(_ atlas: ShardAtlas, link: @escaping @Sendable (ShardMap.Entry) throws(TriremeError) -> any ShardLink)
+    {
+        (self.atlas, makeLink) = (atlas, link)
     }
+
+    package var map: ShardMap { atlas.map }
 
     /// The link to the shard that owns a key.
     package func link(for key: ShardKey) throws(TriremeError) -> any ShardLink {
-        try link(at: map.place(ofRange: key.range))
+        try link(to: atlas.owner(ofRange: key.range))
     }
+
     package func link(to shard: Int) throws(TriremeError) -> any ShardLink {
-        guard let place = map.shards.firstIndex(where: { $0.id == shard }) else { throw map.unknown(shard) }
-        return try link(at: place)
-    }
-    private func link(at place: Int) throws(TriremeError) -> any ShardLink {
         try links.withLock { (links) throws(TriremeError) in
-            guard links != nil else { throw TriremeError(.stopped, "this was closed or stopped: make another one") }
-            if let link = links?[place] { return link }
-            let link = try makeLink(map.shards[place])
-            links?[place] = link
+            guard let count = links?.count else {
+                throw TriremeError(.stopped, "this was closed or stopped: make another one")
+            }
+            if (0..<count).contains(shard), let link = links?[shard] { return link }
+            guard let entry = atlas[shard] else { throw map.unknown(shard) }
+            let link = try makeLink(entry)
+            links?.append(contentsOf: repeatElement(nil, count: max(0, shard + 1 - count)))
+            links?[shard] = link
             return link
         }
     }
 
     /// - Parameter shards: `nil` for all.
     package func feed(_ kind: FeedKind, of shards: [Int]?, after cursor: ShardCursor?) -> MergedFeed<[UInt8]> {
-        MergedFeed(router: self, kind: kind, shards: shards ?? map.shards.map(\.id), cursor: cursor ?? ShardCursor()) {
+        MergedFeed(router: self, kind: kind, shards: shards, cursor: cursor ?? ShardCursor()) {
             $0.value
         }
     }

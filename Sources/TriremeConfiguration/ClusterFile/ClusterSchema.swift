@@ -75,7 +75,7 @@ enum ClusterSchema {
         ("maximumCommandBytes", .integer, false),
         ("windowBatches", .integer, false),
         ("sealAfterMicroseconds", .integer, false),
-        ("pollMicroseconds", .integer, false),
+        ("pollMicroseconds", .integer, false), ("rangesFollowSeconds", .integer, false),
         ("refuseAfterMilliseconds", .integer, false),
         ("catchUpPercent", .integer, false),
         ("level", .integer, false),

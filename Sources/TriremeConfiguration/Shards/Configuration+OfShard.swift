@@ -21,6 +21,7 @@ extension Configuration {
         (own.shards, own.share, own.clusterID) = ([], HostShare(shard: id), shard.clusterID(in: clusterID))
         own.members = try shard.members.map { (seat) throws(TriremeError) in try member(seat, of: id) }
         (own.quorums, own.founded, own.epoch) = (shard.quorums, shard.founded, shard.epoch)
+        own.rangesFollowSeconds = nil
         (own.ordering, own.interface) = (shard.ordering ?? ordering, shard.interface ?? interface)
         if case .site(let site) = sequencer, !own.members.contains(where: { $0.site == site }) {
             own.sequencer = .anywhere

@@ -24,7 +24,7 @@ extension Configuration {
         public var id: Int
         /// The hosts that keep the shard.
         public var members: [Seat]
-        /// The ranges of keys with which the shard was founded. They never change: other ranges make another shard.
+        /// The ranges of keys with which the shard was founded; none for one that was added. They stay as they are here when ranges move.
         public var ranges: [ClosedRange<Int>]
         /// Which of each host's ``Configuration/Member/disks`` has the shard, from 0 on; `nil`: a host's shards take its disks in turn.
         public var disk: Int?

@@ -18,6 +18,9 @@ public enum KeyRange {
         }
         return Int(sum) & (count - 1)
     }
+    /// The range of a ``ShardKey/lock``.
+    package static func of(lock: UInt64) -> Int { Int(lock & 0x3FFF) }
+
     /// What counts of a key.
     static func tag(of key: UnsafeRawBufferPointer) -> Slice<UnsafeRawBufferPointer> {
         guard let open = key.firstIndex(of: UInt8(ascii: "{")),
@@ -38,7 +41,8 @@ public enum KeyRange {
 public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     /// The key's range.
     public let range: Int
-    /// What a transaction locks: the 64-bit FNV-1a of the key, or of its tag. It is replicated state, so it never changes.
+    /// What a transaction locks: the range in the low 14 bits, and above them the FNV-1a of the key or of its tag. It is replicated state, so it
+    /// never changes.
     package let lock: UInt64
 
     /// A key of text.
@@ -51,10 +55,28 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     /// A key of bytes.
     public init(_ key: UnsafeRawBufferPointer) {
         range = KeyRange.of(key)
-        lock = KeyRange.tag(of: key).reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+        let hash: UInt64 = KeyRange.tag(of: key).reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+        lock = hash & ~0x3FFF | UInt64(range)
     }
     /// A number, such as an account's. It is the same key as its decimal digits, in every language.
-    public init(_ key: some BinaryInteger) { self.init(String(key)) }
+    @inlinable public init(_ key: some BinaryInteger) {
+        if let small = Int64(exactly: key) { self.init(decimal: small) } else { self.init(String(key)) }
+    }
+    /// Without a `String`, since a shard with locks or moved ranges needs the key of every command.
+    @usableFromInline init(decimal key: Int64) {
+        self = withUnsafeTemporaryAllocation(byteCount: 20, alignment: 1) { digits in
+            var (first, rest) = (digits.count, key.magnitude)
+            repeat {
+                first -= 1
+                (digits[first], rest) = (UInt8(ascii: "0") + UInt8(rest % 10), rest / 10)
+            } while rest > 0
+            if key < 0 {
+                first -= 1
+                digits[first] = UInt8(ascii: "-")
+            }
+            return ShardKey(UnsafeRawBufferPointer(rebasing: digits[first...]))
+        }
+    }
     /// A key of text.
     public init(stringLiteral key: String) { self.init(key) }
 }

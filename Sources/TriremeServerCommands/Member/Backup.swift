@@ -114,7 +114,9 @@ struct BackupCommand: ParsableCommand {
         let found: BackupDescription
         do { found = try copier.copy(from: replica, to: place) } catch {
             guard shard.id == nil, MissingShard.isCause(of: error) else { throw error }
-            return try SetBackup(copier: copier, key: key, credentials: remote.credentials, host: replica).write(
+            return try SetBackup(
+                copier: copier, key: key, credentials: remote.credentials, host: replica, address: remote.at
+            ).write(
                 to: words[0])
         }
         let tell = isStream ? Terminal.complain : Terminal.say

@@ -10,10 +10,11 @@ final class HostControl: @unchecked Sendable {
     /// `nil` where there can be none: the host runs without it.
     private let socket: ControlSocket?
     private let host: ServedHost
+    private let ranges: RangeControl
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
 
     init(_ host: ServedHost, directory: String) {
-        self.host = host
+        (self.host, ranges) = (host, RangeControl(host.links))
         socket = ControlSocket.forServing(in: directory)
     }
 
@@ -37,13 +38,19 @@ final class HostControl: @unchecked Sendable {
         case "start" where words.count == 3:
             try host.start(shard: Int(words[1]) ?? -1, joins: words[2] == "join")
             return "yes"
-        default: throw CLIError(MissingShard.refusal(among: host.shards.map(\.id), at: "host \(host.id)"))
+        case "reload" where words.count == 2:
+            return try host.reload(founding: Int(words[1])).map(String.init).joined(separator: " ")
+        default:
+            if let answer = try ranges.answer(words) { return answer }
+            throw CLIError(MissingShard.refusal(among: host.shards.map(\.id), at: "host \(host.id)"))
         }
     }
 }
 
 extension HostControl: AdminControl {
-    func onlyReads(_ request: String) -> Bool { request.split(separator: " ").first != "start" }
+    func onlyReads(_ request: String) -> Bool {
+        !(["start", "reload"] + RangeControl.changes).contains(request.split(separator: " ").first ?? "")
+    }
 
     func answer(_ request: String, from caller: String) async -> AdminAnswer {
         if !onlyReads(request) { host.logger.notice("\(caller) asked for: \(request)") }

@@ -195,9 +195,14 @@ extension StateMachines {
     /// The key-value service, as ``Serve`` runs it.
     ///
     /// - Parameter figures: those of each partition are told what INFO shows.
-    static func keyValue(_ configuration: Configuration, _ figures: [KeyValueFigures]? = nil) -> StateMachines {
-        configuration.partitions == 1
+    static func keyValue(
+        _ configuration: Configuration, _ figures: [KeyValueFigures]? = nil, signal: ShardSignal? = nil
+    ) -> StateMachines {
+        guard configuration.partitions == 1 else {
+            return StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
+        }
+        return configuration.share == nil
             ? StateMachines(KeyValueStore(figures: figures?[0]))
-            : StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
+            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal))
     }
 }

@@ -87,15 +87,17 @@ struct RemoteCredentials: ParsableArguments {
         return RemoteReplica(client, at: address, timeoutSeconds: timeoutSeconds)
     }
 
-    private func secret(of user: String) throws -> String {
-        if let secretFile {
-            let file = SecretFile(secretFile, kind: "the secret file", remedy: "name a file with the user's secret")
-            let lines = try file.read().split(whereSeparator: \.isNewline).filter { !$0.allSatisfy(\.isWhitespace) }
-            guard lines.count == 1 else {
-                throw file.refusal("has \(lines.count) lines: one line with the secret alone is needed")
-            }
-            return String(lines[0])
+    static func secret(in path: String) throws -> String {
+        let file = SecretFile(path, kind: "the secret file", remedy: "name a file with the user's secret")
+        let lines = try file.read().split(whereSeparator: \.isNewline).filter { !$0.allSatisfy(\.isWhitespace) }
+        guard lines.count == 1 else {
+            throw file.refusal("has \(lines.count) lines: one line with the secret alone is needed")
         }
+        return String(lines[0])
+    }
+
+    private func secret(of user: String) throws -> String {
+        if let secretFile { return try Self.secret(in: secretFile) }
         if let value = getenv(Self.variable), value.pointee != 0 {
             return String(cString: value).filter { !$0.isNewline }
         }

@@ -12,15 +12,16 @@ final class ServeSignals {
     private let reloads: Bool
     private let hasKeys: Bool
     private let keys: () -> [KeyReload]
+    private let onReload: () -> Void
 
     /// - Parameters:
     ///   - isManaged: a service manager has started the process. Its "reload" must never end a replica.
     ///   - keys: of the replicas in this process.
     init(
         _ signals: SignalWatch, _ configuration: Configuration, access: Access, isManaged: Bool, logger: Logger,
-        keys: @escaping () -> [KeyReload]
+        onReload: @escaping () -> Void = {}, keys: @escaping () -> [KeyReload]
     ) {
-        self.keys = keys
+        (self.keys, self.onReload) = (keys, onReload)
         self.signals = signals
         self.access = access
         self.logger = logger
@@ -39,6 +40,7 @@ final class ServeSignals {
 
     private func reloadAccess(keysAreRead: Bool) {
         let errors = access.reload()
+        onReload()
         for error in errors { logger.error("SIGHUP: \(error.message); what was read before stays in use") }
         for warning in access.warnings { logger.warning("\(warning)") }
         let inUse = access.summary

@@ -1,4 +1,5 @@
 // The shards of one host in `trireme serve`: it starts each, starts one again on request, and ends them.
+import Dispatch
 import Glibc
 import Logging
 import Synchronization
@@ -6,6 +7,7 @@ import Trireme
 import TriremeAccess
 import TriremeAdmin
 import TriremeService
+import TriremeShards
 import TriremeTerminal
 
 final class ServedHost: Sendable {
@@ -14,6 +16,7 @@ final class ServedHost: Sendable {
 
     let id: Int
     let site: HostSite
+    let links: ServedLinks
     /// Its lines are on the host's page.
     let logger: Logger
     private let path: String
@@ -27,10 +30,14 @@ final class ServedHost: Sendable {
     private let readFile: @Sendable () throws -> Configuration
     private let running: Mutex<[Int: ServedShard]> = Mutex([:])
     private let isEnding: Atomic<Bool> = Atomic(false)
+    private let recordedRevision: Atomic<Int> = Atomic(0)
+    private let hasComplained: Atomic<Bool> = Atomic(false)
+    private let recording: DispatchQueue = DispatchQueue(label: "trireme-ranges")
 
     /// - Parameter readFile: reads the cluster file again.
     init(
-        _ member: ServedMember, plan: HostPlan, path: String, format: Bool, access: Access, announcer: Announcer,
+        _ member: ServedMember, plan: HostPlan, path: String, format: Bool, access: Access, user: ShardHost.User?,
+        announcer: Announcer,
         logger: Logger, readFile: @escaping @Sendable () throws -> Configuration
     ) throws {
         let log = RecentLogLines()
@@ -43,16 +50,31 @@ final class ServedHost: Sendable {
             directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format
         ) { listening.warning("\($0)") }
         redis = try RespClusterHost(member.configuration, host: member.id)
+        links = try ServedLinks(member.configuration, host: member.id, user: user, redis: redis, logger: listening)
         site = HostSite(
             member.configuration, host: member.id, log: log, wording: .command,
-            gate: AdminGate(access) { listening.warning("\($0)") })
+            gate: AdminGate(access) { listening.warning("\($0)") },
+            owners: { [atlas = links.atlas] in atlas.presentShards })
     }
 
     /// By rising number.
     var shards: [ServedShard] { running.withLock { $0.values.sorted { $0.id < $1.id } } }
 
+    /// Keeps the shards' ranges in the directory's record, for the status of a host that does not run.
+    func recordRanges() {
+        let revision = links.atlas.revision
+        guard recordedRevision.exchange(revision, ordering: .relaxed) != revision else { return }
+        let complaint = links.atlas.strays.complaint
+        if hasComplained.exchange(complaint != nil, ordering: .relaxed) == false, let complaint {
+            logger.warning("ranges: \(complaint)")
+        }
+        recording.async { [directory, atlas = links.atlas] in directory.noteRanges(of: atlas.presentShards) }
+    }
+
     /// It returns at once.
-    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool) {
+    ///
+    /// - Parameter founds: the shard was added, and has never run.
+    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool, founds: Bool = false) {
         let log = RecentLogLines()
         let logger = part.logger(log.listening(to: baseLogger))
         let page = AdminSite(
@@ -66,9 +88,10 @@ final class ServedHost: Sendable {
         shard.start(part, adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init)) { [self] in
             ServedReplica(
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
-                mode: try directory.mode(of: part, format: format, joins: joins),
+                mode: try founds
+                    ? directory.mode(ofAdded: part) : directory.mode(of: part, format: format, joins: joins),
                 placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(id: part.shard, redis: redis, directory: directory) { [site] in
+                shard: ServedReplica.Shard(id: part.shard, redis: redis, directory: directory, links: links) { [site] in
                     site.configurationInForce
                 })
         }
@@ -83,12 +106,7 @@ final class ServedHost: Sendable {
                     ? "shard \(shard) runs here already"
                     : "shard \(shard) has not closed its files yet: try again, or restart the host if its disk hangs")
         }
-        let (file, present) = (try readFile(), site.configurationInForce)
-        guard file.clusterID == present.clusterID, file.shards.map(\.id) == present.shards.map(\.id),
-            file.shards.map(\.ranges) == present.shards.map(\.ranges)
-        else {
-            throw CLIError("\(source) has another clusterID or other ranges than when this host started: correct it")
-        }
+        let file = try adoptFile()
         let parts = try HostPlan(file, host: id, dataDirectory: path).parts
         guard let part = parts.first(where: { $0.shard == shard }) else {
             throw CLIError(
@@ -99,6 +117,33 @@ final class ServedHost: Sendable {
         start(part, of: file, joins: joins)
     }
 
+    private func adoptFile(founding: Int? = nil) throws -> Configuration {
+        let file = try readFile()
+        do {
+            try file.checkFollows(site.configurationInForce)
+            if let founding { try file.checkMayFound(added: founding, at: id) }
+        } catch { throw CLIError("\(source): \(error.message)") }
+        try links.adopt(file)
+        site.adopt(file)
+        return file
+    }
+
+    /// Learns of the shards that were added to the cluster file, and founds one of them. Calls come one at a time.
+    ///
+    /// - Returns: the shards that the file gives this host, and that have not started here.
+    func reload(founding: Int?) throws -> [Int] {
+        guard !isEnding.load(ordering: .relaxed) else { throw CLIError("host \(id) is ending") }
+        let file = try adoptFile(founding: founding)
+        let parts = try HostPlan(file, host: id, dataDirectory: path).parts
+        if let part = parts.first(where: { $0.shard == founding }),
+            running.withLock({ $0[part.shard] })?.isFinished != false
+        {
+            directory.list(part.shard, at: part.directory, file)
+            start(part, of: file, joins: false, founds: true)
+        }
+        return parts.map(\.shard).filter { shard in running.withLock { $0[shard] == nil } }
+    }
+
     /// Ends all shards side by side. Returns those that are stuck.
     func end() -> [Int] {
         isEnding.store(true, ordering: .relaxed)
@@ -106,7 +151,10 @@ final class ServedHost: Sendable {
         while true {
             let left = shards.filter { !$0.isFinished }
             // A shard that is stuck may still use its event loop.
-            if left.isEmpty { blocking { [redis] in await redis.stop() } }
+            if left.isEmpty {
+                links.stop()
+                blocking { [redis] in await redis.stop() }
+            }
             guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
             for shard in left { shard.end() }
             usleep(10_000)

@@ -6,6 +6,7 @@ import TriremeAccess
 import TriremeAdmin
 import TriremeRuntime
 import TriremeService
+import TriremeShards
 
 /// Whoever runs a ``ServedReplica``. All calls come from the thread that does.
 protocol ReplicaSupervisor {
@@ -25,6 +26,7 @@ struct ServedReplica: Sendable {
         let id: Int
         let redis: RespClusterHost
         let directory: HostDirectory
+        let links: ServedLinks
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
     }
@@ -51,7 +53,8 @@ struct ServedReplica: Sendable {
         do {
             host = try ReplicaHost.start(
                 configuration, replica: id, dataDirectory: directory, format: mode == .format, joins: mode == .join,
-                machine: .keyValue(configuration, figures), load: nil, countersPath: directory + "/counters",
+                machine: .keyValue(configuration, figures, signal: shard.map { $0.links.signals[$0.id] }), load: nil,
+                countersPath: directory + "/counters",
                 placement: placement, logger: logger,
                 beforeVoting: { [shard] in shard.flatMap { $0.directory.endFounding(of: $0.id) } },
                 goesOn: {
@@ -64,6 +67,11 @@ struct ServedReplica: Sendable {
         }
         defer { host.stop() }
         supervisor.started(host)
+        if let shard, !host.isWitness, configuration.partitions == 1 {
+            try shard.links.add(
+                Replica(host, configuration, dataDirectory: directory, logger: logger), asShard: shard.id)
+        }
+        defer { shard.map { $0.links.remove(shard: $0.id) } }
         let address = IPv4.description(host.board.report.members[id].address)
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort

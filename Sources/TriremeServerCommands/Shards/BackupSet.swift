@@ -112,7 +112,8 @@ package struct BackupSet: Codable, Sendable {
         guard new.shards.map({ $0.clusterID(in: cluster) }) == old.map({ $0.clusterID(in: cluster) }) else {
             let listed = shards.map { part in
                 "shard \(part.shard) has "
-                    + part.ranges.map { "[\($0.lowerBound), \($0.upperBound)]" }.joined(separator: ", ")
+                    + (part.ranges.isEmpty
+                        ? "[]" : part.ranges.map { "[\($0.lowerBound), \($0.upperBound)]" }.joined(separator: ", "))
             }
             throw CLIError(
                 "the new cluster's file has other shards or ranges than the backup, in which \(listed.joined(separator: "; ")): write these "

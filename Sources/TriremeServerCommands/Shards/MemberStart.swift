@@ -23,15 +23,22 @@ struct MemberStart: ParsableCommand {
             let (host, shard) = (try replica.remote.link(otherwise: replica.data), replica.shard.id ?? 0)
             _ = try host.hostStatus()
             _ = try host.ask("start \(shard) \(join ? "join" : "-")")
-            var progress = ByteProgress()
-            while let status = try host.hostStatus().shards.first(where: { $0.shard == shard }) {
-                guard status.state != .ended, status.state != .elsewhere else { throw CLIError(status.line) }
-                guard status.state == .starting else { return Terminal.say(status.line.printable) }
-                progress.wait(status.line.printable)
-                usleep(100_000)
-            }
+            try host.awaitStart(ofShard: shard)
         } catch {
             throw fail("member start", error)
+        }
+    }
+}
+
+extension ReplicaLink {
+    /// Waits until a host's shard has started, and says how it fares.
+    func awaitStart(ofShard shard: Int) throws {
+        var progress = ByteProgress()
+        while let status = try hostStatus().shards.first(where: { $0.shard == shard }) {
+            guard status.state != .ended, status.state != .elsewhere else { throw CLIError(status.line) }
+            guard status.state == .starting else { return Terminal.say(status.line.printable) }
+            progress.wait(status.line.printable)
+            usleep(100_000)
         }
     }
 }

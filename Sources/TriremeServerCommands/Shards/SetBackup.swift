@@ -11,6 +11,8 @@ struct SetBackup {
     let credentials: RemoteCredentials
     /// The host that the operator has named.
     let host: any ReplicaLink
+    /// Its admin address, unless it is on this machine.
+    let address: String?
 
     func write(to name: String) throws {
         guard name != "-" else {
@@ -18,6 +20,8 @@ struct SetBackup {
         }
         let target = String(name.dropLast(name.reversed().prefix { $0 == "/" }.count))
         let file = try ClusterFile.parse(try host.ask("file").utf8)
+        // ◆ The backup would lack that shard, and seem whole.
+        _ = try host.ask("knows-all")
         let asked = try host.hostStatus().host
         var sources = Sources(backup: self, file: file, asked: asked, earlier: host as? RemoteReplica)
         // From here on a signal lets this process remove what it has written.
@@ -27,9 +31,17 @@ struct SetBackup {
             throw CLIError("\(partial) cannot be made (\(String(cString: strerror(errno))))")
         }
         do {
+            let pause =
+                copier.allowsStale
+                ? nil
+                : try BackupPause(
+                    address.map { try credentials.link(to: RemoteAddress($0), like: host as? RemoteReplica) } ?? host)
+            defer { try? pause?.end() }
             let set = try BackupSet(of: file) { shard in
                 try sources.copy(shard, to: .file(BackupSet.file(ofShard: shard.id, in: partial)))
             }
+            try pause?.end()
+            _ = try host.ask("knows-all")
             try set.write(to: partial)
             try Backup.checkNew(target)
             guard rename(partial, target) == 0, trm_directory_sync(target + "/..") == 0 else {

@@ -13,7 +13,9 @@ extension KeyValueStore {
 
     /// The first step after the earliest deadline.
     package var nextTimer: UInt64? {
-        guard hasTimer, deadlines.next < .max / 1_000 - Self.timerStepMilliseconds else { return nil }
+        guard hasTimer, deadlines.next < min(keepsDeadlinesFrom, .max / 1_000 - Self.timerStepMilliseconds) else {
+            return nil
+        }
         return (deadlines.next / Self.timerStepMilliseconds + 1) * Self.timerStepMilliseconds * 1_000
     }
     package mutating func fire(at time: Moment) {
@@ -31,7 +33,9 @@ extension KeyValueStore {
     @inline(never)
     private mutating func removeExpired(_ most: Int, bytes: Int = .max) {
         var (left, leftBytes) = (most, bytes)
-        while left > 0, leftBytes > 0, deadlines.next < now, let (record, hash) = deadlines.first {
+        while left > 0, leftBytes > 0, deadlines.next < min(now, keepsDeadlinesFrom),
+            let (record, hash) = deadlines.first
+        {
             guard let place = table.find(record.key, hash) else { preconditionFailure("a deadline of no record") }
             leftBytes -= record.valueBytes
             remove(place, hash)

@@ -7,16 +7,16 @@ extension KeyValueStore {
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
             var commands = queries.commands
             var lookahead = KeyValueLookahead($0, skipsReads: false)
-            while let entry = lookahead.next(from: &commands, self) {
-                guard let query = entry.command, query.operation.isRead else {
-                    replies.write(KeyValueError.malformed)
-                    continue
-                }
-                if query.operation.hasOneKey { read(query, entry.hash, &replies) } else { readKeys(query, &replies) }
-                replies.finish()
-            }
+            while let entry = lookahead.next(from: &commands, self) { answer(entry, &replies) }
         }
         replies.expires(at: moment.expiresAt)
+    }
+
+    @inline(__always)
+    func answer(_ entry: KeyValueLookahead.Entry, _ replies: inout ReplyWriter) {
+        guard let query = entry.command, query.operation.isRead else { return replies.write(KeyValueError.malformed) }
+        if query.operation.hasOneKey { read(query, entry.hash, &replies) } else { readKeys(query, &replies) }
+        replies.finish()
     }
 
     /// A read of one key. Its reply is not finished.

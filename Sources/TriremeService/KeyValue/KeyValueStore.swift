@@ -15,6 +15,8 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var largeHashes = KeyValueLargeHashes()
     /// Whether this store has executed a command of version 4. It is replicated state: snapshots have it.
     var hasTimer = false
+    /// Records with this deadline or a later one stay when they have expired, since a transaction has seen some of them alive ◆.
+    var keepsDeadlinesFrom: UInt64 = .max
     let limits: KeyValueLimits
     private let seed: UInt64
     /// The sum of the records' digests: it depends on what is there, not on how it came there.
@@ -47,7 +49,8 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     }
 
     package var count: Int { table.count }
-    package var digest: UInt64 { sum &+ UInt64(table.count) &* 0x9E37_79B9_7F4A_7C15 }
+    package var digest: UInt64 { Self.digest(sum: sum, count: table.count) }
+    static func digest(sum: UInt64, count: Int) -> UInt64 { sum &+ UInt64(count) &* 0x9E37_79B9_7F4A_7C15 }
     /// Bytes that the values' memory was given by the system.
     package var reservedBytes: Int { arena.reservedBytes }
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
@@ -81,7 +84,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     }
 
     @inline(__always)
-    private mutating func execute(_ command: KeyValueCommand?, _ hash: UInt64, _ replies: inout ReplyWriter) {
+    mutating func execute(_ command: KeyValueCommand?, _ hash: UInt64, _ replies: inout ReplyWriter) {
         guard let command else { return replies.write(KeyValueError.malformed) }
         removeSomeExpired()
         if command.operation.isRead, !replies.isWanted { return }

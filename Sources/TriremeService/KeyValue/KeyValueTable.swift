@@ -111,6 +111,16 @@ struct KeyValueTable: ~Copyable {
         }
     }
 
+    /// Calls `body` for the records with this hash. There is hardly ever more than one.
+    func visit(hash: UInt64, _ body: (KeyValueRecord) -> Void) {
+        let shard = shard(hash).pointee
+        var index = Int(truncatingIfNeeded: hash) & shard.mask
+        while shard.slots[index].hash != 0 {
+            if shard.slots[index].hash == hash { body(KeyValueRecord(bits: shard.slots[index].record)) }
+            index = (index &+ 1) & shard.mask
+        }
+    }
+
     /// Adds a record whose key is not there.
     mutating func insert(_ record: KeyValueRecord, _ hash: UInt64) {
         let shard = shard(hash)

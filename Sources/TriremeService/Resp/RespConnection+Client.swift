@@ -2,6 +2,10 @@
 import NIOCore
 
 extension RespConnection {
+    static func words(_ address: SocketAddress?) -> String {
+        address.map { "\($0.ipAddress ?? "?"):\($0.port ?? 0)" } ?? "?"
+    }
+
     func client() {
         switch (word(1), argumentCount) {
         case (RespOption.id, 2): reply(":\(id)\r\n")

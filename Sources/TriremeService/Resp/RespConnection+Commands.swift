@@ -1,5 +1,7 @@
 // From arguments to what is ordered: the commands that go through the log.
 
+import TriremeRuntime
+
 extension RespConnection {
     var argumentCount: Int { loop.parser.arguments.count }
     func argument(_ index: Int) -> UnsafeRawBufferPointer { loop.parser.arguments[index] }
@@ -17,7 +19,7 @@ extension RespConnection {
             return refuseWhole(Array(RespError.wrongArity(found.spec.name).utf8))
         }
         loop.commands &+= 1
-        if loop.hasShards, redirects(found) { return true }
+        if let own = loop.ownRanges, redirects(found, own) { return true }
         return isInTransaction ? enqueue(found) : perform(found)
     }
 
@@ -59,6 +61,18 @@ extension RespConnection {
             }
             answer(found.verb)
             return true
+        }
+    }
+
+    /// For a command that the replica has not taken.
+    func reply(_ refusal: CommandOutcome.Refusal) {
+        switch refusal {
+        case .noEnvelopes where sessions.current != nil: reply(RespError.noSessions)
+        case .noEnvelopes: reply(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
+        case .diskFull: reply(RespError.diskFull)
+        case .damaged: reply(RespError.damaged)
+        case .stalled(let reason): reply(RespError.standstill(reason ?? .undecided))
+        default: reply(RespError.refused)
         }
     }
 

@@ -98,11 +98,7 @@ package final class RespConnection: ChannelInboundHandler {
 
     package func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        func text(_ address: SocketAddress?) -> String {
-            address.map { "\($0.ipAddress ?? "?"):\($0.port ?? 0)" } ?? "?"
-        }
-        address = text(context.remoteAddress)
-        localAddress = text(context.localAddress)
+        (address, localAddress) = (Self.words(context.remoteAddress), Self.words(context.localAddress))
     }
 
     package func channelActive(context: ChannelHandlerContext) { read() }
@@ -312,6 +308,12 @@ package final class RespConnection: ChannelInboundHandler {
             noteRefusal()
             return refuse(RespError.oversize(limitBytes: loop.commandBytesMaximum))
         }
+        if let own = loop.ownRanges, !loop.encoder.operation.hasOneKey || transaction.isWatched,
+            sessions.current == nil,
+            let isDone = spread(own)
+        {
+            return isDone
+        }
         // A query has to fit into a batch. A longer one goes as a command.
         let isLarge = bytes > loop.queryBytesMaximum
         let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !isLarge && sessions.current == nil)
@@ -337,12 +339,7 @@ package final class RespConnection: ChannelInboundHandler {
             submitted &+= 1
             return true
         case .overloaded: return false
-        case .noEnvelopes where sessions.current != nil: reply(RespError.noSessions)
-        case .noEnvelopes: reply(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
-        case .diskFull: reply(RespError.diskFull)
-        case .damaged: reply(RespError.damaged)
-        case .stalled(let reason): reply(RespError.standstill(reason ?? .undecided))
-        default: reply(RespError.refused)
+        case let refusal?: reply(refusal)
         }
         noteRefusal()
         return true
@@ -356,7 +353,10 @@ package final class RespConnection: ChannelInboundHandler {
             if let reply { reply.withUnsafeBytes { completeNext(.executed($0)) } } else { completeNext(outcome) }
         }
     }
-    private func completeNext(_ outcome: CommandOutcome) {
+    /// - Parameter error: stands in place of the outcome's reply.
+    func completeNext(_ outcome: CommandOutcome, error: String? = nil) {
+        let error = loop.hasShards ? error ?? shardError(in: outcome.reply, of: completed) : nil
+        let outcome = error == nil ? outcome : .refused(.overloaded)
         let number = completed
         route.noteCompleted(number)
         completed &+= 1
@@ -365,7 +365,9 @@ package final class RespConnection: ChannelInboundHandler {
             return held.write(after: completed, to: &output)
         }
         if outcome.reply == nil, transaction.isWatched { noteRefusal() }
-        if !sessions.isEmpty, let text = sessions.complete(number, outcome, in: loop.configuration.cluster) {
+        if let text = (sessions.isEmpty ? nil : sessions.complete(number, outcome, in: loop.configuration.cluster))
+            ?? error
+        {
             output.writeString(text)
         } else if let bytes = outcome.reply {
             output.writeBytes(bytes)

@@ -4,6 +4,7 @@ import Logging
 import NIOCore
 import NIOSSL
 import Trireme
+import TriremeClient
 import TriremeRuntime
 
 /// One event loop's share of the front end. It belongs to the loop's thread.
@@ -23,7 +24,8 @@ package final class RespLoop: @unchecked Sendable {
     @exclusivity(unchecked) var encoder: KeyValueEncoder
     let table: RespCommandTable
     let hasShards: Bool
-    let ownRanges: RespOwnRanges
+    let ownRanges: RespOwnRanges?
+    let usage: UsageCounter?
     var scripts = RespScripts()
     @exclusivity(unchecked) var clock = RespClock()
     /// Commands taken from sockets that ``RespShared/commands`` does not count yet.
@@ -60,7 +62,7 @@ package final class RespLoop: @unchecked Sendable {
         self.logger = logger
         hasShards = configuration.node != nil
         table = RespCommandTable(hasShards: hasShards)
-        ownRanges = RespOwnRanges(configuration.node?.ranges ?? [])
+        (ownRanges, usage) = (configuration.node?.ranges, configuration.node?.host.usage)
         refusals = RefusalLog("RESP") { logger.warning("\($0)") }
         admission = RespAdmission(configuration, eventLoop, refusals)
         commandBytesMaximum = provider.commandBytesMaximum
@@ -229,6 +231,24 @@ package final class RespLoop: @unchecked Sendable {
     }
 
     // MARK: From the replica
+
+    /// The transaction over several shards that a connection has waited for is over.
+    func endSpread(
+        ofConnection index: Int, _ result: Result<[UInt8], KeyValueSpread.Refusal>, _ share: RespLargeInput.Share
+    ) {
+        var share = share
+        largeInput.set(&share, toBytes: 0)
+        guard let connection = connections[index] else {
+            preconditionFailure("a transaction has ended for a connection that is gone")
+        }
+        switch result {
+        case .success(let reply):
+            reply.withUnsafeBytes { connection.complete(connection.submitted &- 1, .executed($0)) }
+        case .failure(let refusal): connection.completeNext(.refused(.overloaded), error: refusal.text)
+        }
+        connection.isPaused = false
+        if connection.isClosed { forget(connection) } else if !isClosed { connection.resume() }
+    }
 
     private func drain() {
         var isTickDue = false

@@ -10,6 +10,7 @@ struct RespSessions {
     var current: (request: Request, envelope: Envelope)?
     private var inFlight: [UInt32: Request] = [:]
     var isEmpty: Bool { inFlight.isEmpty }
+    func isRunning(_ number: UInt32) -> Bool { inFlight[number] == .run }
 
     @inline(__always)
     mutating func noteSent(_ number: UInt32) { if let current { inFlight[number] = current.request } }

@@ -13,6 +13,11 @@ struct Pauses {
     mutating func begin(_ id: TransactionHeader.ID, microseconds: UInt64, at now: UInt64) {
         all.append(Pause(id: id, until: now + min(microseconds, .max - now)))
     }
+    mutating func prolong(_ id: TransactionHeader.ID, microseconds: UInt64, at now: UInt64) -> Bool {
+        guard end(id) else { return false }
+        begin(id, microseconds: microseconds, at: now)
+        return true
+    }
     /// A transaction that is admitted removes the pauses that have run out. So their backups learn of it, whatever the clocks do ◆.
     mutating func admits(at now: UInt64) -> Bool {
         all.removeAll { $0.until < now }

@@ -1,53 +1,90 @@
-// How the messages of transactions share a shard with the service's own values, at no cost to those.
+// How the messages of transactions and moves share a shard with the service's own values, at no cost to those.
+import TriremeConfiguration
 import TriremeWire
+
+/// A read of what Trireme keeps in a shard.
+package enum ShardInquiry: Sendable {
+    /// For a ``TransactionBacklog``.
+    case backlog
+    /// Whether the shard takes steps.
+    case probe
+    /// For a ``RangeReport``.
+    case ranges
+    /// Whether a freeze of these ranges would be quick.
+    case surveyed(KeyRanges)
+    /// The answer is empty unless the ranges are frozen for this move.
+    case piece(RangeMove, index: Int)
+    /// For the ranges that each site has won.
+    case wishes
+
+    package static let yes: [UInt8] = [1]
+}
+
+package struct RangeReport: Sendable {
+    package let runs: [RangePlaces.Run]
+    /// The shard has voted for their hand-over.
+    package let undecided: KeyRanges
+    package let canMove: Bool
+}
+
+/// What a shard sends in place of a reply or an answer. The command or query has had no effect.
+@usableFromInline package enum ShardNotice: Sendable, Equatable {
+    case locked
+    case moved(RangePlaces.Run)
+}
 
 /// A message is a mark and an encoded value. The service's own type always comes first: bytes that decode as that are never a message.
 package enum TransactionCoding {
     private static let mark: [UInt8] = Array("trm-txn1".utf8)
-    enum Notice { case locked, backlog, probe }
 
     // These types have an encoding, which every test of transactions relies on.
     // swift-format-ignore: NeverUseForceTry
-    static func wire<Value>() -> Wire<Value> { try! Wire() }
+    package static func wire<Value>() -> Wire<Value> { try! Wire() }
     private static let steps: Wire<TransactionStep> = wire()
-    private static let notices: Wire<Notice> = wire()
+    private static let inquiries: Wire<ShardInquiry> = wire()
+    fileprivate static let notices: Wire<ShardNotice> = wire()
     package static let standings: Wire<TransactionStanding> = wire()
     package static let backlogs: Wire<TransactionBacklog> = wire()
+    package static let rangeReports: Wire<RangeReport> = wire()
+    package static let wishes: Wire<[String: KeyRanges]> = wire()
 
-    package static func encode<Command>(_ step: TransactionStep, beside commands: Wire<Command>) -> [UInt8] {
-        marked(steps.encode(step), beside: commands)
-    }
-    static func step(from bytes: UnsafeRawBufferPointer) -> TransactionStep? { value(from: bytes, steps) }
-
-    /// The query for a ``TransactionBacklog``.
-    package static func inquiry<Query>(beside queries: Wire<Query>) -> [UInt8] {
-        marked(notices.encode(.backlog), beside: queries)
-    }
-    /// A query whose answer is empty unless the shard takes transactions.
-    package static func probe<Query>(beside queries: Wire<Query>) -> [UInt8] {
-        marked(notices.encode(.probe), beside: queries)
-    }
-    static func notice(from bytes: UnsafeRawBufferPointer) -> Notice? { value(from: bytes, notices) }
-
-    fileprivate static func lockNotice<Reply>(beside replies: Wire<Reply>) -> [UInt8] {
-        marked(notices.encode(.locked), beside: replies)
-    }
-    fileprivate static func hasMark(_ bytes: some Sequence<UInt8>) -> Bool { bytes.starts(with: mark) }
+    package static func step(from bytes: UnsafeRawBufferPointer) -> TransactionStep? { value(from: bytes, steps) }
+    package static func inquiry(from bytes: UnsafeRawBufferPointer) -> ShardInquiry? { value(from: bytes, inquiries) }
 
     /// A decoder refuses trailing bytes. So where a message happens to be a value of the service, one more byte makes it none.
-    private static func marked<Own>(_ message: [UInt8], beside own: Wire<Own>) -> [UInt8] {
+    fileprivate static func marked(_ message: [UInt8], isOwn: (UnsafeRawBufferPointer) -> Bool) -> [UInt8] {
         let bytes = mark + message
-        return bytes.withUnsafeBytes { own.value(from: $0) } == nil ? bytes : bytes + [0]
+        return !bytes.withUnsafeBytes(isOwn) ? bytes : bytes + [0]
     }
-    private static func value<Value>(from bytes: UnsafeRawBufferPointer, _ wire: Wire<Value>) -> Value? {
-        guard hasMark(bytes) else { return nil }
+    fileprivate static func value<Value>(from bytes: UnsafeRawBufferPointer, _ wire: Wire<Value>) -> Value? {
+        guard bytes.starts(with: mark) else { return nil }
         let message = bytes.dropFirst(mark.count)
         return wire.value(from: .init(rebasing: message)) ?? wire.value(from: .init(rebasing: message.dropLast()))
+    }
+
+    /// Encodes steps and inquiries for one service.
+    package struct Encoder: Sendable {
+        private var isCommand: @Sendable (UnsafeRawBufferPointer) -> Bool = { _ in false }
+        private var isQuery: @Sendable (UnsafeRawBufferPointer) -> Bool = { _ in false }
+
+        /// For a service whose commands and queries never begin with the mark.
+        package init() {}
+        package init<Command, Query>(commands: Wire<Command>, queries: Wire<Query>) {
+            (isCommand, isQuery) = ({ commands.value(from: $0) != nil }, { queries.value(from: $0) != nil })
+        }
+        package func encode(_ step: TransactionStep) -> [UInt8] { marked(steps.encode(step), isOwn: isCommand) }
+        package func encode(_ inquiry: ShardInquiry) -> [UInt8] { marked(inquiries.encode(inquiry), isOwn: isQuery) }
     }
 }
 
 extension Wire {
-    /// What a shard sends in place of such a reply or answer when the key is locked.
-    @usableFromInline var lockNotice: [UInt8] { TransactionCoding.lockNotice(beside: self) }
-    package func isLockNotice(_ bytes: [UInt8]) -> Bool { TransactionCoding.hasMark(bytes) && bytes == lockNotice }
+    /// The bytes that stand in place of such a reply or answer.
+    @usableFromInline func encode(notice: ShardNotice) -> [UInt8] {
+        TransactionCoding.marked(TransactionCoding.notices.encode(notice)) { value(from: $0) != nil }
+    }
+    package func notice(in bytes: [UInt8]) -> ShardNotice? {
+        bytes.withUnsafeBytes { TransactionCoding.value(from: $0, TransactionCoding.notices) }.flatMap {
+            bytes == encode(notice: $0) ? $0 : nil
+        }
+    }
 }

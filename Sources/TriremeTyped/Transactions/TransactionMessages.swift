@@ -1,11 +1,12 @@
 // What coordinators and shards tell each other (PROTOCOL §19). Steps stay in logs, so these types follow the rules for commands in docs/ENCODING.md.
-import TriremeWire
+import TriremeConfiguration
 
 /// What each participant knows of the whole transaction, so that any of them can finish it.
 package struct TransactionHeader: Sendable, Equatable {
     package struct ID: Sendable, Hashable {
         package let number: UInt128
         package init(_ number: UInt128) { self.number = number }
+        package static func random() -> ID { ID(.random(in: .min ... .max)) }
     }
     package struct Member: Sendable, Equatable {
         package let shard: Int
@@ -13,7 +14,7 @@ package struct TransactionHeader: Sendable, Equatable {
         package let deadline: UInt64
         package init(shard: Int, deadline: UInt64) { (self.shard, self.deadline) = (shard, deadline) }
     }
-    package static let commandsMaximum: Int = 256
+    package static let commandsMaximum: Int = 4_096
     /// A commit carries all replies, and has to fit into the smallest `maximumCommandBytes`. Each command gets an equal share.
     package static let replyBytesMaximum: Int = 48 * 1_024
     /// A coordinator sets each deadline so far ahead. A shard accepts three times that.
@@ -46,6 +47,11 @@ package enum TransactionStep: Sendable, Equatable {
     case pause(TransactionHeader.ID, microseconds: UInt64)
     /// Its answer is `done` only if no such transaction was prepared since the pause.
     case resume(TransactionHeader.ID)
+    /// Lets a pause that still holds last so long from now.
+    case prolong(TransactionHeader.ID, microseconds: UInt64)
+    /// The prepare of the transaction that gives ranges another owner.
+    case handOver(TransactionHeader, member: Int, RangeMove)
+    case move(MoveStep)
 }
 
 /// A shard's answer to a step.
@@ -53,6 +59,11 @@ package enum TransactionStanding: Sendable, Equatable {
     /// The shard has voted yes, under this version of the service.
     case prepared(replies: [TransactionPart], version: Int)
     case committed(replies: [[UInt8]])
+    /// This very step has committed it. The outputs are what the shard's commands have replied, and are not stored.
+    case executed(replies: [[UInt8]], outputs: [TransactionPart])
+    /// The answer to a freeze.
+    case frozen(RangeMove)
+    case named(TransactionHeader.ID)
     /// The transaction has not committed, and never will.
     case refused(TransactionRefusal)
     /// The deadline has passed, and there is no record. The shard has never voted, or all participants have finished.
@@ -61,7 +72,7 @@ package enum TransactionStanding: Sendable, Equatable {
     case done
 }
 
-package enum TransactionRefusal: Sendable, Equatable {
+package enum TransactionRefusal: Error, Equatable {
     case declined(reply: TransactionPart)
     case locked
     /// Somebody has asked before the prepare came, or has aborted the transaction.
@@ -76,6 +87,18 @@ package enum TransactionRefusal: Sendable, Equatable {
     case malformed
     /// The shards have different versions in force, so one may not understand another's replies. Only the count of the votes finds this.
     case mixedVersions
+    /// Some of the ranges are elsewhere.
+    case moved([RangePlaces.Run])
+    /// The service cannot move ranges, or not under the version in force.
+    case immovable
+    /// The ranges have more bytes than one move may carry.
+    case tooLarge
+    /// The service does not say which keys this timer touches.
+    case timerWithoutKeys(UInt64)
+    /// The target cannot take the contents.
+    case unfitContents
+    /// The target's time is so far behind that of the freeze.
+    case early(microseconds: UInt64)
 }
 
 /// What a shard still has to finish or to forget.
@@ -87,6 +110,8 @@ package struct TransactionBacklog: Sendable, Equatable {
     package let dueAt: UInt64?
     /// The other participants of its commits.
     package let partners: [Int]
+    /// The moves for which the shard has not voted.
+    package var moves: [MoveTrace] = []
 }
 
 /// Says which finished transactions a shard may forget.

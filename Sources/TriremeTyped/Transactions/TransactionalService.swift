@@ -55,7 +55,7 @@ extension TransactionalService {
     /// The service has always had transactions.
     public static var transactionsVersion: Int { 1 }
 
-    /// Also refuses a command whose key is locked ◆, and executes the steps of transactions.
+    /// Also refuses a command whose key is locked or elsewhere ◆, and executes the steps of transactions and moves.
     @_documentation(visibility: internal) @inlinable
     public mutating func apply(
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
@@ -64,27 +64,31 @@ extension TransactionalService {
         runtime.execute(
             batch, replies: &replies, undecoded: { participant.execute(step: $0, of: &self, in: $1) },
             { command, context in
-                guard !participant.hasLocks || !participant.isLocked(Self.key(of: command)) else { return .locked }
+                if participant.hasObstacles,
+                    let notice = participant.obstacle(to: Self.key(of: command), writes: true)
+                {
+                    return .noticed(runtime.wires.reply.encode(notice: notice))
+                }
                 return .executed(execute(command, in: &context))
             })
     }
 
-    /// Also refuses a query whose key is locked ◆, and tells the shard's backlog.
+    /// Also refuses a query whose key is locked or elsewhere ◆, and answers inquiries.
     @_documentation(visibility: internal) @inlinable
     public func answer(
         _ queries: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
-        let (participant, wires, takesSteps) = (
-            runtime.participant, runtime.wires, queries.version >= Self.transactionsVersion
-        )
+        let (participant, wires, version) = (runtime.participant, runtime.wires, queries.version)
         var all = queries.commands
         while let bytes = all.next() {
             guard let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }) else {
-                replies.write(bytes.withUnsafeBytes { participant.answer(inquiry: $0, takesSteps: takesSteps) })
+                replies.write(bytes.withUnsafeBytes { participant.answer(inquiry: $0, version: version) })
                 continue
             }
-            if participant.hasLocks, participant.isLocked(Self.key(ofQuery: query)) {
-                replies.write(wires.answer.lockNotice)
+            if participant.hasObstacles,
+                let notice = participant.obstacle(to: Self.key(ofQuery: query), writes: false)
+            {
+                replies.write(wires.answer.encode(notice: notice))
             } else {
                 runtime.write(answer(query), by: wires.answer, to: &replies)
             }

@@ -1,15 +1,9 @@
 // One shard's votes and locks (PROTOCOL §19). Replicated state, and pure: it knows commands and replies only as bytes.
 
+import TriremeConfiguration
+
 struct VoteTable {
-    struct Prepared {
-        let header: TransactionHeader
-        let member: Int
-        let commands: [TransactionPart]
-        let replies: [TransactionPart]
-        let locks: [UInt64]
-        let version: Int
-        let since: UInt64
-    }
+    typealias Prepared = PreparedVote
     struct Finished {
         let id: TransactionHeader.ID
         let number: UInt64
@@ -46,7 +40,8 @@ struct VoteTable {
     var hasLocks: Bool { !locks.isEmpty }
     var isEmpty: Bool { prepared.isEmpty && finished.isEmpty }
     func isLocked(_ lock: UInt64) -> Bool { locks.contains(lock) }
-    func hasLock(takenBefore time: UInt64) -> Bool { prepared.values.contains { $0.since < time } }
+    func hasLock(in ranges: KeyRanges) -> Bool { locks.contains { ranges.contains(range: KeyRange.of(lock: $0)) } }
+    var oldestLockTime: UInt64? { hasLocks ? prepared.values.lazy.map { $0.since }.min() : nil }
     subscript(prepared id: TransactionHeader.ID) -> Prepared? { prepared[id] }
 
     /// `nil` where the shard has no record.

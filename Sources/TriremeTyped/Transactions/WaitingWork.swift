@@ -1,4 +1,4 @@
-// Timers and ends of sessions that wait for a transaction's locks ◆. Replicated state.
+// Timers and ends of sessions that wait for a transaction's locks or for frozen ranges ◆. Replicated state.
 import TriremeConfiguration
 import TriremeStateMachine
 
@@ -32,27 +32,28 @@ struct WaitingWork {
     private var listed: Set<Item> = []
 
     /// Keeps the item if it has to wait, and returns whether it has.
-    mutating func holds(_ item: Item, of service: some TransactionalService, _ votes: VoteTable) -> Bool {
-        guard votes.hasLocks else { return false }
+    mutating func holds(_ item: Item, of service: some TransactionalService, _ participant: Participant) -> Bool {
+        guard participant.holdsKeys else { return false }
         guard let locks = item.locks(in: service) else {
             if listed.insert(item).inserted { forAll.append(item) }
             return true
         }
-        guard locks.contains(where: votes.isLocked) else { return false }
+        guard locks.contains(where: participant.holds) else { return false }
         if listed.insert(item).inserted { forKeys.append(item) }
         return true
     }
 
     /// Removes what a release of locks may have freed. Offer each item to ``holds(_:of:_:)`` again.
-    mutating func takeCandidates(_ votes: VoteTable) -> [Item] {
-        let items = exchange(&forKeys, with: []) + (votes.hasLocks ? [] : exchange(&forAll, with: []))
+    mutating func takeCandidates(_ participant: Participant) -> [Item] {
+        let items = exchange(&forKeys, with: []) + (participant.holdsKeys ? [] : exchange(&forAll, with: []))
         listed.subtract(items)
         return items
     }
 
     /// Whether a new transaction has to stand back. Otherwise overlapping transactions could keep an item waiting for ever.
     mutating func claims(
-        _ locks: [UInt64], of service: some TransactionalService, _ votes: VoteTable, _ timers: Timers, at now: UInt64
+        _ locks: [UInt64], of service: some TransactionalService, _ participant: Participant, _ timers: Timers,
+        at now: UInt64
     ) -> Bool {
         while let last = forAll.last, last.isStale(timers) { listed.remove(forAll.removeLast()) }
         let isClaimed =
@@ -60,6 +61,6 @@ struct WaitingWork {
             || forKeys.contains {
                 !$0.isStale(timers) && $0.locks(in: service)?.contains(where: locks.contains) ?? true
             }
-        return isClaimed && !votes.hasLock(takenBefore: now - min(now, Self.drainMicroseconds))
+        return isClaimed && participant.oldestLockTime ?? now >= now - min(now, Self.drainMicroseconds)
     }
 }

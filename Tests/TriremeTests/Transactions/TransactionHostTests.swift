@@ -12,7 +12,7 @@ extension ServiceHost<Vault> {
         get async throws {
             for replica in raw.replicas.values {
                 let backlog = try TransactionCoding.backlogs.decode(
-                    await replica.read(TransactionCoding.inquiry(beside: Wire<Int>())))
+                    await replica.read(TransactionCoding.Encoder().encode(.backlog)))
                 if !backlog.prepared.isEmpty || backlog.dueAt != nil { return true }
             }
             return false
@@ -20,7 +20,7 @@ extension ServiceHost<Vault> {
     }
     /// Prepares a transfer of 10 from shard 0 to shard 1 in some of the two, as a coordinator that dies then. Returns its accounts.
     fileprivate func abandonTransfer(preparedIn shards: [Int], from first: Int = 0) async throws -> [Int] {
-        let rounds = TransactionRounds(raw.router, commands: try Wire<Vault.Command>())
+        let rounds = TransactionRounds(raw.router, .init())
         let now = try #require(raw.replicas.values.first?.agreedTime)
         let header = TransactionHeader(UInt128(first), deadline: now + 14_000_000)
         let accounts = (0..<2).map { account(in: $0, first) }

@@ -20,7 +20,7 @@ import TriremeShards
 
     @Test func keysWithOneTagShareALockAndOthersOfTheirRangeDoNot() throws {
         let neighbour = try #require((8...).first { ShardKey($0).range == ShardKey(7).range })
-        #expect(ShardKey("{7}.in").lock == ShardKey(7).lock && ShardKey("a").lock == 0xAF63_DC4C_8601_EC8C)
+        #expect(ShardKey("{7}.in").lock == ShardKey(7).lock && ShardKey("a").lock == 0xAF63_DC4C_8601_C000 + 15_495)
         try shard.send(first.prepare(7))
         #expect(try shard.query(neighbour) != nil)
     }
@@ -106,7 +106,7 @@ import TriremeShards
             mutating func execute(_ command: Vault.Command, in context: inout Context) -> Int { 0 }
         }
         shard.version = 1
-        #expect(try shard.apply(TransactionCoding.encode(first.prepare(7), beside: Wire<Vault.Command>())) == [])
+        #expect(try shard.apply(TransactionCoding.Encoder().encode(first.prepare(7))) == [])
         var earlier = try ServiceMachine(Earlier())
         var reader = SnapshotReader(try shard.snapshot)
         try earlier.restore(from: &reader)
@@ -156,10 +156,16 @@ import TriremeShards
         #expect(count.verdict == .abort(.abandoned, shard: 1) && other.verdict == .commit(replies: [[1]]))
     }
 
+    @Test func aNumberIsTheKeyOfItsDigits() {
+        for number in [0, 7, -7, 10, Int128(Int64.min), Int128(Int64.max), .max] {
+            #expect(ShardKey(number) == ShardKey("\(number)"))
+        }
+    }
+
     @Test func aMessageIsNeverAValueOfTheService() throws {
-        #expect(TransactionCoding.inquiry(beside: try Wire<Int>()).count == 12)
+        #expect(TransactionCoding.Encoder().encode(.backlog).count == 12)
         let fitting = try Wire<(UInt64, UInt32)>()
-        let inquiry = TransactionCoding.inquiry(beside: fitting)
+        let inquiry = TransactionCoding.Encoder(commands: fitting, queries: fitting).encode(.backlog)
         #expect(inquiry.count == 13 && (try? fitting.decode(inquiry)) == nil)
     }
 

@@ -3,7 +3,7 @@ import Testing
 import TriremeShards
 
 /// Each account remembers who has written it, so that a test can check the order.
-struct Vault: TransactionalService, TimedService, Sendable {
+struct Vault: MovableService, TimedService, Sendable {
     enum Action: Equatable {
         case add(Int)
         /// Takes the balance that another command of the transaction has read.
@@ -74,6 +74,11 @@ struct Vault: TransactionalService, TimedService, Sendable {
         let account = accounts[number] ?? Account()
         return Reply(balance: account.balance, writes: account.authors.count)
     }
+    func contents(of ranges: KeyRanges, in context: borrowing Context) -> [Int: Account] {
+        accounts.filter { ranges.contains(ShardKey($0.key)) }
+    }
+    mutating func remove(_ ranges: KeyRanges) { accounts = accounts.filter { !ranges.contains(ShardKey($0.key)) } }
+    mutating func insert(_ contents: [Int: Account]) { accounts.merge(contents) { _, new in new } }
     mutating func fire(_ timer: UInt64, in context: inout Context) {
         accounts[Int(timer), default: .init()].balance += 1_000
         context.emit(.fired(timer))
@@ -111,7 +116,7 @@ final class LoneShard {
         body(&machine, Moment(timestamp: now, version: version), &writer)
         events += try writer.all.map(Wire().decode)
     }
-    private func read(_ bytes: [UInt8]) -> [UInt8] {
+    func read(_ bytes: [UInt8]) -> [UInt8] {
         let batch = CommandBatch([bytes], timestamp: now, version: version)
         var replies = ReplyWriter(for: batch)
         machine.answer(queries: batch, replies: &replies)
@@ -119,7 +124,7 @@ final class LoneShard {
     }
 
     @discardableResult func send(_ step: TransactionStep) throws -> TransactionStanding {
-        try TransactionCoding.standings.decode(apply(TransactionCoding.encode(step, beside: coder.wires.command)))
+        try TransactionCoding.standings.decode(apply(coder.wires.steps.encode(step)))
     }
     /// `nil` where the key is locked.
     @discardableResult func submit(_ command: Vault.Command) throws -> Vault.Reply? {
@@ -134,8 +139,10 @@ final class LoneShard {
         do { return try body() } catch let error as TriremeError where error.code == .conflict { return nil }
     }
     var backlog: TransactionBacklog {
-        get throws { try TransactionCoding.backlogs.decode(read(TransactionCoding.inquiry(beside: coder.wires.query))) }
+        get throws { try TransactionCoding.backlogs.decode(read(coder.wires.steps.encode(.backlog))) }
     }
+
+    func ask(_ inquiry: ShardInquiry) -> [UInt8] { read(coder.wires.steps.encode(inquiry)) }
 
     var snapshot: [UInt8] {
         get throws {

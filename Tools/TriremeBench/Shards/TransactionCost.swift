@@ -74,7 +74,7 @@ package struct TransactionCost: Sendable {
 
     private func lockSeconds(at host: ServiceHost<Counter>) async throws -> Double {
         let header = Self.header(at: host.raw.replicas[0]?.agreedTime ?? 0)
-        let rounds = TransactionRounds(host.raw.router, commands: try Wire<Int>())
+        let rounds = TransactionRounds(host.raw.router, .init())
         for shard in 0..<2 {
             let step = try Self.prepare(header, key: host.key(in: shard), at: shard)
             guard case .prepared = try await rounds.send(step, to: shard, timeout: .seconds(5)) else {
@@ -92,7 +92,7 @@ package struct TransactionCost: Sendable {
         let wire = try Wire<Int>()
         if holdsLock {
             let step = CommandBatch([
-                TransactionCoding.encode(try Self.prepare(Self.header(at: 0), key: -1, at: 0), beside: wire)
+                TransactionCoding.Encoder().encode(try Self.prepare(Self.header(at: 0), key: -1, at: 0))
             ])
             var replies = ReplyWriter(for: step)
             machine.apply(step, replies: &replies)

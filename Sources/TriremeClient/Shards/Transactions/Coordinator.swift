@@ -2,69 +2,93 @@
 import Glibc
 import Synchronization
 
-final class Coordinator<Service: ShardedService>: Sendable {
-    private let router: ShardRouter
-    private let coder: ServiceCoder<Service>
-    private let rounds: TransactionRounds
+/// It knows commands only as bytes with keys.
+package final class Coordinator: Sendable {
+    package struct Command: Sendable {
+        /// One at least. One shard has to own them all.
+        package let ranges: [Int]
+        package let bytes: [UInt8]
+        package init(ranges: [Int], bytes: [UInt8]) { (self.ranges, self.bytes) = (ranges, bytes) }
+    }
+    package enum Outcome: Sendable {
+        /// A shard's outputs are missing where somebody else has sent it the commit, or its answer was lost.
+        case committed(replies: [[UInt8]], outputs: [TransactionPart])
+        case declined(TransactionPart)
+    }
+    enum Decision {
+        case committed(replies: [[UInt8]], outputs: [TransactionPart])
+        case refused(TransactionRefusal, shard: Int)
+    }
+
+    package let rounds: TransactionRounds
     /// By how many microseconds a shard's time was ahead of this host's clock when it last refused a deadline.
     private let leads: Mutex<[Int: UInt64]> = Mutex([:])
     /// The shards that have answered a probe, and every step since.
     private let proven: Mutex<Set<Int>> = Mutex([])
 
-    init(_ router: ShardRouter, _ coder: ServiceCoder<Service>) {
-        (self.router, self.coder, rounds) = (router, coder, TransactionRounds(router, commands: coder.wires.command))
+    package init(_ router: ShardRouter, _ encoder: TransactionCoding.Encoder) {
+        rounds = TransactionRounds(router, encoder)
     }
 
-    func transact(_ commands: [Service.Command], timeout: Duration) async throws(TriremeError) -> TransactionOutcome<
-        Service.Reply
-    > {
-        let shares = try shares(of: commands)
-        guard !shares.isEmpty else { return .committed([]) }
+    /// - Throws: `outcomeUnknown` where the transaction may have committed. After every other error it has no effect.
+    package func transact(_ commands: [Command], timeout: Duration) async throws(TriremeError) -> Outcome {
+        guard !commands.isEmpty else { return .committed(replies: [], outputs: []) }
         var retries = Retries(timeout: timeout)
         while true {
+            let shares = try shares(of: commands)
             for share in shares { try await awaitShard(share.shard, &retries) }
-            let clock = Self.wallClock
-            let members = leads.withLock { leads in
-                shares.map {
-                    TransactionHeader.Member(
-                        shard: $0.shard,
-                        deadline: clock &+ leads[$0.shard, default: 0] &+ TransactionHeader.lifeMicroseconds)
-                }
-            }
-            let header = TransactionHeader(
-                id: .init(.random(in: .min ... .max)), members: members, commandCount: commands.count)
+            let header = header(for: shares.map(\.shard), commandCount: commands.count)
             let prepares = shares.enumerated().map {
                 TransactionStep.prepare(header, member: $0, commands: $1.commands)
             }
-            let (verdict, failure) = await rounds.run(header, timeout: retries.timeLeft ?? timeout, first: prepares)
-            switch verdict {
-            case .commit(let replies):
-                return .committed(try replies.map { (bytes) throws(TriremeError) in try decode(bytes) })
-            case .abort(.declined(let reply), _): return .declined(command: reply.index, try decode(reply.bytes))
-            case .abort(let refusal, let shard):
-                if let failure { throw Self.withoutEffect(failure) }
-                if case .untimely(let now) = refusal { leads.withLock { $0[shard] = now &- clock } }
-                let (error, mayPass) = Self.explain(refusal, of: shard, commands: commands.count)
+            switch try await decide(header, prepares, timeout: retries.timeLeft ?? timeout) {
+            case .committed(let replies, let outputs): return .committed(replies: replies, outputs: outputs)
+            case .refused(.declined(let reply), _): return .declined(reply)
+            case .refused(let refusal, let shard):
+                if case .moved(let runs) = refusal { rounds.router.atlas.learn(runs) }
+                let (error, mayPass) = refusal.explanation(of: "the transaction", at: shard, commands: commands.count)
                 guard mayPass, await retries.pause() else { throw error }
-            case .forgotten, nil:
-                // The shards would do the same a second later.
-                if verdict == nil { Task { [rounds] in await rounds.finish(header, timeout: .seconds(1)) } }
-                proven.withLock { $0.subtract(shares.map(\.shard)) }
-                throw TriremeError(
-                    .outcomeUnknown,
-                    "a shard has not given its vote in time, so the transaction may have committed, or may commit later: repeat it only if the service refuses a second copy"
-                        + (failure.map { " (\($0.message))" } ?? ""), cause: failure)
             }
+        }
+    }
+
+    func header(for shards: [Int], commandCount: Int) -> TransactionHeader {
+        let end = Self.wallClock &+ TransactionHeader.lifeMicroseconds
+        let members = leads.withLock { leads in
+            shards.map { TransactionHeader.Member(shard: $0, deadline: end &+ leads[$0, default: 0]) }
+        }
+        return TransactionHeader(id: .random(), members: members, commandCount: commandCount)
+    }
+
+    /// One attempt, with one prepare for each member.
+    func decide(_ header: TransactionHeader, _ prepares: [TransactionStep], timeout: Duration)
+        async throws(TriremeError) -> Decision
+    {
+        let clock = Self.wallClock
+        let result = await rounds.run(header, timeout: timeout, first: prepares)
+        switch result.verdict {
+        case .commit(let replies): return .committed(replies: replies, outputs: result.outputs)
+        case .abort(let refusal, let shard):
+            if refusal == .abandoned, let failure = result.failure { throw Self.withoutEffect(failure) }
+            if case .untimely(let now) = refusal { leads.withLock { $0[shard] = now &- clock } }
+            return .refused(refusal, shard: shard)
+        case .forgotten, nil:
+            // The shards would do the same a second later.
+            if result.verdict == nil { Task { [rounds] in await rounds.finish(header, timeout: .seconds(1)) } }
+            proven.withLock { $0.subtract(header.members.map(\.shard)) }
+            throw TriremeError(
+                .outcomeUnknown,
+                "a shard has not given its vote in time, so the transaction may have committed, or may commit later: repeat it only if the service refuses a second copy"
+                    + (result.failure.map { " (\($0.message))" } ?? ""), cause: result.failure)
         }
     }
 
     /// A prepare for a shard that is down or not upgraded would leave keys locked in the others. So in doubt it has to answer a read first.
     private func awaitShard(_ shard: Int, _ retries: inout Retries) async throws(TriremeError) {
+        guard (try? rounds.router.link(to: shard))?.isConnected != true || !proven.withLock({ $0.contains(shard) })
+        else { return }
         do throws(TriremeError) {
-            let link = try router.link(to: shard)
-            guard !link.isConnected || !proven.withLock({ $0.contains(shard) }) else { return }
-            let probe = TransactionCoding.probe(beside: coder.wires.query)
-            guard try await !link.read(probe, .linearizable, timeout: retries.timeLeft).reply.isEmpty else {
+            guard try await rounds.ask(.probe, of: shard, timeout: retries.timeLeft) == ShardInquiry.yes else {
                 throw TriremeError.takesNoTransactions(shard)
             }
         } catch { throw Self.withoutEffect(error) }
@@ -76,85 +100,19 @@ final class Coordinator<Service: ShardedService>: Sendable {
         return TriremeError(error.code, "the transaction had no effect: \(reason)", cause: error)
     }
 
-    private func shares(of commands: [Service.Command]) throws(TriremeError) -> [(
-        shard: Int, commands: [TransactionPart]
-    )] {
-        guard commands.count <= TransactionHeader.commandsMaximum else {
-            throw TriremeError(
-                .invalidArgument,
-                "the transaction has \(commands.count) commands; \(TransactionHeader.commandsMaximum) are possible: split it"
-            )
-        }
-        var (shares, users) = ([Int: [TransactionPart]](), [UInt64: Int]())
+    private func shares(of commands: [Command]) throws(TriremeError) -> [(shard: Int, commands: [TransactionPart])] {
+        var shares: [Int: [TransactionPart]] = [:]
         for (index, command) in commands.enumerated() {
-            let key = Service.key(of: command)
-            if let earlier = users.updateValue(index, forKey: key.lock) {
+            let owners = command.ranges.map(rounds.router.atlas.owner)
+            if let other = owners.first(where: { $0 != owners[0] }) {
                 throw TriremeError(
                     .invalidArgument,
-                    "commands \(earlier) and \(index) of the transaction have the same key or tag, and each needs its own: make one command of the two"
+                    "the transaction had no effect, since one of its commands needs keys of the shards \(owners[0]) and \(other): give those keys one {tag}"
                 )
             }
-            shares[router.map.shard(of: key), default: []].append(
-                TransactionPart(index: index, bytes: coder.wires.command.encode(command)))
+            shares[owners[0], default: []].append(TransactionPart(index: index, bytes: command.bytes))
         }
         return shares.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-    }
-
-    private func decode(_ reply: [UInt8]) throws(TriremeError) -> Service.Reply {
-        do { return try coder.wires.reply.decode(reply) } catch { throw ServiceCoder<Service>.unreadableReply(error) }
-    }
-
-    private static func explain(_ refusal: TransactionRefusal, of shard: Int, commands: Int) -> (
-        TriremeError, mayPass: Bool
-    ) {
-        func error(_ code: TriremeError.Code, _ reason: String) -> TriremeError {
-            TriremeError(code, "the transaction had no effect, since \(reason)")
-        }
-        return switch refusal {
-        case .locked:
-            (
-                error(
-                    .conflict,
-                    "one of its keys in shard \(shard) stayed locked: try again, and check that all shards run"), true
-            )
-        case .paused:
-            (
-                error(.conflict, "a backup has paused the transactions of shard \(shard): try again when it is done"),
-                true
-            )
-        case .abandoned, .untimely:
-            (error(.unavailable, "it did not reach shard \(shard) in time: check that shard, and try again"), true)
-        case .full:
-            (
-                error(
-                    .overloaded,
-                    "shard \(shard) keeps too many records of transactions: check its clocks, and that its hosts reach all shards"
-                ), true
-            )
-        case .mixedVersions:
-            (
-                error(
-                    .unsupportedVersion,
-                    "its shards have different versions of the service in force: finish the upgrade in all of them"),
-                true
-            )
-        case .unknownCommand(let index):
-            (
-                error(
-                    .unsupportedVersion,
-                    "shard \(shard) does not know its command \(index): give every member a program with that command's version"
-                ), false
-            )
-        case .unfitReply(let index):
-            (
-                error(
-                    .commandTooLarge,
-                    "the reply to command \(index) does not decode, or has more than the \(TransactionHeader.replyBytesMaximum / commands) bytes that each of \(commands) commands may have: make it smaller"
-                ), false
-            )
-        case .malformed, .declined:
-            (error(.invalidArgument, "shard \(shard) finds other keys in it: check that it runs this service"), false)
-        }
     }
 
     /// Only a first guess at the shards' time.

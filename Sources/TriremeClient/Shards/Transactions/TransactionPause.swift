@@ -1,19 +1,18 @@
-// Keeps all shards free of unfinished transactions while a caller copies them, so that no backup has half of one.
+// Keeps all shards free of unfinished transactions while a caller copies them, so that no backup has half of one, or half of a move.
 
-struct TransactionPause<Service: ShardedService>: Sendable {
-    private static var stepTimeout: Duration { .seconds(10) }
-
-    private let id: TransactionHeader.ID = .init(.random(in: .min ... .max))
-    private let router: ShardRouter
+package struct TransactionPause: Sendable {
+    private let id: TransactionHeader.ID
     private let rounds: TransactionRounds
-    private let inquiry: [UInt8]
+    private let stepTimeout: Duration
 
-    init(_ router: ShardRouter, _ coder: ServiceCoder<Service>) {
-        (self.router, rounds) = (router, TransactionRounds(router, commands: coder.wires.command))
-        inquiry = TransactionCoding.inquiry(beside: coder.wires.query)
+    /// - Parameter id: a random number. Each pause needs a new one.
+    package init(
+        _ rounds: TransactionRounds, id: UInt128 = .random(in: .min ... .max), stepTimeout: Duration = .seconds(10)
+    ) {
+        (self.rounds, self.id, self.stepTimeout) = (rounds, .init(id), stepTimeout)
     }
 
-    func run<Value>(atMost limit: Duration, isolation: isolated (any Actor)?, _ body: () async throws -> Value)
+    package func run<Value>(atMost limit: Duration, isolation: isolated (any Actor)?, _ body: () async throws -> Value)
         async throws -> Value
     {
         guard limit > .zero, limit <= .seconds(86_400) else {
@@ -22,24 +21,38 @@ struct TransactionPause<Service: ShardedService>: Sendable {
         }
         let value: Value
         do {
-            try await inEachShard { shard in
-                try await rounds.send(
-                    .pause(id, microseconds: limit.wholeNanoseconds / 1_000), to: shard, timeout: Self.stepTimeout)
-            }
-            try await inEachShard { try await drain($0) }
+            try await begin(limit)
             value = try await body()
         } catch {
-            try? await resume()
+            try? await end()
             throw error
         }
-        try await resume()
+        try await end()
         return value
     }
 
+    /// Returns once every transaction has finished.
+    package func begin(_ limit: Duration) async throws {
+        try await inEachShard {
+            try await rounds.send(
+                .pause(id, microseconds: limit.wholeNanoseconds / 1_000), to: $0, timeout: stepTimeout)
+        }
+        try await inEachShard { try await drain($0) }
+        // ◆ A shard that this process does not know would be missing from the copies, with its keys.
+        try await rounds.learnAllRanges(timeout: stepTimeout)
+    }
+
+    package func prolong(_ limit: Duration) async throws {
+        try await inEachShard {
+            try await rounds.send(
+                .prolong(id, microseconds: limit.wholeNanoseconds / 1_000), to: $0, timeout: stepTimeout)
+        }
+    }
+
     private func drain(_ shard: Int) async throws {
-        let end = ContinuousClock.now + Self.stepTimeout
+        let end = ContinuousClock.now + stepTimeout
         while true {
-            let answer = try await router.link(to: shard).read(inquiry, .linearizable, timeout: Self.stepTimeout).reply
+            let answer = try await rounds.ask(.backlog, of: shard, timeout: stepTimeout)
             if (try? TransactionCoding.backlogs.decode(answer))?.prepared.isEmpty == true { return }
             guard .now < end else {
                 throw TriremeError(
@@ -51,7 +64,9 @@ struct TransactionPause<Service: ShardedService>: Sendable {
     }
 
     /// In a task of its own, so that a caller that is cancelled leaves no shard paused.
-    private func resume() async throws {
+    ///
+    /// - Throws: `expired` where the pause has not held.
+    package func end() async throws {
         try await Task {
             try await inEachShard { shard in
                 guard try await resume(shard) != .done else { return }
@@ -65,9 +80,9 @@ struct TransactionPause<Service: ShardedService>: Sendable {
 
     /// A second copy can only make a good backup look doubtful.
     private func resume(_ shard: Int) async throws(TriremeError) -> TransactionStanding {
-        let end = ContinuousClock.now + Self.stepTimeout * 3
+        let end = ContinuousClock.now + stepTimeout * 3
         while true {
-            do { return try await rounds.send(.resume(id), to: shard, timeout: Self.stepTimeout) } catch {
+            do { return try await rounds.send(.resume(id), to: shard, timeout: stepTimeout) } catch {
                 guard TransactionRounds.passing.contains(error.code), .now < end else { throw error }
                 try? await Task.sleep(for: .milliseconds(100))
             }
@@ -77,7 +92,7 @@ struct TransactionPause<Service: ShardedService>: Sendable {
     /// It tries every shard, also after another has failed.
     private func inEachShard(_ work: @escaping @Sendable (Int) async throws -> Void) async throws {
         try await withThrowingTaskGroup { group in
-            for shard in router.map.shards { group.addTask { try await work(shard.id) } }
+            for shard in rounds.router.map.shards { group.addTask { try await work(shard.id) } }
             try await group.waitForAll()
         }
     }

@@ -17,20 +17,25 @@ package struct TransactionRounds: Sendable {
         .outcomeUnknown, .replyDropped, .unavailable, .overloaded, .notSubmitted,
     ]
 
-    private let router: ShardRouter
-    private let encode: @Sendable (TransactionStep) -> [UInt8]
+    package let router: ShardRouter
+    private let encoder: TransactionCoding.Encoder
 
-    package init<Command>(_ router: ShardRouter, commands: Wire<Command>) {
-        (self.router, encode) = (router, { TransactionCoding.encode($0, beside: commands) })
+    package init(_ router: ShardRouter, _ encoder: TransactionCoding.Encoder) {
+        (self.router, self.encoder) = (router, encoder)
+    }
+
+    struct Result {
+        /// `nil` unless the shards have given one in time.
+        var verdict: VoteCount.Verdict?
+        /// What has kept a shard from voting.
+        var failure: TriremeError?
+        var outputs: [TransactionPart] = []
     }
 
     /// - Parameter first: each member's step of the first round. Not a closure: Swift 6.3 specializes this function for one, and that code crashes.
-    /// - Returns: the verdict, if the shards have given one in time; and the error that kept a shard from voting.
     func run(
         _ header: TransactionHeader, timeout: Duration, first: [TransactionStep]
-    ) async
-        -> (verdict: VoteCount.Verdict?, failure: TriremeError?)
-    {
+    ) async -> Result {
         var count = VoteCount(header)
         var failure: TriremeError?
         let end = ContinuousClock.now + timeout
@@ -49,17 +54,17 @@ package struct TransactionRounds: Sendable {
                 if count.verdict != nil { group.cancelAll() }
             }
         }
-        guard let verdict = count.verdict else { return (nil, failure) }
+        guard let verdict = count.verdict else { return Result(failure: failure) }
         // A caller that is cancelled still releases its locks.
         let last = Task.isCancelled ? await Task { [count] in await lastRound(count) }.value : await lastRound(count)
-        return (verdict == .forgotten ? last.verdict : verdict, failure)
+        return Result(verdict: verdict == .forgotten ? last.verdict : verdict, failure: failure, outputs: last.outputs)
     }
 
     /// Asks all participants, and ends the transaction as they say. Returns the error that has kept it from that.
     @discardableResult package func finish(_ header: TransactionHeader, timeout: Duration) async -> TriremeError? {
-        let (verdict, failure) = await run(
+        let result = await run(
             header, timeout: timeout, first: header.members.indices.map(VoteCount(header).question))
-        return verdict == nil ? failure : nil
+        return result.verdict == nil ? result.failure : nil
     }
 
     private func lastRound(_ first: VoteCount) async -> VoteCount {
@@ -87,7 +92,7 @@ package struct TransactionRounds: Sendable {
                 return (try await send(step, to: shard, timeout: min(Self.stepTimeout, max(.zero, end - .now))), nil)
             } catch {
                 // The only prepare is gone, so the shard will never vote yes.
-                if case .prepare = step, Self.refusals.contains(error.code) { return (.refused(.abandoned), error) }
+                if step != question, Self.refusals.contains(error.code) { return (.refused(.abandoned), error) }
                 guard step != question || Self.passing.contains(error.code) else { return (nil, error) }
                 if step == question { try? await Task.sleep(for: .milliseconds(20)) }
                 guard !Task.isCancelled, .now < end else { return (nil, error) }
@@ -99,12 +104,19 @@ package struct TransactionRounds: Sendable {
     @discardableResult package func send(_ step: TransactionStep, to shard: Int, timeout: Duration)
         async throws(TriremeError) -> TransactionStanding
     {
-        let reply = try await router.link(to: shard).submit(encode(step), deadline: nil, timeout: timeout).reply
-        if let standing = try? TransactionCoding.standings.decode(reply) { return standing }
-        guard reply.isEmpty else {
-            throw TriremeError(.internal, "shard \(shard) has given an unknown reply: check that it runs this service")
-        }
-        throw .takesNoTransactions(shard)
+        try await router.atlas.find(shard)
+        let reply = try await router.link(to: shard).submit(encoder.encode(step), deadline: nil, timeout: timeout).reply
+        guard let standing = try? TransactionCoding.standings.decode(reply) else { throw .takesNoTransactions(shard) }
+        return standing
+    }
+
+    package func ask(
+        _ inquiry: ShardInquiry, of shard: Int, _ strength: ReadStrength = .linearizable, timeout: Duration?
+    )
+        async throws(TriremeError) -> [UInt8]
+    {
+        try await router.atlas.find(shard)
+        return try await router.link(to: shard).read(encoder.encode(inquiry), strength, timeout: timeout).reply
     }
 }
 
@@ -112,7 +124,7 @@ extension TriremeError {
     static func takesNoTransactions(_ shard: Int) -> TriremeError {
         TriremeError(
             .unsupportedVersion,
-            "shard \(shard) takes no transactions: give all its members a TransactionalService, and wait until transactionsVersion is in force"
+            "shard \(shard) takes no transactions: give all its members a program that has them, such as a TransactionalService, and wait until its version is in force"
         )
     }
 }

@@ -1,16 +1,33 @@
-// What the Redis nodes of one host share: the map of the keys, what is known of the other nodes, and the event loops.
+// What the Redis nodes of one host share: where the keys are, what is known of the other nodes, and the event loops.
 import NIOCore
 import NIOPosix
+import Synchronization
 import Trireme
+import TriremeClient
 
 /// Make one for the process, give each shard's ``RespServer`` a node of it, and stop it after the last server.
 package final class RespClusterHost: Sendable {
+    /// How this host executes a command with keys of several shards.
+    package enum Reach: Sendable {
+        case transactions(@Sendable ([Coordinator.Command]) async throws(TriremeError) -> Coordinator.Outcome)
+        /// Why it cannot, and how to change that.
+        case none(String)
+    }
+    private struct State {
+        var configuration: Configuration
+        var ranges: [Int: RespOwnRanges] = [:]
+        var reach: Reach = .none("send one command for each")
+        var usage: UsageCounter?
+        var catchUp: (@Sendable (Int) async -> Bool)?
+        var isStopped: Bool = false
+    }
     let id: Int
-    let map: ShardMap
+    /// It also takes what probes tell, so it only words replies. No key is ever executed on its word ◆.
+    let hints: ShardAtlas
     let prober: RespProber
     /// How many nodes divide the process's descriptors and memory.
     let nodeCount: Int
-    private let configuration: Configuration
+    private let state: Mutex<State>
     private let servers: any EventLoopGroup
     private let probing: any EventLoop
     private let threads: [MultiThreadedEventLoopGroup]
@@ -41,14 +58,64 @@ package final class RespClusterHost: Sendable {
         _ configuration: Configuration, _ map: ShardMap, host: Int, servers: any EventLoopGroup, probing: any EventLoop,
         threads: [MultiThreadedEventLoopGroup], probe: @escaping RespProber.Probe
     ) {
-        (self.configuration, self.map, id) = (configuration, map, host)
+        let hints = ShardAtlas(map)
+        state = Mutex(State(configuration: configuration))
+        (self.hints, id) = (hints, host)
         (self.servers, self.probing, self.threads) = (servers, probing, threads)
         nodeCount = Self.nodeCount(configuration, host)
-        let hosts = Dictionary(configuration.members.map { ($0.id, $0) }) { first, _ in first }
-        let views = zip(configuration.shards, map.shards).map {
-            RespShardView($0, cluster: $1.cluster, hosts: hosts, ownHost: host)
+        prober = RespProber(Self.views(configuration, host), on: probing) { node in
+            probe(node).always { hints.learn((try? $0.get())?.runs ?? []) }
         }
-        prober = RespProber(views, on: probing, probe: probe)
+    }
+
+    private static func views(_ configuration: Configuration, _ host: Int) -> [RespShardView] {
+        let hosts = Dictionary(configuration.members.map { ($0.id, $0) }) { first, _ in first }
+        return configuration.shards.map {
+            RespShardView($0, cluster: $0.clusterID(in: configuration.clusterID), hosts: hosts, ownHost: host)
+        }
+    }
+
+    private var configuration: Configuration { state.withLock { $0.configuration } }
+    package var reach: Reach {
+        get { state.withLock { $0.reach } }
+        set { state.withLock { $0.reach = newValue } }
+    }
+    /// Waits until this host's replica of a shard has executed all that was acknowledged, and returns whether it has. `nil` where no range moves.
+    package var catchUp: (@Sendable (Int) async -> Bool)? {
+        get { state.withLock { $0.catchUp } }
+        set { state.withLock { $0.catchUp = newValue } }
+    }
+    /// Set it before the first node is made.
+    package var usage: UsageCounter? {
+        get { state.withLock { $0.usage } }
+        set { state.withLock { $0.usage = newValue } }
+    }
+
+    /// Takes a configuration with added shards.
+    package func adopt(_ configuration: Configuration) throws(TriremeError) {
+        prober.extend(to: Self.views(configuration, id))
+        hints.extend(to: try configuration.shardMap)
+        state.withLock { $0.configuration = configuration }
+    }
+
+    /// A shard's own state has changed.
+    package func note(_ view: RangeView, of shard: Int) {
+        hints.learn(view.places.runs)
+        ranges(of: shard).note(view)
+    }
+    private func ranges(of shard: Int) -> RespOwnRanges {
+        state.withLock { state in
+            let ranges =
+                state.ranges[shard]
+                ?? RespOwnRanges(shard: shard, founding: state.configuration.shard(shard)?.ranges ?? [])
+            state.ranges[shard] = ranges
+            return ranges
+        }
+    }
+
+    /// Runs a job on an event loop, unless the loops have ended.
+    func post(to eventLoop: any EventLoop, _ job: @escaping @Sendable () -> Void) {
+        state.withLock { if !$0.isStopped { eventLoop.execute(job) } }
     }
 
     private static func nodeCount(_ configuration: Configuration, _ host: Int) -> Int {
@@ -84,7 +151,9 @@ package final class RespClusterHost: Sendable {
             preconditionFailure("a node of a shard that the configuration does not have")
         }
         prober.note(runsHere: true, at: place)
-        return RespClusterNode(host: self, place: place, eventLoop: servers.next(), state: state)
+        return RespClusterNode(
+            host: self, place: place, shard: shard, cluster: prober.view(place).cluster, ranges: ranges(of: shard),
+            eventLoop: servers.next(), state: state)
     }
 
     /// For the ring of replies of each node's client. A ring that was used stays in memory, so many nodes get smaller ones.
@@ -92,6 +161,7 @@ package final class RespClusterHost: Sendable {
 
     /// Ends the threads. Every server has stopped before.
     package func stop() async {
+        state.withLock { $0.isStopped = true }
         try? await probing.submit { [prober] in prober.close() }.get()
         for group in threads { try? await group.shutdownGracefully() }
     }
@@ -102,31 +172,16 @@ package struct RespClusterNode: Sendable {
     let host: RespClusterHost
     /// The shard's index in the cluster file.
     let place: Int
+    let shard: Int
+    /// The shard's.
+    let cluster: ClusterID
+    let ranges: RespOwnRanges
     /// Other nodes may share it.
     let eventLoop: any EventLoop
     let state: @Sendable () -> RespNodeState
 
-    var shard: Int { host.map.shards[place].id }
-    /// The shard's.
-    var cluster: ClusterID { host.map.shards[place].cluster }
     var id: String { RespNodeAddress.id(cluster: cluster, host: host.id) }
-    /// The ranges whose keys it serves.
-    var ranges: [ClosedRange<Int>] { host.map.shards[place].ranges }
 
     /// Its server has stopped.
     func leave() { host.prober.note(runsHere: false, at: place) }
-}
-
-/// One bit for each range of keys: whether this node serves it.
-struct RespOwnRanges: ~Copyable {
-    private let words: UnsafeMutableBufferPointer<UInt64>
-
-    init(_ ranges: [ClosedRange<Int>]) {
-        words = .allocate(capacity: KeyRange.count / 64)
-        words.initialize(repeating: 0)
-        for range in ranges.joined() { words[range / 64] |= 1 << (range % 64) }
-    }
-    deinit { words.deallocate() }
-
-    @inline(__always) func contains(_ range: Int) -> Bool { words[range &>> 6] &>> (range & 63) & 1 != 0 }
 }

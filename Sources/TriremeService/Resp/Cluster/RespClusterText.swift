@@ -3,11 +3,17 @@ import Trireme
 
 struct RespClusterText {
     let views: [RespShardView]
+    /// They lack ranges that are in a shard which this host does not know. Libraries then say so, and skip no keys silently.
+    let owners: [ShardMap.Entry]
     let own: RespClusterNode
+
+    private func ranges(_ view: RespShardView) -> [ClosedRange<Int>] {
+        owners.first { $0.id == view.shard.id }?.ranges ?? []
+    }
 
     /// CLUSTER SLOTS. A shard keeps a primary even if none of its nodes answers: libraries refuse all keys when a slot is missing.
     func slots(_ reply: inout RespReply) {
-        let spans = views.filter { !$0.nodes.isEmpty }.flatMap { view in view.shard.ranges.map { ($0, view) } }
+        let spans = views.filter { !$0.nodes.isEmpty }.flatMap { view in ranges(view).map { ($0, view) } }
         reply.array(spans.count)
         for (span, view) in spans.sorted(by: { $0.0.lowerBound < $1.0.lowerBound }) {
             let nodes = view.listed.filter { $0.isPrimary || $0.node.health != .silent }.map(\.node.address)
@@ -30,8 +36,8 @@ struct RespClusterText {
         for view in views {
             reply.map(2)
             reply.bulk("slots")
-            reply.array(2 * view.shard.ranges.count)
-            for span in view.shard.ranges { for end in [span.lowerBound, span.upperBound] { reply.integer(end) } }
+            reply.array(2 * ranges(view).count)
+            for span in ranges(view) { for end in [span.lowerBound, span.upperBound] { reply.integer(end) } }
             reply.bulk("nodes")
             reply.array(view.nodes.count)
             for (node, isPrimary) in view.listed {
@@ -51,7 +57,7 @@ struct RespClusterText {
     var nodes: String {
         let ownID = own.id
         return views.enumerated().flatMap { place, view in
-            let spans = view.shard.ranges.map {
+            let spans = ranges(view).map {
                 $0.count == 1 ? " \($0.lowerBound)" : " \($0.lowerBound)-\($0.upperBound)"
             }
             let listed = view.listed
@@ -71,14 +77,16 @@ struct RespClusterText {
     /// CLUSTER INFO.
     var information: String {
         let down = views.filter { $0.primary?.health != .ready && $0.primary?.health != .unknown }
-        let failed = down.flatMap(\.shard.ranges).reduce(0) { $0 + $1.count }
+        let assigned = owners.flatMap(\.ranges).reduce(0) { $0 + $1.count }
+        let failed = down.flatMap(ranges).reduce(0) { $0 + $1.count }
         let numbers = [
-            ("slots_assigned", KeyRange.count), ("slots_ok", KeyRange.count - failed), ("slots_pfail", 0),
+            ("slots_assigned", assigned), ("slots_ok", assigned - failed), ("slots_pfail", 0),
             ("slots_fail", failed), ("known_nodes", views.reduce(0) { $0 + $1.nodes.count }),
-            ("size", views.count { !$0.shard.ranges.isEmpty }), ("current_epoch", views.count),
+            ("size", views.count { !ranges($0).isEmpty }), ("current_epoch", views.count),
             ("my_epoch", own.place + 1),
         ]
-        return "cluster_state:\(failed == 0 ? "ok" : "fail")\r\n" + numbers.map { "cluster_\($0):\($1)\r\n" }.joined()
+        return "cluster_state:\(failed == 0 && assigned == KeyRange.count ? "ok" : "fail")\r\n"
+            + numbers.map { "cluster_\($0):\($1)\r\n" }.joined()
     }
 }
 

@@ -10,6 +10,8 @@ package struct RespNodeState: Sendable, Equatable {
     package var epoch: Int
     /// The hosts of that epoch's members, as far as the node knows them.
     package var hosts: [Int]
+    /// The ranges that have moved to its shard.
+    package var runs: [RangePlaces.Run] = []
 
     package init(isReady: Bool, epoch: Int = 0, hosts: [Int] = []) {
         (self.isReady, self.epoch, self.hosts) = (isReady, epoch, hosts)
@@ -17,7 +19,8 @@ package struct RespNodeState: Sendable, Equatable {
 
     /// Words after these are for later releases.
     fileprivate var line: String {
-        "\(isReady ? "ready" : "unready") \(epoch) \(hosts.map(String.init).joined(separator: ","))\n"
+        let moves = runs.map { " \($0.first):\($0.last):\($0.shard):\($0.epoch)" }.joined()
+        return "\(isReady ? "ready" : "unready") \(epoch) \(hosts.map(String.init).joined(separator: ","))\(moves)\n"
     }
 
     /// Any other line, such as the error about too many clients, means that the node is not ready.
@@ -26,13 +29,18 @@ package struct RespNodeState: Sendable, Equatable {
         self.init(isReady: words.first == "ready")
         guard isReady || words.first == "unready", words.count >= 3, let told = Int(words[1]) else { return }
         (epoch, hosts) = (told, words[2].split(separator: ",").compactMap { Int($0) })
+        runs = words.compactMap { word in
+            let numbers = word.split(separator: ":").compactMap { UInt32($0) }
+            guard numbers.count == 4, numbers[0] <= numbers[1] else { return nil }
+            return RangePlaces.Run(Int(numbers[0])...Int(numbers[1]), shard: Int(numbers[2]), epoch: numbers[3])
+        }
     }
 }
 
 enum RespProbe {
     /// For two round trips between continents.
     private static var timeout: TimeAmount { .seconds(1) }
-    private static var answerBytesMaximum: Int { 512 }
+    private static var answerBytesMaximum: Int { 512 << 10 }
     /// No RESP command and no TLS record begins with a zero.
     private static var marker: String { "\0trireme " }
 
@@ -90,7 +98,12 @@ enum RespProbe {
             }
             // Whoever does not know the shard's ID learns nothing.
             if bytes.starts(with: question(node.cluster).utf8) {
-                context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: node.state().line)), promise: nil)
+                var state = node.state()
+                state.runs = node.ranges.arrived
+                return context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: state.line))).whenComplete {
+                    [channel = context.channel] _ in
+                    channel.close(promise: nil)
+                }
             }
             context.close(promise: nil)
         }

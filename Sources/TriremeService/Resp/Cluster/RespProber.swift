@@ -43,6 +43,9 @@ final class RespProber: @unchecked Sendable {
     /// In the order of the cluster file.
     var views: [RespShardView] { shards.withLock { $0 } }
     func view(_ place: Int) -> RespShardView { shards.withLock { $0[place] } }
+    func place(ofShard id: Int) -> Int? { shards.withLock { $0.firstIndex { $0.shard.id == id } } }
+    /// Takes the views after those that it has.
+    func extend(to views: [RespShardView]) { shards.withLock { $0 += views.dropFirst($0.count) } }
     func note(runsHere: Bool, at place: Int) { shards.withLock { $0[place].note(runsHere: runsHere) } }
 
     /// Fulfils the promise once the views of these shards are newer than this call, and never during it.

@@ -1,0 +1,77 @@
+// Why a shard has refused a transaction or a move, in a sentence for the caller.
+
+extension TransactionRefusal {
+    /// - Returns: the error, and whether another attempt may succeed.
+    func explanation(of subject: String, at shard: Int, commands: Int = 1) -> (TriremeError, mayPass: Bool) {
+        let (code, reason, mayPass): (TriremeError.Code, String, Bool) =
+            switch self {
+            case .locked:
+                (
+                    .conflict,
+                    "one of its keys in shard \(shard) stayed locked: try again, and check that all shards run", true
+                )
+            case .moved: (.conflict, "its keys have left shard \(shard) meanwhile: try again", true)
+            case .paused:
+                (.conflict, "a backup has paused the transactions of shard \(shard): try again when it is done", true)
+            case .abandoned, .untimely:
+                (.unavailable, "it did not reach shard \(shard) in time: check that shard, and try again", true)
+            case .full:
+                (
+                    .overloaded,
+                    "shard \(shard) keeps too many records of transactions: check its clocks, and that its hosts reach all shards",
+                    true
+                )
+            case .mixedVersions:
+                (
+                    .unsupportedVersion,
+                    "its shards have different versions of the service in force: finish the upgrade in all of them",
+                    true
+                )
+            case .unknownCommand(let index):
+                (
+                    .unsupportedVersion,
+                    "shard \(shard) does not know its command \(index): give every member a program with that command's version",
+                    false
+                )
+            case .unfitReply(let index):
+                (
+                    .commandTooLarge,
+                    "the reply to command \(index) does not decode, or has more than the \(TransactionHeader.replyBytesMaximum / commands) bytes that each of \(commands) commands may have: make it smaller",
+                    false
+                )
+            case .malformed, .declined:
+                (.invalidArgument, "shard \(shard) finds other keys in it: check that it runs this service", false)
+            case .immovable:
+                (
+                    .unsupportedVersion,
+                    "shard \(shard) cannot move ranges: give all its members a program that can, such as a MovableService, and wait until its version is in force",
+                    false
+                )
+            case .tooLarge:
+                (
+                    .commandTooLarge,
+                    "its ranges in shard \(shard) are too large",
+                    false
+                )
+            case .timerWithoutKeys(let timer):
+                (
+                    .invalidArgument,
+                    "the service does not say which key timer \(timer) of shard \(shard) belongs to: let keys(ofTimer:) name it, or return [] for a timer that stays",
+                    false
+                )
+            case .unfitContents:
+                (
+                    .invalidArgument,
+                    "shard \(shard) cannot decode the contents, or has a timer with one of their numbers: check the service's Contents and timers",
+                    false
+                )
+            case .early(let microseconds):
+                (
+                    .unavailable,
+                    "the time of shard \(shard) is \(microseconds / 1_000) ms behind that of the ranges' owner: correct the clocks, and try again when it has caught up",
+                    microseconds < 500_000
+                )
+            }
+        return (TriremeError(code, "\(subject) had no effect, since \(reason)"), mayPass)
+    }
+}

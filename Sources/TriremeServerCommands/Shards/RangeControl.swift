@@ -1,0 +1,108 @@
+// A host's answers to `trireme shard`, and to the pause of `trireme backup`. Requests come one at a time.
+import Synchronization
+import TriremeShards
+import TriremeTerminal
+
+final class RangeControl: Sendable {
+    /// The requests that need an administrator.
+    static let changes: [Substring] = ["move", "move-stop", "pause", "prolong", "resume"]
+    /// A pause ends so long after its backup has died.
+    static let pauseLimit: Duration = .seconds(15)
+    /// The command that asks gives up after 20 s.
+    private static let stepTimeout: Duration = .seconds(4)
+    /// A move stops when its command has not asked for so long.
+    private static let silenceTimeout: Duration = .seconds(5)
+
+    private struct Job {
+        var task: Task<Void, Never>?
+        var askedAt: ContinuousClock.Instant = .now
+        var progress: MoveProgress = MoveProgress()
+        var result: Result<Void, TriremeError>?
+    }
+    private let links: ServedLinks
+    private let jobs: Mutex<[UInt64: Job]> = Mutex([:])
+
+    init(_ links: ServedLinks) { self.links = links }
+
+    /// `nil` for a request that is not one of these.
+    func answer(_ words: [Substring]) throws -> String? {
+        let number = words.count > 1 ? UInt64(words[1]) : nil
+        switch (words.first, words.count, number) {
+        case ("ranges", 1, _): return try ranges()
+        case ("knows-all", 1, _): if let complaint = links.atlas.strays.complaint { throw CLIError(complaint) }
+        case ("disputed", 1, _):
+            let rounds = try links.reachAll().rounds
+            return try blocking { "\(try await rounds.disputedRanges(timeout: Self.stepTimeout))" }
+        case ("move", 3, let target?): return try begin(KeyRanges(words: words[2]), to: Int(clamping: target))
+        case ("moving", 2, let ticket?): return try report(ticket)
+        case ("move-stop", 2, let ticket?): jobs.withLock { $0[ticket]?.task }?.cancel()
+        case ("pause", 2, let id?):
+            guard !links.isWithoutTransactions else { return "none" }
+            do { try withPause(id) { try await $0.begin(Self.pauseLimit) } } catch let error as TriremeError
+                where error.code == .unsupportedVersion
+            {
+                return "early"
+            }
+        case ("prolong", 2, let id?): try withPause(id) { try await $0.prolong(Self.pauseLimit) }
+        case ("resume", 2, let id?): try withPause(id) { try await $0.end() }
+        default: return nil
+        }
+        return "yes"
+    }
+
+    private func withPause(_ id: UInt64, _ body: @escaping @Sendable (TransactionPause) async throws -> Void) throws {
+        let pause = TransactionPause(try links.reachAll().rounds, id: UInt128(id), stepTimeout: Self.stepTimeout)
+        try blocking { try await body(pause) }
+    }
+
+    /// The ranges of each shard, in the order of the cluster file.
+    private func ranges() throws -> String {
+        let rounds = try links.reachAll().rounds
+        try blocking { try await rounds.learnAllRanges(timeout: Self.stepTimeout) }
+        return links.atlas.map.shards.map { "\(KeyRanges(spans: $0.ranges))" }.joined(separator: " ")
+    }
+
+    private func begin(_ ranges: KeyRanges, to target: Int) throws -> String {
+        let (mover, ticket) = (Mover(try links.reachAll(), to: target), UInt64.random(in: 0 ... .max))
+        jobs.withLock { $0[ticket] = Job() }
+        let task = Task {
+            let result = await run(mover, ranges, ticket)
+            jobs.withLock { $0[ticket]?.result = result }
+        }
+        jobs.withLock { $0[ticket]?.task = task }
+        Task {
+            while let askedAt = jobs.withLock({ $0[ticket]?.askedAt }), .now < askedAt + Self.silenceTimeout {
+                try? await Task.sleep(for: .seconds(1))
+            }
+            task.cancel()
+            jobs.withLock { $0[ticket] = nil }
+        }
+        return "\(ticket)"
+    }
+
+    private func run(_ mover: Mover, _ ranges: KeyRanges, _ ticket: UInt64) async -> Result<Void, TriremeError> {
+        do {
+            _ = try await mover.move(ranges) { progress in self.jobs.withLock { $0[ticket]?.progress = progress } }
+        } catch { return .failure(error) }
+        return .success(())
+    }
+
+    /// Whether it is done, the ranges and bytes that have moved, the longest freeze in microseconds, and the ranges that are too large.
+    private func report(_ ticket: UInt64) throws -> String {
+        let found = jobs.withLock { jobs in
+            jobs[ticket]?.askedAt = .now
+            return jobs[ticket]
+        }
+        guard let job = found else {
+            throw CLIError(
+                "the host has restarted, or has not heard from this command for \(Self.silenceTimeout): run it again to go on"
+            )
+        }
+        if case .failure(let error) = job.result, error.code != .commandTooLarge || job.progress.stuck.isEmpty {
+            throw CLIError(error.message)
+        }
+        let progress = job.progress
+        return
+            "\(job.result == nil ? 0 : 1) \(progress.movedRanges) \(progress.movedBytes) \(progress.longestFreeze.wholeNanoseconds / 1_000) \(progress.stuck)"
+    }
+}

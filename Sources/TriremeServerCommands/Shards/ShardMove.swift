@@ -1,0 +1,126 @@
+// `trireme shard move` and `trireme shard balance`: a running host moves the ranges, and the command shows how far it is.
+import ArgumentParser
+import Glibc
+import TriremeCLISupport
+import TriremeShards
+import TriremeTerminal
+
+struct ShardMove: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "move", abstract: "Move ranges to a shard, from wherever they are.", discussion: MoveRun.discussion
+    )
+
+    @Option(help: ArgumentHelp("Such as 0-99,200. CLUSTER KEYSLOT tells a key's range.", valueName: "ranges"))
+    var ranges: String
+
+    @Option(help: ArgumentHelp("The shard that gets them.", valueName: "shard"))
+    var to: Int
+
+    @OptionGroup var moves: MoveRun
+
+    func run() throws {
+        do {
+            let wanted = try KeyRanges(words: ranges)
+            try moves.run(nothing: "shard \(to) has these ranges already") { map in
+                guard map[to] != nil else { throw map.unknown(to) }
+                return map.moves(of: wanted, to: to)
+            }
+        } catch { throw fail("shard move", error) }
+    }
+}
+
+struct ShardBalance: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "balance", abstract: "Move as few ranges as it takes for all shards to own equally many.",
+        discussion: MoveRun.discussion)
+
+    @Option(help: ArgumentHelp("Shards that shall own none, such as 2,3.", valueName: "shards"))
+    var empty: String?
+
+    @OptionGroup var moves: MoveRun
+
+    func run() throws {
+        do {
+            let emptied = try empty.map { try numbers(in: $0, option: "--empty") } ?? []
+            try moves.run(nothing: "the shards are balanced") { try $0.movesToBalance(emptying: emptied) }
+        } catch { throw fail("shard balance", error) }
+    }
+}
+
+struct MoveRun: ParsableArguments {
+    static let discussion: String = """
+        A few ranges at a time refuse commands for a moment, and all others go on. After Ctrl-C, an error or a crash, each range is whole in \
+        one shard, and the same command goes on with the rest.
+        """
+    /// So many pairs of numbers fit into one request.
+    private static let spansInRequest: Int = 64
+
+    @OptionGroup var host: RunningHost
+
+    @Flag(help: "Say what would move, and move nothing.")
+    var dryRun = false
+
+    private struct Tally {
+        var ranges: Int = 0, bytes: Int = 0, freezeMicroseconds: Int = 0
+        var stuck: [ClosedRange<Int>] = []
+        var mebibytes: String { "\(bytes >> 20).\((bytes & 0xFFFFF) * 10 >> 20) MiB" }
+    }
+
+    func run(nothing: String, plan: (ShardMap) throws -> [PlannedMove]) throws {
+        Interruption.hold()
+        let link = try host.link()
+        let moves = try plan(try link.presentMap().map)
+        guard !moves.isEmpty else { return Terminal.say("\(nothing): nothing has to move") }
+        for move in moves {
+            Terminal.say(
+                "\(move.ranges.words) \(dryRun ? "would go " : "")from shard \(move.source) to shard \(move.target): \(move.ranges.brief)"
+            )
+        }
+        try link.refuseDisputed(among: KeyRanges(spans: moves.flatMap(\.ranges.spans)))
+        guard !dryRun else { return }
+        let total = moves.reduce(0) { $0 + $1.ranges.count }
+        var (tally, progress) = (Tally(), ByteProgress())
+        for move in moves {
+            for first in stride(from: 0, to: move.ranges.spans.count, by: Self.spansInRequest) {
+                let ticket = try link.ask(
+                    "move \(move.target) \(KeyRanges(move.ranges.spans[first...].prefix(Self.spansInRequest).joined()))"
+                )
+                tally = try follow(ticket, at: link, after: tally) {
+                    progress.wait(
+                        "\(Format.grouped(UInt64($0.ranges))) of \(KeyRanges.words(total)) have moved, with \($0.mebibytes)"
+                    )
+                }
+            }
+        }
+        Terminal.say(
+            "moved \(KeyRanges.words(tally.ranges)) with \(tally.mebibytes); none refused writes for more than \((tally.freezeMicroseconds + 999) / 1_000) ms"
+        )
+        guard tally.stuck.isEmpty else { throw CLIError(Mover.tooLarge(KeyRanges(spans: tally.stuck)).message) }
+        if try !plan(link.presentMap().map).isEmpty {
+            Terminal.complain("somebody else has moved ranges meanwhile: see trireme shard list")
+        }
+    }
+
+    private func follow(_ ticket: String, at link: any ReplicaLink, after earlier: Tally, tell: (Tally) -> Void) throws
+        -> Tally
+    {
+        while true {
+            guard !Interruption.isPending else {
+                _ = try? link.ask("move-stop \(ticket)")
+                throw CLIError("it was interrupted, and each range is whole in one shard: run it again to go on")
+            }
+            let words = try link.ask("moving \(ticket)").split(separator: " ")
+            let numbers = words.prefix(4).compactMap { Int($0) }
+            guard numbers.count == 4, words.count == 5 else {
+                throw CLIError("the host's answer is not understood: use the program that the host runs")
+            }
+            let tally = Tally(
+                ranges: earlier.ranges + numbers[1], bytes: earlier.bytes + numbers[2],
+                freezeMicroseconds: max(earlier.freezeMicroseconds, numbers[3]),
+                stuck: earlier.stuck + (try KeyRanges(words: words[4])).spans)
+            guard numbers[0] == 0 else { return tally }
+            tell(tally)
+            usleep(20_000)
+        }
+    }
+}

@@ -1,0 +1,171 @@
+// A key-value store as its shard's `Participant` sees it during one step.
+import Trireme
+
+/// A vote only locks the keys and checks WATCH. The commit executes the commands at the time of the vote, and their replies are its outputs.
+struct KeyValueContents: ShardContents {
+    let now: UInt64
+    let version: Int
+    let store: UnsafeMutablePointer<KeyValueStore>
+    let index: KeyValueRangeIndex
+    /// Whether somebody waits for the outputs.
+    let isWanted: Bool
+
+    var canMove: Bool { true }
+
+    // MARK: Transactions
+
+    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64] {
+        var locks: [UInt64] = []
+        for part in commands {
+            let before = locks.count
+            part.withCommand { if $0.operation != .transaction { $0.visitKeys { locks.append(ShardKey($0).lock) } } }
+            guard locks.count > before else { throw .unknownCommand(index: part.index) }
+        }
+        return locks
+    }
+
+    func vote(on commands: [TransactionPart], locks: [UInt64], of header: TransactionHeader) throws(TransactionRefusal)
+        -> [TransactionPart]
+    {
+        for part in commands {
+            var isChanged = false
+            part.withCommand {
+                isChanged =
+                    $0.operation == .unchanged && store.pointee.fingerprint($0.first) != UInt64(bitPattern: $0.amount)
+            }
+            if isChanged { throw .declined(reply: TransactionPart(index: part.index, bytes: [])) }
+        }
+        return commands.map { TransactionPart(index: $0.index, bytes: []) }
+    }
+
+    func commit(_ vote: PreparedVote, replies: [[UInt8]]) -> [TransactionPart]? {
+        // ◆ A key that was alive at the vote has not expired for these commands.
+        store.pointee.moment.begin(timestamp: vote.since, version: vote.version, limits: store.pointee.limits)
+        defer { store.pointee.moment.begin(timestamp: now, version: version, limits: store.pointee.limits) }
+        var writer = ReplyWriter(capacity: 4_096)
+        var (outputs, room) = ([TransactionPart](), store.pointee.limits.replyBytes)
+        for part in vote.commands {
+            var isRead = false
+            part.withCommand { command in
+                isRead = command.operation.isRead
+                writer.beginBatch(count: 1, isWanted: isWanted && (room >= 0 || !isRead))
+                run(command, &writer)
+            }
+            writer.finish()
+            let output = writer.all.first
+            room -= output?.count ?? 0
+            // A write has been executed, so it must not get an error that says otherwise.
+            let isKept = room >= 0 || !isRead && output?.count ?? 0 <= 1_024
+            let bytes = isKept ? output ?? [] : isRead ? Self.longRead : Self.longWrite
+            if isWanted, !bytes.isEmpty { outputs.append(TransactionPart(index: part.index, bytes: bytes)) }
+            writer.removeAll()
+        }
+        return outputs
+    }
+    private static let longRead: [UInt8] = Array(
+        "-ERR the replies of one shard exceed the limit of a reply: ask for less at a time\r\n".utf8)
+    private static let longWrite: [UInt8] = Array(
+        "-REPLYDROPPED the command was executed, and the replies of its shard exceed the limit of a reply\r\n".utf8)
+
+    private func run(_ command: KeyValueCommand, _ writer: inout ReplyWriter) {
+        guard command.operation != .unchanged, writer.isWanted || !command.operation.isRead else { return }
+        if index.isActive { command.visitKeys { index.note($0, in: store.pointee) } }
+        withUnsafePointer(to: store) { KeyValueStores($0, count: 1).run(command, &writer) }
+    }
+
+    func noteRelease() {}
+
+    // MARK: Moves
+
+    func survey(_ ranges: KeyRanges) { index.advance(for: ranges, in: store.pointee) }
+
+    /// The contents are the snapshot of a store that has only these keys.
+    func export(_ ranges: KeyRanges, bytesMaximum: Int) throws(TransactionRefusal) -> [UInt8] {
+        let records = index.records(of: ranges, in: store.pointee)
+        // It may be less than the snapshot takes, and is never more.
+        let least = records.reduce(0) { $0 + $1.bytesInSnapshots + ($1.large?.usedBytes ?? 0) / 8 }
+        guard least <= bytesMaximum else { throw .tooLarge }
+        var writer = SnapshotWriter(capacity: least + 8 * records.count + 4_096, limitBytes: bytesMaximum)
+        do { try KeyValueStore.snapshot(of: records, to: &writer) } catch { throw .tooLarge }
+        return writer.bytes
+    }
+
+    private func staged(_ contents: [UInt8]) -> KeyValueStore? {
+        var staged = KeyValueStore(limits: store.pointee.limits)
+        do {
+            try contents.withUnsafeBytes { bytes in
+                var reader = SnapshotReader(bytes, version: version)
+                try staged.restore(from: &reader)
+            }
+        } catch { return nil }
+        return staged
+    }
+
+    func accepts(_ contents: [UInt8]) -> Bool {
+        guard staged(contents) != nil else { return false }
+        return true
+    }
+
+    func remove(_ ranges: KeyRanges) {
+        // A removal leaves the other records where they are.
+        for record in index.records(of: ranges, in: store.pointee) {
+            let hash = store.pointee.hash(record.key)
+            if let place = store.pointee.table.find(record.key, hash) { store.pointee.remove(place, hash) }
+        }
+        index.drop(ranges)
+    }
+
+    func insert(_ contents: [UInt8], sourceTime: UInt64) {
+        guard let staged = staged(contents) else { return }
+        staged.table.visitAll { record in
+            // ◆ A read at the source may have found it expired.
+            guard !record.isExpired(sourceTime / 1_000) else { return }
+            if index.isActive { index.note(record.key, in: store.pointee) }
+            store.pointee.copy(record)
+        }
+    }
+}
+
+extension TransactionPart {
+    /// Does nothing for bytes that are not a command.
+    fileprivate func withCommand(_ body: (KeyValueCommand) -> Void) {
+        bytes.withUnsafeBytes { KeyValueCommand($0).map(body) }
+    }
+}
+
+extension KeyValueStore {
+    fileprivate static func snapshot(of records: [KeyValueRecord], to writer: inout SnapshotWriter)
+        throws(SnapshotError)
+    {
+        try writer.write(newestFormat)
+        try writer.write(UInt64(records.count))
+        try writer.write(digest(sum: records.reduce(0) { $0 &+ $1.digest }, count: records.count))
+        try writer.write(UInt32(0))
+        for (number, record) in records.enumerated() {
+            func write(_ bytes: UnsafeRawBufferPointer) throws(SnapshotError) { try writer.write(bytes) }
+            guard let large = record.large else {
+                try KeyValueElement.emit(record, write)
+                continue
+            }
+            var fields: [KeyValueField] = []
+            large.visitAll { fields.append($0) }
+            fields.sort { $0.rank != $1.rank ? $0.rank < $1.rank : $0.name.lexicographicallyPrecedes($1.name) }
+            try KeyValueElement.emit(record, number: UInt64(number), fields: fields.count, write)
+            for field in fields { try KeyValueElement.emit(field, number: UInt64(number), write) }
+        }
+    }
+
+    /// Stores a copy of another store's record.
+    fileprivate mutating func copy(_ record: KeyValueRecord) {
+        let hash = hash(record.key)
+        if let place = table.find(record.key, hash) { remove(place, hash) }
+        guard let large = record.large else {
+            return store(
+                record.key, hash, record.value, nil, deadline: record.deadlineIfAny, isHash: record.form.contains(.hash)
+            )
+        }
+        let copy = KeyValueLargeHash()
+        large.visitAll { _ = copy.set($0.name, $0.value) { _, _ in } }
+        _ = create(record.key, hash, copy, deadline: record.deadlineIfAny)
+    }
+}

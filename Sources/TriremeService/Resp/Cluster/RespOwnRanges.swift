@@ -1,0 +1,41 @@
+// Which ranges one node serves, as its own replica has executed the moves. That replica's thread writes, and the event loop reads.
+import Synchronization
+import Trireme
+
+final class RespOwnRanges: @unchecked Sendable {
+    private let shard: Int
+    private let founding: [ClosedRange<Int>]
+    /// One bit for each range.
+    private let words: UnsafeMutablePointer<Atomic<UInt64>> = .allocate(capacity: KeyRange.count / 64)
+    private let places: Mutex<RangePlaces> = Mutex(RangePlaces())
+
+    init(shard: Int, founding: [ClosedRange<Int>]) {
+        (self.shard, self.founding) = (shard, founding)
+        for place in 0..<KeyRange.count / 64 { (words + place).initialize(to: Atomic(0)) }
+        note(RangeView())
+    }
+    deinit { words.deallocate() }
+
+    @inline(__always) func contains(_ range: Int) -> Bool {
+        words[range &>> 6].load(ordering: .relaxed) &>> (range & 63) & 1 != 0
+    }
+
+    /// Whether the state machine has an entry for the range, and so checks its keys itself.
+    func hasSeenMove(of range: Int) -> Bool { places.withLock { $0[range] != nil } }
+    var arrived: [RangePlaces.Run] { places.withLock { $0.runs }.filter { $0.shard == shard } }
+
+    func note(_ view: RangeView) {
+        places.withLock { $0 = view.places }
+        var next = [UInt64](repeating: 0, count: KeyRange.count / 64)
+        func set(_ ranges: some Sequence<Int>, _ isOwn: Bool) {
+            for range in ranges {
+                if isOwn { next[range / 64] |= 1 << (range % 64) } else { next[range / 64] &= ~(1 << (range % 64)) }
+            }
+        }
+        for span in founding { set(span, true) }
+        for run in view.places.runs { set(run.ranges, run.shard == shard) }
+        // Their source may already send clients here.
+        set(view.arriving.all, true)
+        for (place, word) in next.enumerated() { words[place].store(word, ordering: .relaxed) }
+    }
+}

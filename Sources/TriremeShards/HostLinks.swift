@@ -1,0 +1,114 @@
+// What a host does with all shards of its cluster: it routes, coordinates, finishes and moves. Its replicas are somebody else's job.
+import Logging
+import Synchronization
+
+/// The replicas that run in this process.
+package protocol LocalReplicas: AnyObject, Sendable {
+    /// The one that takes a shard's commands; `nil` where there is none.
+    ///
+    /// - Throws: `stopped` once the host has stopped.
+    func replica(of shard: Int) throws(TriremeError) -> Replica?
+    func failure(of shard: Int) -> TriremeError?
+    var hasStopped: Bool { get }
+}
+
+/// Its background work ends when the host stops, or when nobody refers to this.
+package final class HostLinks: Sendable {
+    package let router: ShardRouter
+    /// `nil` unless ranges follow their users.
+    package let usage: UsageCounter?
+    let local: any LocalReplicas
+    let id: Int
+    private let user: ShardHost.User?
+    private let file: Shared<Configuration>
+
+    package init(_ configuration: Configuration, host: Int, user: ShardHost.User?, local: any LocalReplicas)
+        throws(TriremeError)
+    {
+        let file = Shared(configuration)
+        (self.local, id, self.user, self.file) = (local, host, user, file)
+        usage = configuration.rangesFollowSeconds == nil ? nil : UsageCounter()
+        router = ShardRouter(ShardAtlas(try configuration.shardMap)) {
+            NearestLink(to: $0, local, OtherHosts(file.value, user: user))
+        }
+    }
+
+    var isRunning: Bool { !local.hasStopped }
+    var configuration: Configuration { file.value }
+    var others: OtherHosts { OtherHosts(configuration, user: user) }
+
+    /// Takes a configuration that has passed `checkFollows`.
+    package func adopt(_ configuration: Configuration) throws(TriremeError) {
+        file.value = configuration
+        router.atlas.extend(to: try configuration.shardMap)
+    }
+
+    /// Starts to finish what others have left in this host's shards, and to let ranges follow their users.
+    package func tend(_ signals: ShardSignals, _ encoder: TransactionCoding.Encoder, logger: Logger) {
+        signals.inform(router.atlas)
+        Finisher.start(signals, of: self, encoder, logger: logger)
+        if let seconds = configuration.rangesFollowSeconds {
+            Follower(window: .seconds(seconds), encoder, logger: logger).start(self)
+        }
+    }
+
+    /// Why a host could not finish a transaction with some shard; `nil` where it could.
+    package static func obstacle(in file: Configuration, at host: Int, hasUser: Bool) -> String? {
+        // A vote or a backlog that no reply can carry would keep its keys locked for ever.
+        guard file.maximumReplyBytes >= 1 << 20 else {
+            return "maximumReplyBytes is \(file.maximumReplyBytes), and transactions need \(1 << 20) at least: raise it"
+        }
+        guard file.shards.contains(where: { $0.seat(of: host) != nil }) else { return nil }
+        for shard in file.shards where [nil, .witness].contains(shard.seat(of: host)?.role) {
+            let lacksPort = shard.members.allSatisfy { file.member($0.host)?.clientPort == nil }
+            guard lacksPort || file.usersFile != nil && !hasUser else { continue }
+            return "host \(host) does not have shard \(shard.id), and has to reach it to finish transactions: "
+                + (lacksPort ? "give that shard's hosts a clientPort" : "give the host a user")
+        }
+        return nil
+    }
+}
+
+/// One signal for each shard of a host, kept over the restarts of its replica.
+package final class ShardSignals: Sendable {
+    private struct State {
+        var signals: [Int: ShardSignal] = [:]
+        var atlas: ShardAtlas?
+        /// What the shards have told before there was an atlas.
+        var early: RangePlaces = RangePlaces()
+    }
+    private let state: Mutex<State> = Mutex(State())
+    private let onRanges: @Sendable (Int, RangeView) -> Void
+
+    /// - Parameter onRanges: called with the shard on its thread that executes.
+    package init(onRanges: @escaping @Sendable (Int, RangeView) -> Void = { _, _ in }) { self.onRanges = onRanges }
+
+    package subscript(shard: Int) -> ShardSignal {
+        state.withLock { state in
+            let signal = state.signals[shard] ?? ShardSignal { [weak self] in self?.note($0, of: shard) }
+            state.signals[shard] = signal
+            return signal
+        }
+    }
+    var all: [Int: ShardSignal] { state.withLock { $0.signals } }
+
+    private func note(_ view: RangeView, of shard: Int) {
+        state.withLock { state in _ = state.atlas?.learn(view.places.runs) ?? state.early.merge(view.places.runs) }
+        onRanges(shard, view)
+    }
+    fileprivate func inform(_ atlas: ShardAtlas) {
+        state.withLock { state in
+            atlas.learn(state.early.runs)
+            state.atlas = atlas
+        }
+    }
+}
+
+private final class Shared<Value: Sendable>: Sendable {
+    private let stored: Mutex<Value>
+    init(_ value: Value) { stored = Mutex(value) }
+    var value: Value {
+        get { stored.withLock { $0 } }
+        set { stored.withLock { $0 = newValue } }
+    }
+}

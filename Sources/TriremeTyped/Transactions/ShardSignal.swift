@@ -1,0 +1,17 @@
+// What a shard's state tells its host, so that nobody has to ask an idle shard. The thread that executes writes it.
+import Synchronization
+
+package final class ShardSignal: Sendable {
+    private let work: Atomic<Bool> = Atomic(false)
+    private let onRanges: @Sendable (RangeView) -> Void
+
+    /// - Parameter onRanges: called on the thread that executes, so it must not wait.
+    package init(onRanges: @escaping @Sendable (RangeView) -> Void = { _ in }) { self.onRanges = onRanges }
+
+    /// Whether the shard has records of transactions, or moves in progress.
+    package internal(set) var hasRecords: Bool {
+        get { work.load(ordering: .relaxed) }
+        set { work.store(newValue, ordering: .relaxed) }
+    }
+    func tell(_ view: RangeView) { onRanges(view) }
+}

@@ -1,0 +1,132 @@
+// A typed service as its ``Participant`` sees it during one step.
+import TriremeConfiguration
+import TriremeStateMachine
+import TriremeWire
+
+struct TypedContents<Service: TransactionalService>: ShardContents {
+    let now: UInt64
+    let version: Int
+    private let service: UnsafeMutablePointer<Service>
+    private let runtime: ServiceRuntime<Service>
+    private let position: OrderPosition
+    private let events: UnsafeMutablePointer<EventWriter>
+    private let cause: EventWriter.Cause
+
+    init(_ service: UnsafeMutablePointer<Service>, _ context: borrowing ServiceContext<Service>) {
+        (self.service, runtime, now, version) = (
+            service, context.runtime.takeUnretainedValue(), context.now, context.version
+        )
+        (position, events, cause) = (context.position, context.events, context.cause)
+    }
+
+    /// The session that has sent a step is not the transaction's, since anybody may finish it.
+    private func context(version: Int) -> ServiceContext<Service> {
+        ServiceContext(
+            position: position, now: now, session: nil, version: version, runtime: runtime, events: events, cause: cause
+        )
+    }
+
+    // MARK: Transactions
+
+    private func decode(_ part: TransactionPart) throws(TransactionRefusal) -> Service.Command {
+        guard let command = try? runtime.wires.command.decode(part.bytes), Service.version(of: command) <= version
+        else {
+            throw .unknownCommand(index: part.index)
+        }
+        return command
+    }
+
+    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64] {
+        let locks = try commands.map(decode).map { Service.key(of: $0).lock }
+        // The second vote on a key would not see the effect of the first.
+        guard Set(locks).count == locks.count else { throw .malformed }
+        return locks
+    }
+
+    func vote(on commands: [TransactionPart], locks: [UInt64], of header: TransactionHeader) throws(TransactionRefusal)
+        -> [TransactionPart]
+    {
+        let (participant, wire) = (runtime.participant, runtime.wires.reply)
+        let context = context(version: version)
+        guard !participant.waiting.claims(locks, of: service.pointee, participant.core, runtime.timers, at: now) else {
+            throw .locked
+        }
+        var replies: [TransactionPart] = []
+        for part in commands {
+            switch service.pointee.prepare(try decode(part), in: context) {
+            case .no(let reply): throw .declined(reply: TransactionPart(index: part.index, bytes: wire.encode(reply)))
+            case .yes(let reply):
+                // ◆ After a yes, nothing may keep the commit from being ordered and decoded.
+                let bytes = wire.encode(reply)
+                guard bytes.count <= TransactionHeader.replyBytesMaximum / header.commandCount,
+                    (try? wire.decode(bytes)) != nil
+                else { throw .unfitReply(index: part.index) }
+                replies.append(TransactionPart(index: part.index, bytes: bytes))
+            }
+        }
+        return replies
+    }
+
+    func commit(_ vote: PreparedVote, replies bytes: [[UInt8]]) -> [TransactionPart]? {
+        let wires = runtime.wires
+        let replies = bytes.compactMap { try? wires.reply.decode($0) }
+        guard replies.count == bytes.count else { return nil }
+        // All shards commit under the version of their votes.
+        var context = context(version: vote.version)
+        for command in vote.commands.compactMap({ try? wires.command.decode($0.bytes) }) {
+            service.pointee.commit(command, replies: replies, in: &context)
+        }
+        return []
+    }
+
+    func noteRelease() {
+        let participant = runtime.participant
+        let moment = Moment(timestamp: now, slot: position.slot, index: position.index, version: version)
+        for item in participant.waiting.takeCandidates(participant.core) {
+            guard !item.isStale(runtime.timers), !participant.waiting.holds(item, of: service.pointee, participant.core)
+            else { continue }
+            events.pointee.cause = cause
+            runtime.deliver(item, to: &service.pointee, at: moment, events: &events.pointee)
+        }
+    }
+
+    // MARK: Moves
+
+    private var movable: (any MovableService.Type)? { Service.self as? any MovableService.Type }
+    var canMove: Bool { runtime.participant.canMove(version: version) }
+
+    /// A timer belongs to the range of its first key ◆.
+    private func timers(in ranges: KeyRanges) -> [UInt64: UInt64] {
+        runtime.timers.times.filter { service.pointee.keys(ofTimer: $0.key)?.first.map(ranges.contains) ?? false }
+    }
+
+    func survey(_ ranges: KeyRanges) {}
+
+    func export(_ ranges: KeyRanges, bytesMaximum: Int) throws(TransactionRefusal) -> [UInt8] {
+        // ◆ It would stay behind, and fire for a key that has left.
+        if let timer = runtime.timers.times.keys.filter({ service.pointee.keys(ofTimer: $0) == nil }).min() {
+            throw .timerWithoutKeys(timer)
+        }
+        // A timer that waits was due.
+        let timers = timers(in: ranges).mapValues { $0 == WaitingWork.parkedAt ? now : $0 }
+        guard let bytes = movable?.export(ranges, timers: timers, of: service, in: context(version: version)) else {
+            throw .immovable
+        }
+        return bytes
+    }
+
+    func accepts(_ contents: [UInt8]) -> Bool {
+        movable?.timers(in: contents)?.keys.allSatisfy { runtime.timers[$0] == nil } ?? false
+    }
+
+    func remove(_ ranges: KeyRanges) {
+        for timer in timers(in: ranges).keys { runtime.timers.cancel(timer) }
+        movable?.remove(ranges, from: service)
+    }
+
+    func insert(_ contents: [UInt8], sourceTime: UInt64) {
+        for (timer, time) in movable?.insert(contents, into: service) ?? [:] {
+            runtime.timers.set(timer, at: max(time, now + 1))
+        }
+    }
+}

@@ -1,0 +1,94 @@
+// What a typed service has beside its ``Participant``: the timers that wait, and the versions. The thread that executes.
+import TriremeConfiguration
+import TriremeStateMachine
+import TriremeWire
+
+@usableFromInline final class TypedParticipant {
+    private struct Stored {
+        var core: Participant.Stored
+        var waiting: WaitingWork
+        var transactionsVersion: Int
+        /// Once the shard has taken part in a move.
+        var movesVersion: Int?
+    }
+    private struct OtherVersion: Error, CustomStringConvertible { let description: String }
+    private static let storedWire: Wire<Stored> = TransactionCoding.wire()
+
+    @usableFromInline @exclusivity(unchecked) private(set) var hasObstacles: Bool = false
+    let core: Participant
+    var waiting: WaitingWork = WaitingWork()
+    private let transactionsVersion: Int?
+    private let movesVersion: Int?
+
+    init<Service: ReplicatedService>(_ service: Service.Type, signal: ShardSignal?) {
+        core = Participant(signal: signal)
+        transactionsVersion = (service as? any TransactionalService.Type)?.transactionsVersion
+        movesVersion = (service as? any MovableService.Type)?.movesVersion
+    }
+
+    func canMove(version: Int) -> Bool { movesVersion.map { version >= $0 } ?? false }
+
+    /// Why the key must not be touched.
+    @usableFromInline func obstacle(to key: ShardKey, writes: Bool) -> ShardNotice? {
+        core.obstacle(to: key, writes: writes)
+    }
+
+    /// Empty for bytes that are not an inquiry.
+    @usableFromInline func answer(inquiry bytes: UnsafeRawBufferPointer, version: Int) -> [UInt8] {
+        guard let inquiry = TransactionCoding.inquiry(from: bytes) else { return [] }
+        return core.answer(
+            inquiry, takesSteps: version >= transactionsVersion ?? .max, canMove: canMove(version: version)
+        ) { _ in true }
+    }
+
+    /// Returns the reply, which is empty for bytes that are not a step.
+    @usableFromInline func execute<Service: TransactionalService>(
+        step bytes: UnsafeRawBufferPointer, of service: inout Service, in context: borrowing ServiceContext<Service>
+    ) -> [UInt8] {
+        guard context.version >= Service.transactionsVersion, let step = TransactionCoding.step(from: bytes) else {
+            return []
+        }
+        let standing = withUnsafeMutablePointer(to: &service) { core.execute(step, on: TypedContents($0, context)) }
+        hasObstacles = core.hasObstacles
+        return TransactionCoding.standings.encode(standing)
+    }
+
+    /// Returns whether the item waits for locks or frozen ranges.
+    func postpones(_ item: WaitingWork.Item, of service: some ReplicatedService) -> Bool {
+        guard core.holdsKeys, let service = service as? any TransactionalService else { return false }
+        return waiting.holds(item, of: service, core)
+    }
+
+    // MARK: Snapshots
+
+    private var stored: Stored? {
+        core.stored.map {
+            Stored(
+                core: $0, waiting: waiting, transactionsVersion: transactionsVersion ?? 0,
+                movesVersion: $0.ranges == nil ? nil : movesVersion)
+        }
+    }
+    var digest: UInt64 { stored.map(Self.storedWire.digest) ?? 0 }
+
+    func write(to writer: inout SnapshotWriter) throws {
+        if let stored { try Self.storedWire.write(stored, to: &writer) }
+    }
+
+    /// Reads the rest of the snapshot. A service without transactions leaves it unread, so the replica refuses the snapshot.
+    func restore(from reader: inout SnapshotReader) throws {
+        guard transactionsVersion != nil else { return }
+        let stored = reader.leftBytes == 0 ? nil : try Self.storedWire.read(from: &reader)
+        for (feature, found, own) in [
+            ("transactions", stored?.transactionsVersion, transactionsVersion),
+            ("moves", stored?.movesVersion, movesVersion),
+        ] {
+            guard let found, found != own else { continue }
+            throw OtherVersion(
+                description:
+                    "the snapshot has \(feature) since version \(found), and this program's \(feature)Version is \(own.map(String.init) ?? "missing"): set it to \(found)"
+            )
+        }
+        core.restore(stored?.core)
+        (waiting, hasObstacles) = (stored?.waiting ?? WaitingWork(), core.hasObstacles)
+    }
+}

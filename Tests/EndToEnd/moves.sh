@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# Transactions and moves of the key-value service, on two hosts that gain a third with a new shard: `trireme shard`, an interrupted balance,
+# a backup under transfers and moves, and Redis Cluster's clients while their keys move.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+HERE=$(cd "$(dirname "$0")" && pwd)
+DIR=$WORK
+cd "$WORK"
+BASE=$((10000 + RANDOM % 900 * 10))
+port() { echo $((BASE + 20 * $1 + $2)); }
+ask() { timeout 20 redis-cli -c -p "$@" 2>&1; }
+member() { echo "{\"id\": $1, \"address\": \"127.0.0.1\", \"respPort\": $(port "$1" 0), \"clientPort\": $(port "$1" 10)}"; }
+start() {
+    "$TRIREME" serve --config cluster.json --replica "$1" --data "$DIR/$1" "${@:2}" >>"host-$1.log" 2>&1 &
+    PIDS[$1]=$!
+    CHILDREN+=("$!")
+}
+has_keys() { [ "$(ask "$1" mget key:{1..300} | xargs)" = "$(seq 300 | xargs)" ]; }
+is_set() { [ "$(ask "$@")" = OK ]; }
+counts() { "$TRIREME" shard list --data 0 | awk '{ for (i = 1; i < NF; i++) if ($i == "has") print $(i + 1) }' | xargs; }
+
+cat >cluster.json <<END
+{"clusterID": "$ID", "interface": "lo", "group": {"port": $GROUP}, "allowSingleCopy": true, "log": {"segmentMebibytes": 4, "segments": 12},
+ "members": [$(member 0), $(member 1), $(member 2)],
+ "shards": [{"id": 0, "members": [0, 1], "ranges": [0, 8191]}, {"id": 1, "members": [0, 1], "ranges": [8192, 16383]}]}
+END
+for host in 0 1; do start $host --format; done
+read -ra PAIRS <<<"$(seq 300 | sed 's/.*/key:& &/' | xargs)"
+eventually 60 is_set "$(port 0 0)" mset "${PAIRS[@]}" || die "MSET over two shards fails"
+has_keys "$(port 1 1)" || die "MGET over two shards does not find the keys"
+replies=$(printf '%s\n' 'watch foo' 'watch bar' 'strlen foo' 'exists foo a' multi 'incr foo' 'incrby bar 5' exec 'rename foo bar' 'del foo bar' | redis-cli -p "$(port 0 0)" | xargs -d '\n')
+[[ $replies == 'OK OK 0 0 OK QUEUED QUEUED 1 5 CROSSSLOT '*' 2' ]] || die "MULTI over two shards: $replies"
+say "moves: MSET, MGET, DEL and MULTI span two shards"
+
+says 'has the new shard 2' "$TRIREME" shard add --config cluster.json --hosts 0,2 --output next.json
+mv next.json cluster.json
+refuses 'is not a new one' "$TRIREME" shard reload --found 1 --data 0
+says 'knows shards 0, 1, 2' "$TRIREME" shard reload --found 2 --data 0
+start 2 --found 2
+eventually 60 ready 2 || die "the new host is not ready"
+eventually 20 "$TRIREME" shard move --ranges 0 --to 2 --data 0 >/dev/null || die "no range moves to the new shard"
+eventually 20 grep -q 'cluster file lacks' host-1.log || die "a host that lacks the new shard does not say so"
+says cluster_state:fail redis-cli -p "$(port 1 0)" cluster info
+refuses 'cluster file lacks' "$TRIREME" backup half --allow-stale --data 1
+says 'knows shards 0, 1, 2' "$TRIREME" shard reload --data 1
+says '2,730 ranges would go from shard 0 to shard 2' "$TRIREME" shard balance --dry-run --data 1
+[ "$(counts)" = '8,191 8,192 1' ] || die "a dry run has moved ranges: $(counts)"
+refuses 'names no ranges' "$TRIREME" shard move --ranges 9-1 --to 2 --data 1
+refuses 'there is no shard 7' "$TRIREME" shard move --ranges 1 --to 7 --data 1
+
+# The host that moves the ranges is killed meanwhile.
+"$TRIREME" shard balance --data 1 >balance.log 2>&1 &
+BALANCE=$!
+eventually 20 grep -q 'from shard 0' balance.log
+kill -KILL "${PIDS[1]}"
+wait "$BALANCE" "${PIDS[1]}" 2>/dev/null || true
+start 1
+eventually 60 "$TRIREME" shard balance --data 2 >/dev/null 2>&1 || die "the balance does not go on"
+[ "$(counts)" = '5,461 5,462 5,461' ] || [ "$(counts)" = '5,462 5,461 5,461' ] || die "the shards have $(counts) ranges"
+has_keys "$(port 2 2)" || die "keys are lost after the balance"
+[ $(($(for shard in 0 1 2; do ask "$(port 0 $shard)" dbsize; done | paste -sd+))) = 300 ] || die "a key is in two shards"
+grep -q 'All 16384 slots covered' <(timeout 20 redis-cli --cluster check "127.0.0.1:$(port 1 0)") || die "redis-cli --cluster check"
+says 'ranges 0-0,' "$TRIREME" status 2
+say "moves: a new shard gets its share, although the mover's host is killed"
+
+# Until the file `stop` is there, the ranges go round, and transfers keep the sum of two keys at 0.
+(while ! [ -e stop ]; do for shard in 1 2 0; do "$TRIREME" shard move --ranges 0-8191 --to $shard --data 0 || true; done; done) >circle.log 2>&1 &
+CIRCLE=$!
+(while ! [ -e stop ]; do printf 'multi\nincr foo\ndecr bar\nexec\n%.0s' {1..20} | redis-cli -p "$(port 1 1)" || true; done) >/dev/null 2>&1 &
+TRANSFERS=$!
+CHILDREN+=("$CIRCLE" "$TRANSFERS")
+eventually 30 grep -q '^moved' circle.log || die "no move finishes under transfers"
+says 'has all 3 shards' "$TRIREME" backup copy --data 0
+if has_resp_libraries; then
+    timeout 100 "$VENV/bin/python" "$HERE/redis-moves.py" "$(port 0 0)" >libraries.log 2>&1 || die "a library fails while keys move"
+fi
+touch stop
+wait "$CIRCLE" "$TRANSFERS"
+for host in 0 1 2; do kill_it $host; done
+rm -r 0 1 2
+
+NEW=$({ "$TRIREME" restore copy --config cluster.json --replica 0 --data 0 2>&1 || true; } | grep -oE '[0-9a-f]{32}')
+sed -i "s/$ID/$NEW/" cluster.json
+for host in 0 1 2; do "$TRIREME" restore copy --config cluster.json --replica $host --data $host >/dev/null; done
+for host in 0 1 2; do start $host; done
+eventually 60 has_keys "$(port 1 0)" || die "the restored cluster lacks keys"
+sum_is_kept() { ask "$(port 0 0)" mget foo bar | xargs | awk '{ exit !($1 ~ /^[1-9]/ && $1 + $2 == 0) }'; }
+eventually 20 sum_is_kept || die "the backup has half of a transfer"
+eventually 30 "$TRIREME" shard balance --empty 2 --data 0 >/dev/null || die "the restored cluster moves no ranges"
+has_keys "$(port 1 0)" || die "keys are lost in the restored cluster"
+say "moves: a backup under transfers and moves has each wholly"

@@ -1,0 +1,89 @@
+// What a node of a Redis Cluster replies while ranges move, and for keys that are locked.
+import Testing
+import Trireme
+import TriremeService
+
+/// Another thread must not post to an event loop that a test moves by hand.
+private func never<Value: Sendable>() async -> Value { await withUnsafeContinuation { _ in } }
+
+@Suite struct RespMoveTests {
+    private let cluster: HandCluster
+    private var sink: HandSink { cluster.harness.sink }
+    private let session: String
+
+    init() throws {
+        cluster = try HandCluster()
+        session = "\(SessionID(cluster: try cluster.configuration.ofShard(0).clusterID, number: 1))"
+    }
+
+    private func move(_ key: String, to shard: Int, epoch: UInt32 = 1) {
+        var view = RangeView()
+        view.places.merge([.init(KeyRange.of(key)...KeyRange.of(key), shard: shard, epoch: epoch)])
+        cluster.host.note(view, of: 0)
+    }
+    private func ask(_ command: String, refusedWith words: String) throws -> String {
+        try cluster.client.send(command + "\r\n")
+        sink.answer(Array("-TRYAGAIN trireme-shard \(words)\r\n".utf8))
+        cluster.wait(milliseconds: 1)
+        return try cluster.client.received()
+    }
+
+    @Test func aNodeFollowsItsOwnReplica() throws {
+        move("bar", to: 1)
+        #expect(
+            try cluster.ask("GET bar").hasPrefix("-MOVED 5061 192.0.2.1")
+                && cluster.ask("CLUSTER NODES").contains(" 5061 8192-16383\n"))
+        move("bar", to: 0, epoch: 2)
+        #expect(try cluster.ask("GET bar") == "$-1\r\n")
+        move("bar", to: 9, epoch: 3)
+        #expect(try cluster.ask("GET bar").hasPrefix("-CLUSTERDOWN the key has moved to shard 9"))
+    }
+
+    @Test func aProbeChangesRedirectionsAndGivesANodeNoKeys() throws {
+        var state = RespNodeState(isReady: true)
+        state.runs = [.init(12_182...12_182, shard: 0, epoch: 1)]
+        for host in 1...3 { cluster.answers[host] = .state(state) }
+        #expect(try cluster.ask("CLUSTER NODES").contains(" 0-8191 12182\n"))
+        #expect(try cluster.ask("GET foo").hasPrefix("-TRYAGAIN the key may have just moved here"))
+    }
+
+    @Test func theStateMachinesRefusalsAreWorded() throws {
+        #expect(try ask("SET bar 1", refusedWith: "5061 1").hasPrefix("-MOVED 5061 192.0.2.1"))
+        #expect(try ask("GET bar", refusedWith: "locked").hasPrefix("-TRYAGAIN a transaction or a move"))
+        #expect(try ask("SESSION.RUN \(session) 0 0 GET bar", refusedWith: "locked").hasPrefix("-LOCKED "))
+        #expect(try ask("WATCH bar", refusedWith: "locked").hasPrefix("-TRYAGAIN "))
+        #expect(try cluster.ask("MULTI\r\nSET bar 1\r\nEXEC").contains("-EXECABORT"))
+    }
+
+    @Test func keysThatAMoveHasSeparatedEndASessionsRetries() throws {
+        #expect(try ask("MGET bar hello", refusedWith: "split").hasPrefix("-TRYAGAIN "))
+        #expect(try ask("SESSION.RUN \(session) 0 0 MGET bar hello", refusedWith: "split").hasPrefix("-CROSSSLOT "))
+    }
+
+    @Test func noForeignKeyReachesTheReplicaWithoutATransaction() throws {
+        cluster.host.reach = .transactions { _ in .committed(replies: [], outputs: []) }
+        #expect(try cluster.ask("EVALSHA 00 2 foo bar x").hasPrefix("-CROSSSLOT "))
+        #expect(try cluster.ask("MULTI\r\nSET foo 1") == "+OK\r\n+QUEUED\r\n")
+        cluster.host.reach = .none("reload")
+        #expect(try cluster.ask("EXEC").hasPrefix("-CROSSSLOT ") && cluster.ask("DBSIZE") == ":0\r\n")
+    }
+
+    @Test func aTransactionOverShardsKeepsItsPlaceInAPipeline() throws {
+        cluster.host.reach = .transactions { _ in await never() }
+        try cluster.client.send("SET bar 1\r\nMSET bar 2 foo 2\r\nSET bar 3\r\n")
+        #expect(sink.execute() == 1)
+        cluster.wait(milliseconds: 5)
+        #expect(try cluster.client.received() == "+OK\r\n" && sink.pending.isEmpty)
+    }
+
+    @Test func aSessionIsRedirectedOnlyByAReplicaThatHasCaughtUp() throws {
+        cluster.host.catchUp = { _ in await never() }
+        #expect(try cluster.ask("SESSION.RUN \(session) 0 0 INCR foo").isEmpty && sink.pending.isEmpty)
+    }
+
+    @Test func aSessionsRetryReachesTheShardThatTheKeyHasLeft() throws {
+        move("bar", to: 1)
+        try cluster.client.send("SESSION.RUN \(session) 0 0 INCR bar\r\n")
+        #expect(sink.pending.count == 1)
+    }
+}

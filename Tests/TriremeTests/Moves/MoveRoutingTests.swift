@@ -1,0 +1,95 @@
+// What routers and movers send, seen by links that lead to two shards without a cluster.
+import Synchronization
+import Testing
+import TriremeShards
+
+private final class Link: ShardLink, @unchecked Sendable {
+    /// Only used under the lock of `strengths`.
+    let shard: LoneShard
+    let position: CommandPosition
+    let strengths: Mutex<[ReadStrength]> = Mutex([])
+    let refusesHandOvers: Atomic<Bool> = Atomic(false)
+    let largeRange: Atomic<Int> = Atomic(-1)
+    var isConnected: Bool { true }
+
+    init(_ entry: ShardMap.Entry) throws {
+        (shard, position) = (try LoneShard(), CommandPosition(cluster: entry.cluster, slot: 9, index: 0))
+        shard.now += UInt64(entry.id)
+    }
+
+    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) throws(TriremeError) -> Reply {
+        if case .handOver = command.withUnsafeBytes(TransactionCoding.step), refusesHandOvers.load(ordering: .relaxed) {
+            throw TriremeError(.notPermitted, "refused")
+        }
+        if case .move(.freeze(let request)) = command.withUnsafeBytes(TransactionCoding.step),
+            request.ranges.contains(range: largeRange.load(ordering: .relaxed))
+        {
+            return (TransactionCoding.standings.encode(.refused(.tooLarge)), position)
+        }
+        return (strengths.withLock { _ in (try? shard.apply(command)) ?? [] }, position)
+    }
+    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) -> Reply {
+        strengths.withLock { strengths in
+            if query.withUnsafeBytes(TransactionCoding.inquiry) == nil { strengths.append(strength) }
+            return (shard.read(query), position)
+        }
+    }
+    func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
+        throw TriremeError(.internal, "no feeds")
+    }
+    func close(timeout: Duration) {}
+}
+
+@Suite struct MoveRoutingTests {
+    private let links: [Link]
+    private let map: ShardMap
+    private let deposit = Vault.Command(account: 7, action: .add(5))
+
+    init() throws {
+        var configuration = TestCluster(members: 3).configuration
+        configuration.shards = Configuration.Shard.evenly(2, over: [0, 1, 2])
+        map = try configuration.shardMap
+        links = try map.shards.map(Link.init)
+    }
+    private func makeRouter() throws -> ServiceRouter<Vault> {
+        ServiceRouter(ShardRouter(ShardAtlas(map)) { [links] in links[$0.id] }, try ServiceCoder())
+    }
+    private func move() async throws {
+        _ = try await Mover(makeRouter().coordinator, to: 1).move(KeyRanges([ShardKey(7).range]), progress: nil)
+    }
+
+    @Test func aWeakReadOfAMovedKeyIsAtLeastAsNewAsTheMove() async throws {
+        let router = try makeRouter()
+        _ = try await router.submit(deposit, deadline: nil, timeout: nil)
+        try await move()
+        for _ in 0..<2 { #expect(try await router.query(7, .local, timeout: nil).answer.balance == 105) }
+        #expect(
+            links.map { $0.strengths.withLock { $0 } } == [[.local], [.linearizable, .atLeast(links[1].position)]])
+    }
+
+    @Test func ofTwoAddedShardsWithOneNumberOnlyTheFirstGetsRanges() async throws {
+        let added = ShardMap.Entry(id: 2, cluster: map.cluster, ranges: [], addresses: [])
+        let grown = try ShardMap(cluster: map.cluster, shards: map.shards + [added])
+        var codes: [TriremeError.Code?] = []
+        for range in [1, 9_000] {
+            let all = links + [try Link(added)]
+            let mover = Mover(Coordinator(ShardRouter(ShardAtlas(grown)) { all[$0.id] }, .init()), to: 2)
+            codes.append(await thrown { try await mover.move(KeyRanges([range]), progress: nil) }?.code)
+        }
+        #expect(codes == [nil, .invalidConfiguration])
+    }
+
+    @Test func aRangeThatIsTooLargeHoldsNoOtherBack() async throws {
+        links[0].largeRange.store(5, ordering: .relaxed)
+        let router = try makeRouter()
+        let error = await thrown { try await Mover(router.coordinator, to: 1).move(KeyRanges(0..<30), progress: nil) }
+        #expect(error?.message.hasPrefix("all ranges have moved but 5,") == true)
+        #expect(router.coordinator.rounds.router.map.shards[0].ranges == [5...5, 30...8_191])
+    }
+
+    @Test func aHandOverThatTheTargetNeverGotLeavesTheRangeOpen() async throws {
+        links[1].refusesHandOvers.store(true, ordering: .relaxed)
+        #expect(await thrown { try await move() }?.code == .notPermitted)
+        #expect(try await makeRouter().submit(deposit, deadline: nil, timeout: .zero).position == links[0].position)
+    }
+}
