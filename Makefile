@@ -25,10 +25,12 @@ ENCRYPTED_SEEDS ?= 100
 COMPRESSED_SEEDS ?= 100
 CHANGING_SEEDS ?= 100
 SHARDED_SEEDS ?= 100
+TRANSFER_SEEDS ?= 1000
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
-TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py
+TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/redis-moves.py
 TYPED_PYTHON += Tests/EndToEnd/shards-page.py
+TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
@@ -79,6 +81,7 @@ simulate: simulator
 	$(BINARY) simulate --seed 13 --seeds $(COMPRESSED_SEEDS) --mix compressed
 	$(BINARY) simulate --seed 41 --seeds $(CHANGING_SEEDS) --mix changing
 	$(BINARY) simulate --seed 21 --seeds $(SHARDED_SEEDS) --mix sharded
+	$(BINARY) simulate --seed 1 --seeds $(TRANSFER_SEEDS) --mix transfers
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
 search: simulator
@@ -232,7 +235,7 @@ test-of-processes: test-setup
 	$(MAKE) tuning-test
 test-beside-them: test-setup
 	Tests/EndToEnd/run networks
-	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10 DISTANT_SEEDS=10 DISCORDANT_SEEDS=10 RETRYING_SEEDS=10 ENCRYPTED_SEEDS=10 COMPRESSED_SEEDS=10 CHANGING_SEEDS=10 SHARDED_SEEDS=10
+	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10 DISTANT_SEEDS=10 DISCORDANT_SEEDS=10 RETRYING_SEEDS=10 ENCRYPTED_SEEDS=10 COMPRESSED_SEEDS=10 CHANGING_SEEDS=10 SHARDED_SEEDS=10 TRANSFER_SEEDS=50
 
 # The README's two commands, or COMMAND, on a machine with nothing but a Swift toolchain: its head names the variables.
 fresh-machine-test:

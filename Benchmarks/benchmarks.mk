@@ -1,6 +1,7 @@
 # Measurements beyond `make bench`; see Benchmarks/README.md. Included by the top Makefile.
 #   make bench-network [ARGS="…"]   replicas in network namespaces with shaped links (root)
 #   make bench-hosts [ARGS="…"]     the same through a daemon on each, as on real hosts, beside bench-network (root)
+#   make bench-moves [ARGS="…"]     what a move between shards costs their writers, and a transaction beside a command
 #   make bench-sites [ARGS="…"]     latency from each of some distant sites, classic, fast and adaptive (root)
 #   make bench-failover [ARGS="…"]  the longest gap when the sequencer is killed or stopped, over 15 runs
 #   make bench-quorums [ARGS="…"]   small second-phase quorums beside majorities
@@ -23,13 +24,16 @@
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
-.PHONY: bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
+.PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/run $(ARGS)
 
 bench-hosts: build
 	Benchmarks/network/hosts $(ARGS)
+
+bench-moves: build
+	Benchmarks/network/moves.py $(ARGS)
 
 bench-sites: build
 	Benchmarks/network/sites $(ARGS)

@@ -8,3 +8,4 @@ if [ "$(id -u)" != 0 ] || ! [ -c /dev/net/tun ] || ! [ -e /dev/loop-control ]; t
 fi
 "$ROOT/Tests/Chaos/run" --seconds 10 --seed "${SEED:-1}"
 "$ROOT/Tests/Chaos/run" --replicas 3 --plant-stale-reads
+"$ROOT/Tests/Chaos/run" --shards --seconds 8 --seed "${SEED:-1}"

@@ -27,7 +27,7 @@ struct Simulate: ParsableCommand {
             rotated, while an intruder replays, changes and forges datagrams. In the compressed mix batches are compressed, and some \
             builds lack LZ4. In the changing mix voters, learners and witnesses come and go, and quorums change. \
             In the resting mix commands are rare, and replicas rest between them. In the sharded mix subscribers merge the events \
-            of several shards, whose clocks differ and step.
+            of several shards, whose clocks differ and step. In the transfers mix transactions run between shards whose ranges move.
 
             Some runs of the wide, the mixed and the announced mix have a fault profile that lasts: settings that change between starts, a disk that stays full \
             for twenty restarts, another cluster with the same clusterID, and so on. With --circumstance every run has it.
@@ -49,7 +49,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant, retrying, encrypted, compressed, resting, changing or sharded (default: standard; --soak: all in turn).",
+            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant, retrying, encrypted, compressed, resting, changing, sharded or transfers (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(

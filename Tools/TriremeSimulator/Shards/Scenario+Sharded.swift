@@ -51,7 +51,8 @@ extension Scenario {
 
     /// Runs to the end, or to the first violation.
     package func run(trace: Trace = Trace(), factory: @escaping ParticipantFactory) -> RunResult {
-        otherShards.isEmpty
+        guard !runsTransfers else { return TransferRun.run(seed: seed, trace: trace) }
+        return otherShards.isEmpty
             ? World(self, trace: trace, factory: factory).run()
             : ShardedRun([self] + otherShards, trace: trace, factory: factory).run()
     }

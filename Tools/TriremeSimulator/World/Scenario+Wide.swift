@@ -33,12 +33,14 @@ package enum Mix: String, CaseIterable, Sendable {
     case changing
     /// Several shards with different clocks, and subscribers that merge their events.
     case sharded
+    /// Transactions between shards whose ranges move. Each shard's order is a list, and no engine runs.
+    case transfers
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined || self == .changing }
 
     package func scenario(seed: UInt64) -> Scenario {
-        guard self != .sharded else { return story(seed: seed) }
+        guard self != .sharded, self != .transfers else { return story(seed: seed) }
         var scenario =
             Circumstance.drawn(seed: seed, in: self).map { self.scenario(seed: seed, under: $0) } ?? story(seed: seed)
         if self == .combined, seed % 3 == 2 { scenario.drawChanges() }
@@ -70,6 +72,7 @@ package enum Mix: String, CaseIterable, Sendable {
         case .resting: .resting(seed: seed)
         case .changing: .changing(seed: seed)
         case .sharded: .sharded(seed: seed)
+        case .transfers: .transfers(seed: seed)
         }
     }
 }

@@ -59,6 +59,8 @@ package struct Scenario: Sendable {
     var wallTickMicroseconds: UInt64 = 1
     /// Where this cluster is the first of several shards: the others.
     var otherShards: [Scenario] = []
+    /// Only the seed counts then: see ``TransferRun``.
+    var runsTransfers: Bool = false
     /// The only member whose clock may be wrong, where the time is held against the truth.
     package var wrongClock: Int?
     /// The member whose state changes by itself at times. An operator resyncs whoever is outvoted.

@@ -64,6 +64,7 @@ package struct Situations: Sendable {
     package var encryption: EncryptionCounts = EncryptionCounts()
     package var changes: ChangeCounts = ChangeCounts()
     package var shards: ShardCounts = ShardCounts()
+    package var transfers: TransferCounts = TransferCounts()
     package var lost = 0
     // Of what lasts for a whole run: runs by circumstance; starts with other settings than before, and batches larger than a receiver's
     // buffers; replicas that went through more lives without a snapshot than generations are kept.
@@ -209,7 +210,8 @@ package struct Situations: Sendable {
     ]
 
     package mutating func add(_ other: Situations) {
-        let ofMixes = Self.ofSessions + Self.ofEncryption + Self.ofCompression + Self.ofChanges + Self.ofShards
+        let ofMixes =
+            Self.ofSessions + Self.ofEncryption + Self.ofCompression + Self.ofChanges + Self.ofShards + Self.ofTransfers
         for (_, count) in Self.wanted + Self.ofCircumstances + ofMixes + Self.excuses {
             self[keyPath: count] += other[keyPath: count]
         }
@@ -237,6 +239,7 @@ package struct Situations: Sendable {
         }
         if mixes.contains(.changing) { none += Self.ofChanges.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.sharded) { none += Self.ofShards.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
+        if mixes.contains(.transfers) { none += Self.ofTransfers.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.mixed) {
             none += (fastRounds + systems).filter { $0.count == 0 }.map(\.name)
         }
@@ -262,7 +265,9 @@ package struct Situations: Sendable {
         let last =
             Self.wrapped("sessions:", ofSessions) + Self.wrapped("encryption:", ofEncryption)
             + Self.wrapped("compression:", ofCompression) + Self.wrapped("members:", ofChanges)
-            + Self.wrapped("shards:", ofShards) + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
+            + Self.wrapped("shards:", ofShards)
+            + Self.wrapped("transfers:", Self.ofTransfers.map { "\($0.name) \(self[keyPath: $0.count])" })
+            + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
         return Self.wrapped("situations:", counts)
             + Self.wrapped("fast rounds:", fastRounds.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs with:", systems.map { "\($0.name) \($0.count)" })

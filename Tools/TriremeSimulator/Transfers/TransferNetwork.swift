@@ -1,0 +1,76 @@
+// The way to the shards of the transfers mix. Requests and answers are late or lost, so coordinators and movers die anywhere.
+import TriremeCore
+import TriremeRequests
+import TriremeTyped
+
+final class TransferNetwork {
+    let shards: [OrderedShard]
+    var random: CoreRandom
+    var counts: TransferCounts = TransferCounts()
+    var hasFaults: Bool = true
+    /// What is sent to this shard waits.
+    var isolated: Int?
+    private let lossInterval: Int
+    private let trace: Trace
+    private var pending: [(shard: Int?, action: () throws -> Void)] = []
+
+    init(_ shards: [OrderedShard], seed: UInt64, trace: Trace) {
+        (self.shards, self.trace, random) = (shards, trace, CoreRandom(seed: seed))
+        lossInterval = random.pick([12, 40, 200])
+    }
+
+    func draw(_ count: Int) -> Int { random.between(0, count - 1) }
+    private var isLost: Bool { hasFaults && draw(lossInterval) == 0 }
+
+    func request<Answer>(
+        _ shard: Int, _ body: @escaping (OrderedShard) throws -> Answer, then: @escaping (Answer) throws -> Void
+    ) {
+        guard !isLost else { return }
+        let action = { [unowned self] in
+            let answer = try body(shards[shard])
+            if !isLost { pending.append((nil, { try then(answer) })) }
+        }
+        pending.append((shard, action))
+    }
+
+    func send(_ step: TransactionStep, to shard: Int, then: @escaping (TransactionStanding) throws -> Void = { _ in }) {
+        let body = { [trace] (target: OrderedShard) in
+            let standing = try target.execute(step)
+            trace.note(
+                target.now * 1_000, nil, "shard \(shard): \("\(step)".prefix(300)) → \("\(standing)".prefix(100))")
+            return standing
+        }
+        request(shard, body, then: then)
+        // The steps of a move may come twice.
+        if case .move = step, hasFaults, draw(8) == 0 { request(shard, body) { _ in } }
+    }
+
+    /// Both rounds. Without prepares it is a finisher.
+    func decide(
+        _ header: TransactionHeader, prepares: [TransactionStep]?, then: @escaping (VoteCount.Verdict) throws -> Void
+    ) {
+        var (count, isDecided) = (VoteCount(header), false)
+        for (member, shard) in header.members.map(\.shard).enumerated() {
+            let note: (TransactionStanding) throws -> Void = { [unowned self] standing in
+                count.note(standing, from: member)
+                guard let verdict = count.verdict, !exchange(&isDecided, with: true) else { return }
+                for (member, step) in count.lastSteps { send(step, to: header.members[member].shard) }
+                try then(verdict)
+            }
+            let question = count.question(for: member)
+            send(prepares?[member] ?? question, to: shard, then: note)
+            // A coordinator asks after a timeout.
+            if prepares != nil, draw(6) == 0 {
+                pending.append((nil, { [unowned self] in send(question, to: shard, then: note) }))
+            }
+        }
+    }
+
+    /// The oldest message mostly stays behind.
+    func deliverOne() throws {
+        let open = pending.indices.filter { pending[$0].shard == nil || pending[$0].shard != isolated }
+        guard !open.isEmpty else { return }
+        try pending.remove(at: open[max(draw(open.count), draw(open.count))]).action()
+    }
+    func deliverAll() throws { while !pending.isEmpty { try pending.removeFirst().action() } }
+}

@@ -1,0 +1,324 @@
+// One run of the transfers mix: clients, movers, finishers and backups take turns above the orders of three shards. A pure function of the seed.
+import TriremeConfiguration
+import TriremeTyped
+import TriremeWire
+
+/// The state machines and the count of the votes are the production ones. The actors are its own, and less careful than the production ones.
+final class TransferRun {
+    private static let turns: Int = 2_500
+    private static let ranges: [Int] = SimulatedBank.numbers.map { ShardKey($0).range }
+
+    private let seed: UInt64
+    private let trace: Trace
+    private let wires: ServiceWires<SimulatedBank>
+    private let network: TransferNetwork
+    private var history: TransferHistory = TransferHistory()
+    /// What each of some routers has learnt.
+    private var hints: [RangePlaces] = .init(repeating: RangePlaces(), count: 3)
+    private var turn: Int = 0
+    private var ids: UInt128 = 0
+    private var fault: String?
+
+    private init(seed: UInt64, trace: Trace) throws {
+        let wires = try ServiceWires<SimulatedBank>()
+        (self.seed, self.trace, self.wires) = (seed, trace, wires)
+        network = TransferNetwork(
+            (0..<3).map { _ in OrderedShard(wires, now: 1_000_000) }, seed: mixed(0x7472_616E, seed), trace: trace)
+    }
+
+    static func run(seed: UInt64, trace: Trace) -> RunResult {
+        do { return try TransferRun(seed: seed, trace: trace).run() } catch {
+            return RunResult(
+                seed: seed,
+                violation: Violation(seed: seed, timeNanoseconds: 0, sentence: "\(error)", options: "--mix transfers"))
+        }
+    }
+
+    private func run() throws -> RunResult {
+        while turn < Self.turns, fault == nil { try takeTurn() }
+        if fault == nil { try heal() }
+        for shard in network.shards { trace.fold(shard.machine.digest) }
+        var result = RunResult(seed: seed)
+        result.situations.transfers = network.counts
+        (result.events, result.traceHash) = (turn, trace.hash)
+        result.violation = fault.map {
+            Violation(seed: seed, timeNanoseconds: UInt64(turn) * 1_000, sentence: $0, options: "--mix transfers")
+        }
+        return result
+    }
+
+    private func takeTurn() throws {
+        turn += 1
+        let (shard, router) = (network.draw(3), network.draw(hints.count))
+        switch network.draw(400) {
+        case 0..<14: transfer(by: router)
+        case 14..<34: useOneAccount(by: router)
+        case 34..<42: move(by: router, to: shard)
+        case 42..<52: try finish(at: shard, abandons: network.draw(3) == 0)
+        case 52..<60: try sweep(at: shard)
+        case 60..<63: network.shards[shard].now += UInt64(network.draw(4_000_000))
+        case 63..<75:
+            let latest = network.shards.map(\.now).max() ?? 0
+            for shard in network.shards { shard.now = latest }
+        case 75..<77:
+            network.counts.kills += 1
+            if try !network.shards[shard].restart() { fault = "shard \(shard) has another state after a restart" }
+        case 77..<81:
+            network.isolated = network.isolated == nil && network.draw(3) == 0 ? shard : nil
+            network.counts.partitions += network.isolated == nil ? 0 : 1
+        case 81: if network.draw(2) == 0 { backUp() }
+        default: try network.deliverOne()
+        }
+    }
+
+    private func newID() -> TransactionHeader.ID {
+        ids += 1
+        return .init(ids)
+    }
+    private func header(for shards: [Int], commands: Int) -> TransactionHeader {
+        let members = shards.map {
+            TransactionHeader.Member(shard: $0, deadline: network.shards[$0].now + TransactionHeader.lifeMicroseconds)
+        }
+        return TransactionHeader(id: newID(), members: members, commandCount: commands)
+    }
+    /// Shard 2 was added, and has no ranges at first.
+    private func owner(of account: Int, by router: Int) -> Int {
+        hints[router][Self.ranges[account]]?.shard ?? account % 2
+    }
+
+    // MARK: Clients
+
+    private func transfer(by router: Int) {
+        var accounts: [Int] = []
+        for account in (0..<3).map({ _ in network.draw(Self.ranges.count) }) where !accounts.contains(account) {
+            accounts.append(account)
+        }
+        let (number, amount, owners) = (
+            history.operations.count, network.draw(60), accounts.map { owner(of: $0, by: router) }
+        )
+        let commands = accounts.enumerated().map { index, account in
+            let change = SimulatedBank.Change(
+                account: account, amount: index == 0 ? -amount * (accounts.count - 1) : amount, author: number)
+            return TransactionPart(index: index, bytes: wires.command.encode(change))
+        }
+        let header = header(for: Set(owners).sorted(), commands: commands.count)
+        let prepares = header.members.enumerated().map { place, member in
+            TransactionStep.prepare(
+                header, member: place, commands: commands.filter { owners[$0.index] == member.shard })
+        }
+        history.operations.append(.init(begin: turn, written: accounts))
+        network.decide(header, prepares: prepares) { [unowned self] verdict in
+            switch verdict {
+            case .commit(let replies):
+                network.counts.committed += 1
+                let seen = Dictionary(uniqueKeysWithValues: zip(accounts, try replies.map(wires.reply.decode)))
+                history.operations[number] = .init(
+                    begin: history.operations[number].begin, end: turn, written: accounts, seen: seen, hasEffect: true)
+            case .abort(let refusal, _):
+                network.counts.aborted += 1
+                history.operations[number].hasEffect = false
+                if case .moved(let runs) = refusal { hints[router].merge(runs) }
+            case .forgotten: network.counts.forgotten += 1
+            }
+        }
+    }
+
+    private func useOneAccount(by router: Int) {
+        let (account, number, writes) = (
+            network.draw(Self.ranges.count), history.operations.count, network.draw(2) == 0
+        )
+        let bytes =
+            writes
+            ? wires.command.encode(.init(account: account, amount: 0, author: number)) : wires.query.encode(account)
+        history.operations.append(.init(begin: turn, written: writes ? [account] : []))
+        network.request(owner(of: account, by: router)) {
+            writes ? $0.execute(bytes) : $0.read(bytes)
+        } then: {
+            [unowned self] reply in
+            let notice = wires.reply.notice(in: reply)
+            history.operations[number].hasEffect = notice == nil
+            switch notice {
+            case .locked: network.counts.locked += 1
+            case .moved(let run):
+                network.counts.redirected += 1
+                hints[router].merge([run])
+            case nil:
+                (history.operations[number].seen, history.operations[number].end) = (
+                    [account: try wires.reply.decode(reply)], turn
+                )
+            }
+        }
+    }
+
+    // MARK: Movers
+
+    private func move(by router: Int, to target: Int) {
+        let accounts = (0..<2).map { _ in network.draw(Self.ranges.count) }
+        let source = owner(of: accounts[0], by: router)
+        guard source != target else { return }
+        let ranges = KeyRanges(accounts.filter { owner(of: $0, by: router) == source }.map { Self.ranges[$0] })
+        freeze(.init(id: newID(), source: source, target: target, ranges: ranges), by: router, attempts: 3)
+    }
+
+    private func freeze(_ request: RangeMove.Request, by router: Int, attempts: Int) {
+        network.send(.move(.freeze(request)), to: request.source) { [unowned self] standing in
+            switch standing {
+            case .frozen(let move): copy(move, by: router)
+            case .refused(.locked) where attempts > 0: freeze(request, by: router, attempts: attempts - 1)
+            case .refused(.moved(let runs)): hints[router].merge(runs)
+            default: network.send(.move(.abandon(request.id)), to: request.source)
+            }
+        }
+    }
+
+    private func copy(_ move: RangeMove, by router: Int) {
+        // Some movers do not wait for all pieces.
+        var missing = move.pieceCount - (network.draw(6) == 0 ? 1 : 0)
+        if missing == 0 { handOver(move, by: router) }
+        for index in 0..<move.pieceCount {
+            network.request(move.request.source) {
+                $0.read(.piece(move, index: index))
+            } then: { [unowned self] bytes in
+                guard !bytes.isEmpty else { return }
+                network.send(.move(.piece(move, index: index, bytes: bytes)), to: move.request.target) {
+                    [unowned self] _ in
+                    missing -= 1
+                    if missing == 0 { handOver(move, by: router) }
+                }
+            }
+        }
+    }
+
+    private func handOver(_ move: RangeMove, by router: Int) {
+        let header = header(for: [move.request.source, move.request.target], commands: 2)
+        network.decide(header, prepares: (0..<2).map { .handOver(header, member: $0, move) }) {
+            [unowned self] verdict in
+            guard case .commit = verdict else {
+                network.counts.refusedMoves += 1
+                return network.draw(2) == 0
+                    ? handOver(move, by: router)
+                    : network.send(.move(.abandon(move.request.id)), to: move.request.source)
+            }
+            network.counts.moves += 1
+            hints[router].merge(move.runs)
+        }
+    }
+
+    // MARK: Hosts
+
+    private func finish(at shard: Int, abandons: Bool) throws {
+        let backlog = try network.shards[shard].backlog
+        for header in backlog.prepared {
+            network.decide(header, prepares: nil) { [unowned self] in
+                if case .commit = $0 { network.counts.finished += 1 }
+            }
+        }
+        for trace in backlog.moves where abandons {
+            network.counts.abandonedMoves += 1
+            network.send(.move(.abandon(trace.id)), to: shard)
+        }
+    }
+
+    private func sweep(at shard: Int) throws {
+        let backlog = try network.shards[shard].backlog
+        sweep(
+            TransactionSweep(of: backlog, before: network.shards[shard].now), at: shard, asking: backlog.partners[...])
+    }
+    private func sweep(_ sweep: TransactionSweep, at shard: Int, asking partners: ArraySlice<Int>) {
+        guard let partner = partners.first else { return network.send(.forget(sweep), to: shard) }
+        // A partner that does not answer in time is left out.
+        guard !network.hasFaults || network.draw(8) > 0 else {
+            return self.sweep(sweep, at: shard, asking: partners.dropFirst())
+        }
+        network.request(partner) {
+            try $0.backlog
+        } then: { [unowned self] backlog in
+            var sweep = sweep
+            sweep.note(backlog, of: partner, for: shard)
+            self.sweep(sweep, at: shard, asking: partners.dropFirst())
+        }
+    }
+
+    /// Pauses all shards, waits until each is drained, copies them one by one, and checks the copies if the pause has held.
+    private func backUp() {
+        let id = newID()
+        var (copies, hasHeld) = ([[Int: SimulatedBank.Account]](), true)
+        func inEachShard(_ work: @escaping (Int, @escaping () -> Void) -> Void, then: @escaping () -> Void) {
+            var left = network.shards.count
+            for shard in network.shards.indices {
+                work(shard) {
+                    left -= 1
+                    if left == 0 { then() }
+                }
+            }
+        }
+        func drain(_ shard: Int, attempts: Int, _ done: @escaping () -> Void) {
+            network.request(shard) {
+                try $0.backlog
+            } then: { backlog in
+                hasHeld = hasHeld && (backlog.prepared.isEmpty || attempts > 0)
+                if backlog.prepared.isEmpty || attempts == 0 {
+                    done()
+                } else {
+                    drain(shard, attempts: attempts - 1, done)
+                }
+            }
+        }
+        func copy(_ shard: Int, _ done: @escaping () -> Void) {
+            network.request(shard, { copies.append($0.machine.service.accounts) }, then: done)
+        }
+        func resume(_ shard: Int, _ done: @escaping () -> Void) {
+            network.send(.resume(id), to: shard) { standing in
+                hasHeld = hasHeld && standing == .done
+                done()
+            }
+        }
+        func check() {
+            guard hasHeld else { return }
+            network.counts.backups += 1
+            fault = fault ?? TransferHistory.join(copies).fault.map { "in a backup, \($0)" }
+        }
+        func pause(_ shard: Int, _ done: @escaping () -> Void) {
+            network.send(.pause(id, microseconds: 1_500_000), to: shard) { _ in done() }
+        }
+        let drainAll = { drain($0, attempts: 8, $1) }
+        inEachShard(pause) {
+            inEachShard(drainAll) { inEachShard(copy) { inEachShard(resume, then: check) } }
+        }
+    }
+
+    private func heal() throws {
+        (network.hasFaults, network.isolated) = (false, nil)
+        for _ in 0..<4 {
+            try network.deliverAll()
+            for shard in network.shards.indices {
+                network.shards[shard].now += 10_000_000
+                try finish(at: shard, abandons: true)
+                try sweep(at: shard)
+            }
+        }
+        try network.deliverAll()
+        let isClean = try network.shards.map { try $0.backlog }.allSatisfy {
+            $0.prepared.isEmpty && $0.dueAt == nil && $0.moves.isEmpty
+        }
+        let (accounts, wrong) = TransferHistory.join(network.shards.map { $0.machine.service.accounts })
+        fault =
+            fault ?? (isClean ? nil : "a record or a move is left") ?? wrong ?? history.fault(accounts)
+            ?? unreachableAccount(accounts)
+    }
+
+    /// A router that knows nothing finds each account by following the notices.
+    private func unreachableAccount(_ accounts: [SimulatedBank.Account]) -> String? {
+        SimulatedBank.numbers.first { account in
+            var shard = account % 2
+            for _ in network.shards.indices {
+                let answer = network.shards[shard].read(wires.query.encode(account))
+                guard case .moved(let run) = wires.answer.notice(in: answer) else {
+                    return answer != wires.answer.encode(accounts[account].authors.count)
+                }
+                shard = run.shard
+            }
+            return true
+        }.map { "account \($0) cannot be found" }
+    }
+}
