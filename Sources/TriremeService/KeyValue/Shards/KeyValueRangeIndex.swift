@@ -3,7 +3,7 @@ import Trireme
 
 /// It is not replicated: a replica that lacks it walks through the table at once, and comes to the same keys.
 final class KeyValueRangeIndex {
-    /// About 0.2 ms of work.
+    /// The shard executes nothing else during a step, so a step is small.
     private static let recordsInStep: Int = 2_048
     private static let idleMilliseconds: UInt64 = 60_000
 
