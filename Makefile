@@ -201,10 +201,10 @@ lint: test-setup
 	shellcheck --severity=warning $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	! grep -nE '\| *grep -[A-Za-z]*q' $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
-	  -I Sources/CTrireme/include -I Sources/CTrireme Sources/CTrireme Tests/CTriremeTests
+	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
-	  -I Sources/CTriremeInterface/include Sources/CTriremeInterface Examples/C Tests/CInterface Benchmarks/c \
-	  Sources/CTriremeSockets Sources/CTriremeTLS Benchmarks/compare/tcp-round-trip.c
+	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings/CTriremeAPI Examples/C Tests/CInterface Benchmarks/c \
+	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeTLS Benchmarks/compare/tcp-round-trip.c
 
 # The API reference, in .build/reference. It says how to view it.
 docs: test-setup

@@ -1,23 +1,217 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
+// MARK: How targets are declared
+
 let settings: [SwiftSetting] = [
     .enableExperimentalFeature("Lifetimes"), .enableExperimentalFeature("AddressableParameters"),
 ]
-
 /// For tests that compute little themselves: they compile in a third of the time.
 let unoptimized = settings + [.unsafeFlags(["-Onone"])]
 
-/// A product that the library does without. A service that embeds Trireme with `traits: []` fetches swift-log alone.
-func program(_ name: String, _ package: String) -> Target.Dependency {
-    .product(name: name, package: package, condition: .when(traits: ["Programs"]))
+func module(_ name: String, _ dependencies: Target.Dependency..., resources: [Resource]? = nil) -> Target {
+    .target(name: name, dependencies: dependencies, resources: resources, swiftSettings: settings)
+}
+func executable(_ name: String, _ dependencies: Target.Dependency..., path: String? = nil) -> Target {
+    .executableTarget(name: name, dependencies: dependencies, path: path, swiftSettings: settings)
+}
+func suite(_ name: String, _ dependencies: Target.Dependency...) -> Target {
+    .testTarget(name: name, dependencies: dependencies, swiftSettings: unoptimized)
+}
+/// Places each target in a folder of its name, or of its `path`, within `folder`.
+func layer(_ folder: String, _ targets: Target...) -> [Target] {
+    for target in targets { target.path = "\(folder)/\(target.path ?? target.name)" }
+    return targets
 }
 
-/// The library code that links a cryptographic library. Without the trait, nothing of it is fetched or built.
+// MARK: What a trait adds. A service that embeds Trireme with `traits: []` fetches swift-log alone.
+
+func product(_ name: String, of package: String, with trait: String) -> Target.Dependency {
+    .product(name: name, package: package, condition: .when(traits: [trait]))
+}
+func nio(_ name: String) -> Target.Dependency { product(name, of: "swift-nio", with: "Admin") }
+let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let arguments = product("ArgumentParser", of: "swift-argument-parser", with: "Programs")
+let histogram = product("Histogram", of: "hdrhistogram-swift", with: "Programs")
+let metrics = product("CoreMetrics", of: "swift-metrics", with: "Metrics")
+let nioSSL = product("NIOSSL", of: "swift-nio-ssl", with: "Encryption")
 let encryption = Target.Dependency.target(name: "TriremeEncryption", condition: .when(traits: ["Encryption"]))
 let tls = Target.Dependency.target(name: "TriremeTLS", condition: .when(traits: ["Encryption"]))
-let nioSSL = Target.Dependency.product(
-    name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["Encryption"]))
+let access = Target.Dependency.target(name: "TriremeAccess", condition: .when(traits: ["Encryption"]))
+let lz4 = Target.Dependency.target(name: "CLZ4", condition: .when(traits: ["Compression"]))
+
+// MARK: The layers, which docs/ARCHITECTURE.md draws
+
+/// What a service imports.
+let api = layer(
+    "Sources/API",
+    module(
+        "Trireme", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
+        "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+        "TriremeTyped", "TriremeWire", encryption, logging),
+    module("TriremeConfiguration", "TriremeCore"),
+    module("TriremeStateMachine"),
+    module("TriremeWire", "TriremeStateMachine"),
+    module("TriremeTyped", "TriremeConfiguration", "TriremeStateMachine", "TriremeWire"),
+    module("TriremeRequests", "TriremeConfiguration", "TriremeStateMachine", "TriremeTyped", "TriremeWire"))
+
+/// One replica: the protocol, its disk and network, and its threads.
+let engine = layer(
+    "Sources/Engine",
+    module("TriremeCore"),
+    module("TriremeStorage", "CTrireme", "TriremeCore"),
+    module("TriremeTransport", "CTrireme", "TriremeCore"),
+    module(
+        "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", lz4),
+    module(
+        "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine"),
+    module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
+    .target(name: "CTrireme"),
+    .systemLibrary(name: "CLZ4"))
+
+/// Clients on other hosts, and the listener that serves them.
+let remote = layer(
+    "Sources/Remote",
+    module("TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeRequests", tls),
+    module(
+        "TriremeClient", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration", "TriremeRequests",
+        "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
+    module("TriremeServer", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeRuntime", access),
+    .target(name: "CTriremeSockets"))
+
+/// A host with replicas of several shards.
+let sharding = layer(
+    "Sources/Sharding",
+    module("TriremeShards", "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer", "TriremeWire", logging))
+
+/// Keys, TLS and users. Only the trait Encryption builds them.
+let security = layer(
+    "Sources/Security",
+    module("TriremeEncryption", "CTriremeEncryption", "TriremeConfiguration", "TriremeTransport"),
+    module("TriremeTLS", "CTriremeTLS", "TriremeConfiguration", nioSSL),
+    module("TriremeAccess", "TriremeConfiguration", "TriremeEncryption", "TriremeTLS", nioSSL),
+    .target(name: "CTriremeEncryption", dependencies: [nioSSL]),
+    .target(name: "CTriremeTLS", dependencies: [nioSSL]))
+
+/// The live page and the metrics.
+let monitor = layer(
+    "Sources/Monitor",
+    module(
+        "TriremeAdmin", "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports",
+        "TriremeRuntime", "TriremeTerminal", access, nioSSL, nio("NIOCore"), nio("NIOHTTP1"), nio("NIOPosix"),
+        resources: ["page.html", "page.css", "page.js", "common.js", "host.html", "host.js"].map {
+            .embedInCode("Page/" + $0)
+        }),
+    module("TriremeMetrics", "Trireme", "TriremeMetricsTraitCheck", metrics),
+    .target(name: "TriremeAdminTraitCheck", path: "TraitChecks/Admin"),
+    .target(name: "TriremeMetricsTraitCheck", path: "TraitChecks/Metrics"))
+
+/// The daemon's state machine, and its front end for Redis clients.
+let keyValue = layer(
+    "Sources/KeyValue",
+    module("TriremeKeyValue", "CTrireme", "Trireme", "TriremeClient"),
+    module(
+        "TriremeRESP", "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeKeyValue", "TriremeRuntime",
+        logging, nioSSL, nio("NIOCore"), nio("NIOPosix"), nio("NIOTLS")))
+
+/// libtrireme.so and its header.
+let bindings = layer(
+    "Sources/Bindings",
+    module(
+        "TriremeCAPI", "CTriremeAPI", "Trireme", "TriremeClient", "TriremeClientProtocol", "TriremeExecution",
+        "TriremeRuntime", "TriremeServer", "TriremeShards", logging),
+    .target(name: "CTriremeAPI"))
+
+/// The simulator, and the kit that runs a service in it.
+let testKit = layer(
+    "Sources/TestKit",
+    module(
+        "TriremeTesting", "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeSimulator",
+        "TriremeStorage"),
+    module(
+        "TriremeSimulator", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRequests",
+        "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire",
+        encryption))
+
+/// The command trireme and its benchmarks.
+let programs = layer(
+    "Sources/Programs",
+    executable(
+        "TriremeCLI", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeCommands",
+        "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeTerminal", "TriremeTuning", arguments),
+    module(
+        "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeCore",
+        "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeReports", "TriremeRuntime",
+        "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),
+    module("TriremeCLISupport", "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal", arguments),
+    module("TriremeTerminal", "CTrireme", "TriremeConfiguration"),
+    module(
+        "TriremeBench", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeClient", "TriremeCore", "TriremeEncryption",
+        "TriremeExecution", "TriremeReports", "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage",
+        "TriremeTerminal", "TriremeTransport", "TriremeTuning", histogram, logging),
+    module("TriremeTuning"),
+    .target(name: "CAllocations"))
+
+/// What checks and measures Trireme itself.
+let tools = layer(
+    "Tools",
+    executable(
+        "TriremeSimulatorCLI", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExplorer",
+        "TriremeRuntime", "TriremeSimulator", "TriremeTerminal", arguments),
+    module("TriremeExplorer", "TriremeCore"),
+    module(
+        "TriremeHotPaths", "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeExecution", "TriremeRuntime",
+        "TriremeStorage", "TriremeTransport"),
+    module("TriremeCAPIBench", "Trireme", "TriremeCAPI", "TriremeExecution"))
+
+let tests = layer(
+    "Tests",
+    module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
+    executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
+    .testTarget(
+        name: "TriremeCoreTests", dependencies: ["TriremeCore"], exclude: ["README.md"],
+        resources: [.copy("Transcripts")], swiftSettings: settings),
+    suite("TriremeWireTests", "CAllocations", "TriremeStateMachine", "TriremeWire"),
+    suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
+    suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
+    suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeEncryption", "TriremeTransport"),
+    suite(
+        "TriremeEncryptionTests", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeConfiguration",
+        "TriremeCore", "TriremeEncryption", "TriremeStorage", "TriremeTransport"),
+    suite(
+        "TriremeRuntimeTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeRuntime", "TriremeStorage",
+        "TriremeTransport"),
+    suite(
+        "TriremeTests", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeClient",
+        "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
+        "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", metrics),
+    .testTarget(
+        name: "TriremeServiceTests",
+        dependencies: [
+            "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeClient",
+            "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue",
+            "TriremeRESP", "TriremeRuntime", "TriremeStorage", "TriremeTransport", logging, nioSSL, nio("NIOCore"),
+            nio("NIOEmbedded"),
+        ], swiftSettings: settings),
+    suite(
+        "TriremeAdminTests", "Trireme", "TriremeAccess", "TriremeAdmin", nio("NIOCore"), nio("NIOHTTP1"),
+        nio("NIOPosix")),
+    suite(
+        "TriremeCLITests", "Trireme", "TriremeAdmin", "TriremeCLI", "TriremeCLISupport", "TriremeCommands",
+        "TriremeCore", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeStorage", "TriremeTerminal",
+        "TriremeTuning"),
+    suite(
+        "TriremeBenchTests", "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeExecution",
+        "TriremeRuntime", "TriremeStorage", "TriremeTerminal", histogram),
+    .testTarget(
+        name: "TriremeExplorerTests", dependencies: ["TriremeCore", "TriremeExplorer"], swiftSettings: settings),
+    .testTarget(
+        name: "TriremeSimulatorTests",
+        dependencies: ["TriremeCore", "TriremeReports", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
+        resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
+    suite("TriremeSimulatorCLITests", "TriremeSimulatorCLI"),
+    suite("TriremeTestingTests", "Trireme", "TriremeTesting"),
+    suite("TriremeTuningTests", "TriremeCore", "TriremeTransport", "TriremeTuning"))
 
 let package = Package(
     name: "trireme",
@@ -33,7 +227,7 @@ let package = Package(
         .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
         // Tools/link-library makes libtrireme.so of this product's objects.
-        .library(name: "TriremeInterface", type: .static, targets: ["TriremeInterface"]),
+        .library(name: "TriremeInterface", type: .static, targets: ["TriremeCAPI"]),
     ],
     traits: [
         .trait(name: "Metrics", description: "TriremeMetrics, which hands a replica's counters to swift-metrics."),
@@ -55,293 +249,9 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
-    targets: [
-        // What ships.
-        .target(name: "CTrireme"),
-        .systemLibrary(name: "CLZ4"),
-        .target(name: "TriremeCore", swiftSettings: settings),
-        .target(name: "TriremeConfiguration", dependencies: ["TriremeCore"], swiftSettings: settings),
-        .target(name: "TriremeStateMachine", swiftSettings: settings),
-        .target(name: "TriremeWire", dependencies: ["TriremeStateMachine"], swiftSettings: settings),
-        .target(
-            name: "TriremeTyped", dependencies: ["TriremeConfiguration", "TriremeStateMachine", "TriremeWire"],
-            swiftSettings: settings),
-        .target(name: "TriremeStorage", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
-        .target(name: "TriremeTransport", dependencies: ["CTrireme", "TriremeCore"], swiftSettings: settings),
-        .target(
-            name: "CTriremeEncryption",
-            dependencies: [nioSSL]
-        ),
-        .target(
-            name: "TriremeEncryption",
-            dependencies: ["CTriremeEncryption", "TriremeConfiguration", "TriremeTransport"],
-            swiftSettings: settings),
-        .target(name: "CTriremeTLS", dependencies: [nioSSL]),
-        .target(
-            name: "TriremeTLS", dependencies: ["CTriremeTLS", "TriremeConfiguration", nioSSL], swiftSettings: settings),
-        .target(
-            name: "TriremeRequests",
-            dependencies: ["TriremeConfiguration", "TriremeStateMachine", "TriremeTyped", "TriremeWire"],
-            swiftSettings: settings),
-        .target(name: "CTriremeSockets"),
-        .target(
-            name: "TriremeProtocol", dependencies: ["CTriremeSockets", "TriremeConfiguration", "TriremeRequests", tls],
-            swiftSettings: settings),
-        .target(
-            name: "TriremeClient",
-            dependencies: [
-                "CTriremeSockets", "TriremeConfiguration", "TriremeProtocol", "TriremeRequests", "TriremeStateMachine",
-                "TriremeTyped", "TriremeWire", tls,
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeServer",
-            dependencies: [
-                "CTriremeSockets", "Trireme", "TriremeProtocol", "TriremeRuntime",
-                .target(name: "TriremeAccess", condition: .when(traits: ["Encryption"])),
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeShards",
-            dependencies: [
-                "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer", "TriremeWire",
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeAccess",
-            dependencies: [
-                "TriremeConfiguration", "TriremeEncryption", "TriremeTLS",
-                nioSSL,
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeRuntime",
-            dependencies: [
-                "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
-                .target(name: "CLZ4", condition: .when(traits: ["Compression"])),
-            ],
-            swiftSettings: settings),
-        .target(
-            name: "TriremeExecution",
-            dependencies: ["CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine"],
-            swiftSettings: settings),
-        .target(
-            name: "TriremeReports",
-            dependencies: ["CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"],
-            swiftSettings: settings),
-        .target(
-            name: "Trireme",
-            dependencies: [
-                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
-                "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
-                "TriremeTyped", "TriremeWire", encryption,
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-        .target(name: "TriremeAdminTraitCheck", path: "Sources/TraitChecks/Admin"),
-        .target(name: "TriremeMetricsTraitCheck", path: "Sources/TraitChecks/Metrics"),
-        .target(
-            name: "TriremeMetrics",
-            dependencies: [
-                "Trireme", "TriremeMetricsTraitCheck",
-                .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeAdmin",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports", "TriremeRuntime",
-                "TriremeTerminal",
-                .target(name: "TriremeAccess", condition: .when(traits: ["Encryption"])),
-                nioSSL,
-            ]
-                + ["NIOCore", "NIOHTTP1", "NIOPosix"].map {
-                    .product(name: $0, package: "swift-nio", condition: .when(traits: ["Admin"]))
-                },
-            resources: ["page.html", "page.css", "page.js", "common.js", "host.html", "host.js"].map {
-                .embedInCode("Page/" + $0)
-            },
-            swiftSettings: settings),
-        .target(
-            name: "TriremeTesting",
-            dependencies: [
-                "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeSimulator", "TriremeStorage",
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeService",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeRuntime",
-                program("NIOCore", "swift-nio"),
-                program("NIOPosix", "swift-nio"),
-                program("NIOSSL", "swift-nio-ssl"),
-                program("NIOTLS", "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-        .target(name: "TriremeTerminal", dependencies: ["CTrireme", "TriremeConfiguration"], swiftSettings: settings),
-        .target(
-            name: "TriremeCLISupport",
-            dependencies: [
-                "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal",
-                program("ArgumentParser", "swift-argument-parser"),
-            ], swiftSettings: settings),
-        .target(
-            name: "TriremeServerCommands",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
-                "TriremeAccess", "TriremeAdmin", "TriremeEncryption", "TriremeRuntime",
-                "TriremeServer", "TriremeService", "TriremeShards", "TriremeStorage", "TriremeTerminal",
-                "TriremeTuning",
-                program("ArgumentParser", "swift-argument-parser"),
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-        .executableTarget(
-            name: "TriremeCLI",
-            dependencies: [
-                "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeReports",
-                "TriremeRuntime", "TriremeServerCommands", "TriremeService", "TriremeTerminal", "TriremeTuning",
-                program("ArgumentParser", "swift-argument-parser"),
-            ], swiftSettings: settings),
-        .target(name: "CTriremeInterface"),
-        .target(
-            name: "TriremeInterface",
-            dependencies: [
-                "CTriremeInterface", "Trireme", "TriremeClient", "TriremeExecution", "TriremeProtocol",
-                "TriremeRuntime",
-                "TriremeServer", "TriremeShards", "TriremeTerminal",
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-
-        // Tools that test and measure it: `trireme bench`, `simulate`, `explore` and `tune` call them.
-        .target(name: "CAllocations", path: "Tools/CAllocations"),
-        .target(
-            name: "TriremeBench",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeClient", "TriremeServer", "TriremeCLISupport", "TriremeCore",
-                "TriremeEncryption", "TriremeExecution",
-                "TriremeReports",
-                "TriremeRuntime", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTransport",
-                "TriremeTuning",
-                program("Histogram", "hdrhistogram-swift"),
-                .product(name: "Logging", package: "swift-log"),
-            ], path: "Tools/TriremeBench", swiftSettings: settings),
-        .target(
-            name: "TriremeExplorer", dependencies: ["TriremeCore"], path: "Tools/TriremeExplorer",
-            swiftSettings: settings),
-        .target(
-            name: "TriremeHotPaths",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeExecution", "TriremeRuntime",
-                "TriremeStorage",
-                "TriremeTransport",
-            ], path: "Tools/TriremeHotPaths", swiftSettings: settings),
-        .target(
-            name: "TriremeSimulator",
-            dependencies: [
-                "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRequests",
-                "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped",
-                "TriremeWire", encryption,
-            ],
-            path: "Tools/TriremeSimulator", swiftSettings: settings),
-        .executableTarget(
-            name: "TriremeSimulatorCLI",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExplorer", "TriremeRuntime",
-                "TriremeSimulator", "TriremeTerminal",
-                program("ArgumentParser", "swift-argument-parser"),
-            ], path: "Tools/TriremeSimulatorCLI", swiftSettings: settings),
-        .target(
-            name: "TriremeInterfaceBench", dependencies: ["Trireme", "TriremeExecution", "TriremeInterface"],
-            path: "Tools/TriremeInterfaceBench", swiftSettings: settings),
-        .target(name: "TriremeTuning", path: "Tools/TriremeTuning", swiftSettings: settings),
-
-        // Tests, and what only they use.
-        .target(
-            name: "ScriptedStorage", dependencies: ["TriremeCore", "TriremeStorage"], path: "Tests/ScriptedStorage",
-            swiftSettings: settings),
-        .executableTarget(
-            name: "acknowledged-writes", dependencies: ["TriremeSimulator"], path: "Tests/EndToEnd/AcknowledgedWrites",
-            swiftSettings: settings),
-        .testTarget(
-            name: "TriremeCoreTests", dependencies: ["TriremeCore"], exclude: ["README.md"],
-            resources: [.copy("Transcripts")], swiftSettings: settings),
-        .testTarget(
-            name: "TriremeWireTests", dependencies: ["CAllocations", "TriremeStateMachine", "TriremeWire"],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeClientTests", dependencies: ["TriremeClient", "TriremeProtocol"], swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeStorageTests",
-            dependencies: ["CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeTransportTests",
-            dependencies: ["CAllocations", "CTrireme", "TriremeCore", "TriremeEncryption", "TriremeTransport"],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeEncryptionTests",
-            dependencies: [
-                "CAllocations", "TriremeConfiguration", "TriremeCore", "TriremeEncryption", "TriremeTransport",
-                "CTrireme", "Trireme", "TriremeBench", "TriremeStorage",
-            ],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeRuntimeTests",
-            dependencies: [
-                "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
-            ],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeTests",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeProtocol", "TriremeServer",
-                "TriremeCore", "TriremeShards",
-                "TriremeExecution", "TriremeMetrics", "TriremeReports",
-                "TriremeAdmin", "TriremeRuntime",
-                "TriremeStorage",
-                .product(name: "CoreMetrics", package: "swift-metrics", condition: .when(traits: ["Metrics"])),
-            ],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeServiceTests",
-            dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeService",
-                "TriremeBench", "TriremeEncryption", "TriremeStorage",
-                "TriremeTransport", "TriremeAccess", "TriremeAdmin", "TriremeClient", "TriremeProtocol",
-                program("NIOCore", "swift-nio"),
-                program("NIOEmbedded", "swift-nio"),
-                program("NIOSSL", "swift-nio-ssl"),
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-        .testTarget(
-            name: "TriremeAdminTests",
-            dependencies: ["Trireme", "TriremeAccess", "TriremeAdmin"]
-                + ["NIOCore", "NIOHTTP1", "NIOPosix"].map { program($0, "swift-nio") },
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeCLITests",
-            dependencies: [
-                "Trireme", "TriremeCLI", "TriremeCLISupport", "TriremeCore", "TriremeReports", "TriremeRuntime",
-                "TriremeServerCommands", "TriremeService", "TriremeStorage", "TriremeTerminal", "TriremeTuning",
-                "TriremeAdmin",
-            ],
-            swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeBenchTests",
-            dependencies: [
-                "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeExecution", "TriremeRuntime",
-                "TriremeStorage",
-                "TriremeTerminal",
-                program("Histogram", "hdrhistogram-swift"),
-            ], swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeExplorerTests", dependencies: ["TriremeCore", "TriremeExplorer"], swiftSettings: settings),
-        .testTarget(
-            name: "TriremeSimulatorTests",
-            dependencies: ["TriremeCore", "TriremeReports", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
-            resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeSimulatorCLITests", dependencies: ["TriremeSimulatorCLI"], swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeTestingTests", dependencies: ["Trireme", "TriremeTesting"], swiftSettings: unoptimized),
-        .testTarget(
-            name: "TriremeTuningTests", dependencies: ["TriremeCore", "TriremeTransport", "TriremeTuning"],
-            swiftSettings: unoptimized),
-    ]
+    targets: Array(
+        [api, engine, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools, tests].joined()
+    )
 )
 
 // `make quick`. SwiftPM links all test targets into one bundle, so the only way to build fewer is to declare fewer.
@@ -355,13 +265,10 @@ if Context.environment["TRIREME_FUZZ"] != nil {
         .executableTarget(
             name: "fuzz",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeCore", "TriremeService", "TriremeStorage", "TriremeTransport",
-                "TriremeAdmin", "TriremeBench", "TriremeClient", "TriremeEncryption", "TriremeProtocol",
-                "TriremeRuntime",
-                "TriremeAccess", program("NIOSSL", "swift-nio-ssl"),
-                program("NIOCore", "swift-nio"),
-                program("NIOEmbedded", "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
+                "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeClient",
+                "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeKeyValue", "TriremeRESP",
+                "TriremeRuntime", "TriremeStorage", "TriremeTransport", logging, nioSSL, nio("NIOCore"),
+                nio("NIOEmbedded"),
             ], path: "Tests/Fuzz", exclude: ["Inputs", "run"],
             swiftSettings: settings + [.unsafeFlags(["-parse-as-library"])]))
 }

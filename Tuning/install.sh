@@ -44,10 +44,10 @@ refresh_loader() { [ -n "$DESTDIR" ] || [[ ! ${PREFIX%/} =~ ^/usr(/local)?$ ]] |
 
 install_library() {
     local version
-    version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/TriremeTerminal/TriremeVersion.swift")
+    version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/API/TriremeConfiguration/TriremeVersion.swift")
     install -D -m 644 "$1" "$TO/lib/$SONAME"
     ln -sfn $SONAME "$TO/lib/libtrireme.so"
-    install -D -m 644 "$TUNING/../Sources/CTriremeInterface/include/trireme.h" "$TO/include/trireme.h"
+    install -D -m 644 "$TUNING/../Sources/Bindings/CTriremeAPI/include/trireme.h" "$TO/include/trireme.h"
     install -D -m 644 /dev/stdin "$TO/lib/pkgconfig/trireme.pc" <<END
 prefix=${PREFIX%/}
 libdir=\${prefix}/lib

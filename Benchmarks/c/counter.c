@@ -1,4 +1,4 @@
-// A counter in C beside the same one in Swift (Tools/TriremeInterfaceBench), in interleaved runs.
+// A counter in C beside the same one in Swift (Tools/TriremeCAPIBench), in interleaved runs.
 // Each run has three replicas in memory in this process, and the same client with commands of 64 bytes.
 //   counter DIRECTORY ROUNDS SECONDS
 #include <stdio.h>

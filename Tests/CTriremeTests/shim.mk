@@ -5,20 +5,20 @@
 # Asked for when something is compiled: make test may have installed it just before.
 SHIM_CC = $(shell Tests/CTriremeTests/compiler)
 SHIM_DIRECTORY := .build/shim
-SHIM_SOURCES := $(wildcard Sources/CTrireme/*.c) $(wildcard Tests/CTriremeTests/*.c)
-SHIM_INPUTS := $(SHIM_SOURCES) $(wildcard Sources/CTrireme/*.h Sources/CTrireme/include/*.h Tests/CTriremeTests/*.h)
-SHIM_FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Werror -ISources/CTrireme/include -ISources/CTrireme -ITests/CTriremeTests
+SHIM_SOURCES := $(wildcard Sources/Engine/CTrireme/*.c) $(wildcard Tests/CTriremeTests/*.c)
+SHIM_INPUTS := $(SHIM_SOURCES) $(wildcard Sources/Engine/CTrireme/*.h Sources/Engine/CTrireme/include/*.h Tests/CTriremeTests/*.h)
+SHIM_FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Werror -ISources/Engine/CTrireme/include -ISources/Engine/CTrireme -ITests/CTriremeTests
 SHIM_LIBRARIES := -luring -lnuma -lpthread
 
-# Every call to the kernel names its site (Sources/CTrireme/faults_sites.h), so that the tests can make it fail.
+# Every call to the kernel names its site (Sources/Engine/CTrireme/faults_sites.h), so that the tests can make it fail.
 SHIM_SYSTEM_CALLS := open|openat|mmap|pread|pwrite|read|write|fsync|fdatasync|ftruncate|fallocate|fstat|statfs|statvfs|flock|fcntl|socket|setsockopt|getsockopt|getsockname|bind|connect|ioctl|getifaddrs|setns|eventfd|madvise|pthread_create|io_uring_queue_init_params|io_uring_register_[a-z_]+|io_uring_get_probe_ring|io_uring_enter2?
 .PHONY: shim-sites
 shim-sites:
-	@bare=$$(grep -nE '(^|[^A-Za-z0-9_>."/`])($(SHIM_SYSTEM_CALLS))\(' $(filter-out Sources/CTrireme/faults.c,$(wildcard Sources/CTrireme/*.c)) \
+	@bare=$$(grep -nE '(^|[^A-Za-z0-9_>."/`])($(SHIM_SYSTEM_CALLS))\(' $(filter-out Sources/Engine/CTrireme/faults.c,$(wildcard Sources/Engine/CTrireme/*.c)) \
 	  | grep -vE 'TRM_CALL|TRM_TRANSFER|^[^:]*:[0-9]*: *(//|static )|not a site|"see [a-z]+[(]' \
 	  | while IFS=: read -r file line text; do \
 	      sed -n "$$((line > 2 ? line - 2 : 1)),$${line}p" "$$file" | grep -q 'TRM_CALL\|TRM_TRANSFER' || echo "$$file:$$line:$$text"; done); \
-	if [ -n "$$bare" ]; then echo "calls to the kernel without a site (Sources/CTrireme/faults_sites.h):"; echo "$$bare"; exit 1; fi
+	if [ -n "$$bare" ]; then echo "calls to the kernel without a site (Sources/Engine/CTrireme/faults_sites.h):"; echo "$$bare"; exit 1; fi
 
 # What a ring does by io_uring and by threads.
 SHIM_BOTH := ring receive ring_exit
@@ -46,7 +46,7 @@ $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-a
 shim-measure: $(SHIM_DIRECTORY)/measure
 	$(SHIM_DIRECTORY)/measure $(SHIM_DIRECTORY)
 
-SHIM_MEASURED := Tests/CTriremeTests/measure/measure.c $(wildcard Sources/CTrireme/*.c)
+SHIM_MEASURED := Tests/CTriremeTests/measure/measure.c $(wildcard Sources/Engine/CTrireme/*.c)
 $(SHIM_DIRECTORY)/measure: $(SHIM_MEASURED) $(SHIM_INPUTS)
 	@mkdir -p $(SHIM_DIRECTORY)
 	@compiler="$(SHIM_CC)" && [ -n "$$compiler" ] && echo "compiling $@ with $$compiler" && \

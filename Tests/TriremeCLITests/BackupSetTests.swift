@@ -2,8 +2,8 @@
 import Foundation
 import Testing
 import Trireme
+import TriremeCommands
 import TriremeCore
-import TriremeServerCommands
 import TriremeStorage
 
 @Suite struct BackupSetTests {

@@ -2,7 +2,6 @@
 import Foundation
 import Testing
 import Trireme
-import TriremeService
 
 @Suite struct ClusterFileSyntaxTests {
     private static let plain = """

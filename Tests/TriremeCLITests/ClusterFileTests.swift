@@ -3,7 +3,6 @@ import Foundation
 import Testing
 import Trireme
 import TriremeCLISupport
-import TriremeService
 import TriremeTerminal
 
 @Suite struct ClusterFileTests {

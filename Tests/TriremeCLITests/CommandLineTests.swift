@@ -2,10 +2,10 @@ import Foundation
 import Testing
 import Trireme
 import TriremeCLI
+import TriremeCommands
 import TriremeCore
 import TriremeReports
 import TriremeRuntime
-import TriremeServerCommands
 import TriremeStorage
 import TriremeTerminal
 

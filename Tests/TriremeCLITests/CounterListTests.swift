@@ -14,7 +14,7 @@ import TriremeRuntime
         # Counters
 
         What `trireme status DIR` shows below its first lines, and a collector reads with `--json`. All count from the start of the replica. This page is made from the list
-        in `Sources/TriremeReports/Counters`; `trireme status --explain` prints the same. [Running a cluster](OPERATIONS.md) says which to watch.
+        in `Sources/Engine/TriremeReports/Counters`; `trireme status --explain` prints the same. [Running a cluster](OPERATIONS.md) says which to watch.
 
         | counter | meaning |
         | --- | --- |

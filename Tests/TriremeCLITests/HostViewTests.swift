@@ -3,7 +3,6 @@ import Testing
 import Trireme
 import TriremeAdmin
 import TriremeRuntime
-import TriremeTerminal
 
 @Suite struct HostViewTests {
     @Test(arguments: [("10.0.0.9", 6_379), ("10.0.0.1", 6_382)])

@@ -1,8 +1,8 @@
 // `trireme quorums`: the figures against the protocol's words, the text, the refusals.
 import Testing
 import Trireme
+import TriremeCommands
 import TriremeCore
-import TriremeServerCommands
 
 @Suite struct QuorumAnalysisTests {
     private func analysis(_ system: Configuration.QuorumSystem, members: Int) throws -> QuorumAnalysis {

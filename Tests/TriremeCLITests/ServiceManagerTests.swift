@@ -2,7 +2,7 @@
 import Foundation
 import Glibc
 import Testing
-import TriremeServerCommands
+import TriremeCommands
 
 /// The socket of a service manager.
 private final class Listener {

@@ -3,8 +3,8 @@ import ArgumentParser
 import Foundation
 import Testing
 import TriremeCLI
+import TriremeCommands
 import TriremeRuntime
-import TriremeServerCommands
 import TriremeTuning
 
 @Suite struct TuneTests {

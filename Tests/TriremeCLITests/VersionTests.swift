@@ -1,7 +1,7 @@
 // The version that the command prints is the one that the changelog describes.
 import Foundation
 import Testing
-import TriremeTerminal
+import TriremeConfiguration
 
 @Suite struct VersionTests {
     @Test func theChangelogBeginsWithThisVersion() throws {

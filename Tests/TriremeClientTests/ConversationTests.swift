@@ -1,7 +1,7 @@
 // A client's conversation against a model of a cluster, under faults that a seed draws.
 import Testing
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 
 private let cluster = ClusterID(high: 1, low: 2)
 

@@ -1,7 +1,7 @@
 // Which replica a client tries, and what it knows of that one's clock.
 import Testing
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 
 @Suite struct RouteTests {
     private let a = Endpoint("a:1")!

@@ -1,7 +1,7 @@
 // What a client does for a merge, and what it takes for a shard map.
 import Testing
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 
 private let cluster = ClusterID(high: 1, low: 2)
 

@@ -60,7 +60,7 @@ import TriremeExplorer
                 if walked[type]?.contains(Substring(property)) != true { missing.append("\(type).\(property)") }
             }
         }
-        #expect(missing.isEmpty, "not part of a state: name them in the type's walk (Sources/TriremeCore/State)")
+        #expect(missing.isEmpty, "not part of a state: name them in the type's walk (Sources/Engine/TriremeCore/State)")
         #expect(seen > 120, "the declarations were not found")
     }
 
@@ -77,7 +77,7 @@ import TriremeExplorer
 
     private var core: URL {
         URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-            .appending(path: "Sources/TriremeCore").resolvingSymlinksInPath()
+            .appending(path: "Sources/Engine/TriremeCore").resolvingSymlinksInPath()
     }
     private func sources() throws -> [String] {
         let files = FileManager.default.enumerator(at: core, includingPropertiesForKeys: nil)!

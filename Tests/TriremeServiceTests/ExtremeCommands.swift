@@ -1,6 +1,6 @@
 // Commands with repeated and extreme arguments near the limits, chosen by bytes. Whatever they store, a snapshot has to restore.
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 enum ExtremeCommands {
     private static var limits: KeyValueLimits {

@@ -1,6 +1,6 @@
 // Both ends of the client protocol, for `make fuzz`. An input is what follows the greeting.
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 
 private let position = FeedPosition(cluster: ClusterID(high: 1, low: 2), slot: 3, index: 4, number: 5)
 

@@ -6,7 +6,7 @@ import NIOCore
 import Trireme
 import TriremeAccess
 import TriremeCore
-import TriremeService
+import TriremeKeyValue
 import TriremeStorage
 import TriremeTransport
 

@@ -1,7 +1,7 @@
 // Users without a file, whose slow checks end when a test says so.
 import NIOSSL
 import TriremeAccess
-import TriremeService
+import TriremeRESP
 
 /// The users `read`, `write` and `administer` may do that, and `default` may write. All have the secret `secret`.
 final class HandAccess: RespAccess, @unchecked Sendable {

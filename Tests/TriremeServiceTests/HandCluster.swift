@@ -2,7 +2,7 @@
 import NIOCore
 import NIOEmbedded
 import Trireme
-import TriremeService
+import TriremeRESP
 
 /// Four hosts and two shards. Shard 0 is on the hosts 0, 1 and 2, and owns `bar` and `hello`. Shard 1 is on 1, 2 and 3, and owns `foo`.
 /// The node is host 0's of shard 0.

@@ -1,7 +1,7 @@
 // Keys that expire: by the agreed time alone, and at every replica with the same command.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueDeadlineTests {
     private struct Entry {

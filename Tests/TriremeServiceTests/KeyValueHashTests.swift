@@ -1,7 +1,7 @@
 // Hashes beside a dictionary of dictionaries, numbers with decimals, patterns, and the walk through all keys.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueHashTests {
     @Test(arguments: [3, 60]) func agreesWithADictionary(fields: Int) throws {

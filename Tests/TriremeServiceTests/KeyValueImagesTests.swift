@@ -1,6 +1,6 @@
 // The queue of old images: nothing that lies in it moves, however long it grows, and its memory comes back piece by piece.
 import Testing
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueImagesTests {
     private func add(_ images: inout KeyValueImages, _ bytes: [UInt8]) { bytes.withUnsafeBytes { images.append($0) } }

@@ -1,7 +1,7 @@
 // Hashes that have outgrown their records: their order, their snapshots, and what one field costs.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueLargeHashTests {
     private func fill(_ store: inout KeyValueStore, _ key: String, _ fields: some Sequence<Int>, version: Int = 4) {

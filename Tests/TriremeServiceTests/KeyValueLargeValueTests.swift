@@ -1,7 +1,7 @@
 // Values of up to 16 MiB, from version 4 on.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueLargeValueTests {
     private func overwrite(_ offset: Int, _ part: [UInt8]) -> [UInt8] {

@@ -1,6 +1,5 @@
 // The key-value service keeps its own limits, and its refusals abort transactions.
 import Testing
-import TriremeService
 
 @Suite struct KeyValueLimitTests {
     private static let aborted = "-EXECABORT Transaction discarded because of previous errors.\r\n"

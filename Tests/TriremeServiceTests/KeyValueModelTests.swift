@@ -1,7 +1,7 @@
 // The key-value state machine beside a dictionary, under random commands; digests; snapshots; memory.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 /// A generator that gives the same numbers in every run.
 struct Xorshift: RandomNumberGenerator {

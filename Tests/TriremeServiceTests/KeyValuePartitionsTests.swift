@@ -3,8 +3,8 @@ import Testing
 import Trireme
 import TriremeCore
 import TriremeExecution
+import TriremeKeyValue
 import TriremeRuntime
-import TriremeService
 
 @Suite struct KeyValuePartitionsTests {
     private final class Sink: ReplySink {

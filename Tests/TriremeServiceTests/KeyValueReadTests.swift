@@ -2,7 +2,7 @@
 import Testing
 import Trireme
 import TriremeCore
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueReadTests {
     private static let keys = (0..<6).map { "key:\($0)" }

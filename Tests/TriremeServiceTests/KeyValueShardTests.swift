@@ -2,7 +2,7 @@
 import Testing
 import Trireme
 import TriremeClient
-import TriremeService
+import TriremeKeyValue
 
 private final class Shard {
     var machine = KeyValueShard()

@@ -1,7 +1,7 @@
 // Snapshots of the key-value store that are written and read in pieces while commands go on.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueSnapshotTests {
     private func pieces(_ store: inout KeyValueStore, _ between: (inout KeyValueStore, Int) -> Void) throws -> [UInt8] {

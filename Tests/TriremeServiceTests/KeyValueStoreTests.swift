@@ -1,7 +1,7 @@
 // The key-value state machine, command by command.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 private let notAnInteger = "-ERR value is not an integer or out of range\r\n"
 private let overflow = "-ERR increment or decrement would overflow\r\n"

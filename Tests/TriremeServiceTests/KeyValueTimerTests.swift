@@ -1,7 +1,7 @@
 // The store's timer removes expired keys, from version 4 on.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueTimerTests {
     private func set(_ key: String, for span: Int64, valueBytes: Int = 1) -> [UInt8] {

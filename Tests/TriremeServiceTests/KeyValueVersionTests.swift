@@ -1,7 +1,7 @@
 // Members of earlier releases execute versions 1 to 3, so those versions never change.
 import Testing
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 @Suite struct KeyValueVersionTests {
     /// The numbers come from the last release whose newest version was 3. They cover replies, digests, memory and snapshot bytes.

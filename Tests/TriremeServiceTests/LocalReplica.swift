@@ -3,8 +3,9 @@ import Foundation
 import Synchronization
 import Trireme
 import TriremeCore
+import TriremeKeyValue
+import TriremeRESP
 import TriremeRuntime
-import TriremeService
 
 final class LocalReplica: @unchecked Sendable {
     let clients: ReplicaClients

@@ -3,7 +3,7 @@ import Foundation
 import Logging
 import Synchronization
 import Testing
-import TriremeService
+import TriremeRESP
 
 /// Runs a program of redis-tools and returns what it printed.
 private func run(_ program: String, _ arguments: [String], input: String = "") throws -> (status: Int32, output: String)

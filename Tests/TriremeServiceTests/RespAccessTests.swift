@@ -1,7 +1,6 @@
 // RESP with users: who gets in, what each may do, and what a connection gets until then.
 import NIOCore
 import Testing
-import TriremeService
 
 private let (ok, noAuth) = ("+OK\r\n", "-NOAUTH Authentication required.\r\n")
 

@@ -1,8 +1,8 @@
 // When the reactor wakes an event loop, and what a loop gets from a replica without a free port.
 import Synchronization
 import Testing
+import TriremeRESP
 import TriremeRuntime
-import TriremeService
 
 @Suite struct RespClientTests {
     private final class Count: Sendable { let value = Atomic(0) }

@@ -1,7 +1,6 @@
 // Redis Cluster as one node's clients see it: which keys it serves, and how it describes the cluster.
 import Testing
 import Trireme
-import TriremeService
 
 private let moved: String = "-MOVED 12182 192.0.2.12:7001\r\n"
 

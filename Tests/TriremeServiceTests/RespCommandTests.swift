@@ -1,6 +1,5 @@
 // RESP2 bytes in and out, command by command. The expected bytes are those of Redis 7.0, unless a comment says otherwise.
 import Testing
-import TriremeService
 
 struct Exchange: Sendable, CustomTestStringConvertible {
     var request: String

@@ -2,7 +2,7 @@
 import NIOCore
 import NIOEmbedded
 import Testing
-import TriremeService
+import TriremeRESP
 
 @Suite struct RespConnectionTests {
     @Test func repliesKeepTheirPlace() throws {

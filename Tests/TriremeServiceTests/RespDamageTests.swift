@@ -1,6 +1,5 @@
 // What RESP clients hear of a replica that can execute nothing more, since commands that come next are lost.
 import Testing
-import TriremeService
 
 @Suite struct RespDamageTests {
     /// Not `TRYAGAIN`: it would be no use. The connection stays, since commands of the front end itself still work.

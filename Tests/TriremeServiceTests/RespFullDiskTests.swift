@@ -1,6 +1,5 @@
 // What RESP clients hear of a replica whose disk is full.
 import Testing
-import TriremeService
 
 @Suite struct RespFullDiskTests {
     private let full =

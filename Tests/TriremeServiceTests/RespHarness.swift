@@ -3,8 +3,9 @@ import Logging
 import NIOCore
 import NIOEmbedded
 import Trireme
+import TriremeKeyValue
+import TriremeRESP
 import TriremeRuntime
-import TriremeService
 
 /// A sink that keeps what is submitted until ``execute(_:)``.
 final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {

@@ -1,7 +1,7 @@
 // Commands and transactions that are larger than a batch.
 import Testing
+import TriremeRESP
 import TriremeRuntime
-import TriremeService
 
 @Suite struct RespLargeCommandTests {
     private let long = String(repeating: "x", count: 200_000)

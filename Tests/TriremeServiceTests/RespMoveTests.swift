@@ -1,7 +1,7 @@
 // What a node of a Redis Cluster replies while ranges move, and for keys that are locked.
 import Testing
 import Trireme
-import TriremeService
+import TriremeRESP
 
 /// Another thread must not post to an event loop that a test moves by hand.
 private func never<Value: Sendable>() async -> Value { await withUnsafeContinuation { _ in } }

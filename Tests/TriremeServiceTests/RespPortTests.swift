@@ -3,7 +3,7 @@ import Foundation
 import Logging
 import Testing
 import Trireme
-import TriremeService
+import TriremeRESP
 
 /// Listens on a port until it is let go of.
 private final class Holder: Sendable {

@@ -2,7 +2,7 @@
 import Logging
 import Testing
 import Trireme
-import TriremeService
+import TriremeRESP
 
 struct RespPrimaryTests {
     @Test func aNodeThatHasJustEndedIsNotNamed() throws {

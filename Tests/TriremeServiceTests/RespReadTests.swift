@@ -1,7 +1,6 @@
 // Which reading commands go past the log, and that a connection's replies keep their order.
 import Testing
 import TriremeRuntime
-import TriremeService
 
 @Suite struct RespReadTests {
     private let harness = RespHarness()

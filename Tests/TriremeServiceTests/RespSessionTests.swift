@@ -1,8 +1,8 @@
 // What the front end makes of the commands of sessions, and of their outcomes. `make chaos` shows that real replicas execute each once.
 import Testing
 import Trireme
+import TriremeRESP
 import TriremeRuntime
-import TriremeService
 
 @Suite struct RespSessionTests {
     private static let id = "\(ClusterID(high: 0, low: 0)):7"

@@ -2,7 +2,7 @@
 import NIOCore
 import NIOEmbedded
 import Testing
-import TriremeService
+import TriremeRESP
 
 /// A socket whose other side reads when it is told to.
 private final class FullSocket: ChannelOutboundHandler {

@@ -2,8 +2,8 @@
 import NIOCore
 import NIOEmbedded
 import Testing
+import TriremeRESP
 import TriremeRuntime
-import TriremeService
 
 @Suite struct RespWaitTests {
     @Test func whatAnyDecisionImpliesIsNotWaitedFor() throws {

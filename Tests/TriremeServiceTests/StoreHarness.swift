@@ -1,6 +1,6 @@
 // How tests talk to the state machine: one command in, its reply as text out.
 import Trireme
-import TriremeService
+import TriremeKeyValue
 
 /// An encoded command whose arguments are bytes.
 func encode(_ operation: KeyValueOperation, bytes arguments: [[UInt8]], flags: KeyValueFlags = []) -> [UInt8] {

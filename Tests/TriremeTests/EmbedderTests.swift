@@ -128,7 +128,7 @@ private final class Counter: PartitionedStateMachine {
     @Test func noMessageOfTheLibraryKeepsAFlagOrACommand() throws {
         let sources = URL(fileURLWithPath: #filePath + "/../../../Sources").standardized.path
         var checked = 0
-        for module in ["Trireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"] {
+        for module in ["API/Trireme"] + ["Core", "Runtime", "Storage", "Transport"].map({ "Engine/Trireme" + $0 }) {
             for file in try FileManager.default.subpathsOfDirectory(atPath: "\(sources)/\(module)")
             where file.hasSuffix(".swift") && !["Host/Wording.swift", "Host/CrashReport.swift"].contains(file) {
                 // A message may go on in the next line.

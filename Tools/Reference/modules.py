@@ -16,9 +16,7 @@ def products() -> list[str]:
 
 def sources(module: str) -> list[Path]:
     """The Swift files of a module; none if it belongs to another package."""
-    target = re.search(rf'\.target\(\s*name: "{module}"((?:(?!\.\w*[tT]arget\().)*)', MANIFEST, re.S)
-    path = re.search(r'path: "([^"]+)"', target[1]) if target else None
-    return sorted((ROOT / (path[1] if path else f"Sources/{module}")).rglob("*.swift"))
+    return sorted(ROOT.glob(f"Sources/*/{module}/**/*.swift"))
 
 
 def visible(module: str) -> list[str]:

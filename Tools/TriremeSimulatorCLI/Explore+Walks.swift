@@ -1,6 +1,7 @@
 // `trireme explore --walks`: the options and the output of random walks.
 import ArgumentParser
 import CTrireme
+import TriremeConfiguration
 import TriremeExplorer
 import TriremeRuntime
 import TriremeTerminal

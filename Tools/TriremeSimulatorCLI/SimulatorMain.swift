@@ -1,7 +1,7 @@
 // The executable `trireme-simulator`. `trireme` execs it for `simulate` and `explore`, so its help and errors say `trireme`.
 import ArgumentParser
 import TriremeCLISupport
-import TriremeTerminal
+import TriremeConfiguration
 
 @main
 package struct SimulatorMain: ParsableCommand {

@@ -2,7 +2,7 @@
 import Testing
 import Trireme
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 import TriremeServer
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct ListenerTests {

@@ -2,7 +2,7 @@
 import Foundation
 import Trireme
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 import TriremeServer
 
 /// Counts commands. Each one emits the count and itself. A query of one byte asks for so many times 4 KiB after the count.

@@ -2,7 +2,7 @@
 import Foundation
 import Trireme
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 import TriremeServer
 
 /// Each shard has the ports of a small test cluster, so it is started by itself.

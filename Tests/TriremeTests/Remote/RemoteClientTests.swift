@@ -3,7 +3,7 @@ import Glibc
 import Testing
 import Trireme
 import TriremeClient
-import TriremeProtocol
+import TriremeClientProtocol
 import TriremeServer
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct RemoteClientTests {

@@ -1,0 +1,137 @@
+// A client of a cluster on other hosts. The client's thread.
+import CTriremeAPI
+import Trireme
+import TriremeClient
+
+final class RemoteEnd: ShardEnd {
+    private let client: RemoteClient
+    /// The tags to unsubscribe when the client closes. Some may have ended by themselves.
+    private var subscribed: Set<UInt64> = []
+    static var forever: Duration { .seconds(Int32.max) }
+    /// A session that cannot be closed expires, so nobody waits longer for that.
+    private static var closingLimit: Duration { .seconds(10) }
+
+    init(_ settings: RemoteSettings) throws(TriremeError) { client = try RemoteClient(settings) }
+
+    var isUsedUp: Bool { false }
+    var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
+    var outstanding: Int { client.outstanding }
+    var session: trireme_session {
+        trireme_session(
+            cluster: client.cluster.map { trireme_cluster($0) } ?? trireme_cluster(),
+            number: client.session?.number ?? 0)
+    }
+
+    func waitUntilConnected(timeout: Duration?) throws(TriremeError) {
+        guard client.replica == nil else { return }
+        guard client.outstanding == 0 else {
+            throw TriremeError(
+                .invalidArgument,
+                "no replica has accepted the client yet, and \(client.outstanding) tags are outstanding: call trireme_poll, which connects"
+            )
+        }
+        try client.connect(timeout: timeout ?? Self.forever)
+    }
+
+    // MARK: Requests
+
+    func submit(_ commands: SizedArray<trireme_command>, taken: inout Int) throws(TriremeError) {
+        var deadlines = Deadlines()
+        while taken < commands.count {
+            let command = try commands.load(taken)
+            guard command.session.number == 0 else { throw .sessionOfRemoteClient }
+            try client.submit(
+                bytes(command.data, command.length, of: "a command"), deadline: deadlines.of(command), tag: command.tag)
+            taken += 1
+        }
+    }
+    func submit(_ rest: UnsafeRawBufferPointer, like first: trireme_command, skipped: Int, deadline: Deadline?)
+        throws(TriremeError) -> Int
+    {
+        guard first.session.number == 0 else { throw .sessionOfRemoteClient }
+        return try client.submit(rest, each: first.length, deadline: deadline, tag: first.tag &+ UInt64(skipped))
+    }
+    func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError) {
+        while taken < queries.count {
+            let query = try queries.load(taken)
+            try client.submitRead(bytes(query.data, query.length, of: "a query"), ReadStrength(query), tag: query.tag)
+            taken += 1
+        }
+    }
+    func subscribe(_ subscription: Subscription) throws(TriremeError) {
+        try subscription.checkIsOfOneFeed()
+        try client.subscribe(to: subscription.kind, from: subscription.start, tag: subscription.tag)
+        subscribed.insert(subscription.tag)
+    }
+    func unsubscribe(tag: UInt64) {
+        subscribed.remove(tag)
+        client.unsubscribe(tag: tag)
+    }
+    func ask(tag: UInt64, beyond time: UInt64) { client.ask(tag: tag, beyond: time) }
+    func progress(of tag: UInt64) -> FeedProgress? { client.progress(of: tag) }
+    func flush() { client.flush() }
+
+    // MARK: Completions
+
+    func poll(into completions: inout Completions, timeout: Duration?) {
+        withUnsafeMutablePointer(to: &completions) { completions in
+            _ = client.collect(limit: completions.pointee.room, waitingAtMost: timeout ?? Self.forever) { tag, entry in
+                completions.pointee.append(trireme_completion(entry: entry, entry.value, tag: tag))
+            } _: { tag, outcome, position in
+                completions.pointee.append(outcome, tag: tag, position: position, copies: false)
+            }
+        }
+    }
+    func wake() { client.wake() }
+
+    func close(timeout: Duration?) -> [KeptCompletion] {
+        var remains: [KeptCompletion] = []
+        func collect(waitingAtMost limit: Duration) -> Int {
+            client.collect(waitingAtMost: limit) { tag, outcome, position in
+                remains.append(KeptCompletion(outcome, tag: tag, position: position))
+            }
+        }
+        for tag in subscribed { unsubscribe(tag: tag) }
+        let deadline = ContinuousClock.now + (timeout ?? Self.forever)
+        while client.outstanding > 0, collect(waitingAtMost: deadline - .now) > 0 || deadline > .now {}
+        client.close(timeout: min(deadline - .now, Self.closingLimit))
+        while collect(waitingAtMost: .zero) > 0 {}
+        return remains
+    }
+}
+
+extension RemoteSettings {
+    init(_ options: trireme_connect_options) throws(TriremeError) {
+        try check(flags: options.flags, known: TRIREME_TLS | TRIREME_ONE_SESSION | TRIREME_BY_KEY, of: "the options")
+        let addresses = (text(options.addresses) ?? "").split { $0 == "," || $0 == " " }
+        self.init(
+            addresses: addresses.map(String.init), user: text(options.user), secret: text(options.secret))
+        let tls = RemoteSettings.TLS(
+            authority: text(options.tls_authority), certificate: text(options.tls_certificate),
+            privateKey: text(options.tls_private_key))
+        if Int(options.flags) & TRIREME_TLS != 0 || tls != RemoteSettings.TLS() { self.tls = tls }
+        renewsSession = Int(options.flags) & TRIREME_ONE_SESSION == 0
+        if options.outstanding > 0 { outstanding = Int(options.outstanding) }
+        if options.session_idle_ms > 0 { sessionIdle = .milliseconds(options.session_idle_ms) }
+        if options.silence_timeout_ms > 0 { silenceTimeout = .milliseconds(options.silence_timeout_ms) }
+        if options.timeout_ms > 0 { timeout = .milliseconds(options.timeout_ms) }
+    }
+}
+
+@_cdecl("trireme_connect")
+public func connectClient(
+    _ options: UnsafeRawPointer?, _ timeout: Int32, _ result: UnsafeMutablePointer<UnsafeMutableRawPointer?>?,
+    _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        try ClientHandle.make(in: result) { () throws(TriremeError) in
+            let options = try trireme_connect_options(from: options, "options")
+            _ = try required(options.addresses, "addresses")
+            let settings = try RemoteSettings(options)
+            let end: any ClientEnd =
+                Int(options.flags) & TRIREME_BY_KEY == 0 ? try RemoteEnd(settings) : try RoutedEnd(settings)
+            if timeout != 0 { try end.waitUntilConnected(timeout: duration(milliseconds: timeout)) }
+            return end
+        }
+    }
+}

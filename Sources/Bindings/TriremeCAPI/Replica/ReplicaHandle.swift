@@ -1,0 +1,147 @@
+// What a trireme_replica is: its start and its end. Any thread.
+import CTriremeAPI
+import Glibc
+import Synchronization
+import Trireme
+import TriremeExecution
+
+final class ReplicaHandle: @unchecked Sendable {
+    let replica: Replica
+    let listening: Listening = Listening()
+    /// `nil` for a shard of a host, which owns the handle, the notices and the states.
+    private let notices: Notices?
+    private let states: CallbackStates?
+
+    init(ofHost replica: Replica) { (self.replica, notices, states) = (replica, nil, nil) }
+
+    /// - Parameter substitute: a state machine in Swift, in the place of the options' one.
+    init(_ options: trireme_options, substitute: StateMachines?) throws(TriremeError) {
+        let ((configuration, directory), id) = (try Self.checked(options), Int(options.id))
+        guard configuration.shards.isEmpty else {
+            throw TriremeError(.invalidConfiguration, "the cluster file has shards: open a host with trireme_open_host")
+        }
+        let role = configuration.member(id)?.role
+        if options.machine == nil, let role, role != .witness {
+            throw .argument(
+                "machine is NULL, and member \(id) is a \(role.rawValue); only a witness needs no state machine")
+        }
+        var states: CallbackStates?
+        if let machine = options.machine, role != .witness, substitute == nil {
+            states = try CallbackStates(
+                trireme_machine(from: machine, "machine"), user: options.user, partitions: configuration.partitions)
+        }
+        let notices = Notices(options)
+        do {
+            replica = try Self.start(
+                configuration, options, in: absolute(directory),
+                substitute ?? states?.machines ?? StateMachines(NoStateMachine()), notices)
+        } catch {
+            notices.close()
+            states?.destroy()
+            throw error
+        }
+        (self.notices, self.states) = (notices, states)
+    }
+
+    static func checked(_ options: trireme_options) throws(TriremeError) -> (Configuration, directory: String) {
+        try check(flags: options.flags, known: TRIREME_FORMAT | TRIREME_JOIN, of: "the options")
+        try check(reserved: options.reserved, of: "the options")
+        let (configuration, directory) = (
+            try configuration(options), try required(text(options.directory), "directory")
+        )
+        guard !directory.isEmpty else { throw .argument("directory is empty; the path of a data directory is needed") }
+        return (configuration, directory)
+    }
+
+    /// The options have the settings that a cluster file lacks.
+    private static func configuration(_ options: trireme_options) throws(TriremeError) -> Configuration {
+        var configuration = try clusterFile(options)
+        let settings: [(value: UInt64, path: WritableKeyPath<Configuration, Int>)] = [
+            (options.event_bytes, \.feeds.eventBytes), (options.command_bytes, \.feeds.commandBytes),
+            (options.hold_bytes, \.feeds.holdBytes), (options.maximum_sessions, \.sessions.maximum),
+            (options.session_reply_bytes, \.sessions.replyBytes),
+            (options.session_kept_mebibytes, \.sessions.keptMebibytes),
+        ]
+        for (value, path) in settings where value != 0 { configuration[keyPath: path] = Int(clamping: value) }
+        try configuration.validate()
+        return configuration
+    }
+    private static func clusterFile(_ options: trireme_options) throws(TriremeError) -> Configuration {
+        switch (text(options.cluster_file), text(options.cluster_json)) {
+        case (let path?, nil): return try Configuration(file: path)
+        case (nil, let json?): return try ClusterFile.parse(json.utf8)
+        case (let path, _):
+            throw .argument(
+                "cluster_file and cluster_json are both \(path == nil ? "NULL" : "given"); one of them is needed")
+        }
+    }
+
+    /// On the caller's thread, so that the replica's threads inherit its CPUs and its signal mask.
+    private static func start(
+        _ configuration: Configuration, _ options: trireme_options, in directory: String, _ machines: StateMachines,
+        _ notices: Notices
+    ) throws(TriremeError) -> Replica {
+        let (wording, logger) = (Wording.library(directory: directory), notices.logger)
+        do throws(TriremeError) {
+            let host = try ReplicaHost.start(
+                configuration, replica: Int(options.id), dataDirectory: directory,
+                format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
+                machine: machines, load: nil, countersPath: directory + "/counters", logger: logger, wording: wording,
+                onFailure: { notices.tell(failure: TriremeError($0.code, wording.of($0.message))) })
+            return try Replica(host, configuration, dataDirectory: directory, logger: logger)
+        } catch {
+            throw TriremeError(error.code, wording.of(error.message))
+        }
+    }
+
+    var isOfHost: Bool { notices == nil }
+
+    /// No callback is called after it.
+    func end() {
+        replica.stop()
+        listening.stop()
+        // An earlier stop may have given up on a callback that still uses its state.
+        while replica.host.isLeftBehind { usleep(10_000) }
+        replica.stop()
+        notices?.close()
+        states?.destroy()
+    }
+
+    static func at(_ pointer: UnsafeRawPointer?) throws(TriremeError) -> ReplicaHandle {
+        Unmanaged.fromOpaque(try required(pointer, "replica")).takeUnretainedValue()
+    }
+}
+
+/// `trireme_open`. The benchmark gives it a state machine in Swift.
+package func openReplica(
+    _ options: UnsafeRawPointer?, substitute: StateMachines?, _ result: UnsafeMutablePointer<UnsafeMutableRawPointer?>?,
+    _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let result = try required(result, "replica")
+        result.pointee = nil
+        let handle = try ReplicaHandle(trireme_options(from: options, "options"), substitute: substitute)
+        result.pointee = Unmanaged.passRetained(handle).toOpaque()
+    }
+}
+
+@_cdecl("trireme_open")
+public func openReplica(
+    _ options: UnsafeRawPointer?, _ result: UnsafeMutablePointer<UnsafeMutableRawPointer?>?, _ error: ErrorPointer
+) -> Int32 {
+    openReplica(options, substitute: nil, result, error)
+}
+
+@_cdecl("trireme_stop")
+public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let replica = try ReplicaHandle.at(pointer).replica
+        try blocking { await replica.stop(within: .milliseconds(timeout)) }
+    }
+}
+
+@_cdecl("trireme_replica_free")
+public func freeReplica(_ pointer: UnsafeRawPointer?) {
+    guard let pointer, (try? ReplicaHandle.at(pointer))?.isOfHost == false else { return }
+    Unmanaged<ReplicaHandle>.fromOpaque(pointer).takeRetainedValue().end()
+}

@@ -1,0 +1,61 @@
+// What a replica tells of itself and of its members. Any thread.
+import CTriremeAPI
+import Trireme
+
+extension MemberRole {
+    /// In the order of their numbers in trireme.h.
+    static let numbered: [MemberRole] = [.voter, .learner, .witness]
+}
+
+private func flag(_ value: Bool) -> UInt32 { value ? 1 : 0 }
+
+@_cdecl("trireme_get_status")
+public func getStatus(_ pointer: UnsafeRawPointer?, _ target: UnsafeMutableRawPointer?, _ error: ErrorPointer) -> Int32
+{
+    reporting(to: error) { () throws(TriremeError) in
+        let replica = try ReplicaHandle.at(pointer).replica
+        let status = replica.status
+        var result = trireme_status()
+        (result.is_ready, result.has_ended) = (flag(status.isReady), flag(replica.hasEnded))
+        result.has_diverged = flag(status.divergence != nil)
+        (result.sequencer, result.members) = (Int32(status.sequencer ?? -1), UInt32(status.members.count))
+        (result.cluster_version, result.version) = (UInt32(status.level), UInt32(clamping: status.stateMachineVersion))
+        (result.decided_slot, result.executed_slot) = (status.decidedSlot, status.executedSlot)
+        (result.time_us, result.cluster) = (replica.agreedTime ?? 0, trireme_cluster(replica.host.cluster))
+        withUnsafeMutableBytes(of: &result.reason) { store(wordedForC(replica.failure ?? status.reason ?? ""), in: $0) }
+        try result.store(in: target, "status")
+    }
+}
+
+@_cdecl("trireme_get_members")
+public func getMembers(
+    _ pointer: UnsafeRawPointer?, _ target: UnsafeMutableRawPointer?, _ capacity: Int,
+    _ count: UnsafeMutablePointer<Int>?, _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let members = try ReplicaHandle.at(pointer).replica.members.map { member in
+            trireme_member(
+                size: 0, id: UInt32(member.id), role: UInt32(MemberRole.numbered.firstIndex(of: member.role) ?? 0),
+                is_joining: flag(member.isJoining), is_heard: flag(member.isHeard), is_voting: flag(member.isVoting),
+                has_diverged: flag(member.divergence != nil),
+                newest_version: UInt32(clamping: member.stateMachineVersion),
+                slots_behind: UInt64(clamping: member.slotsBehind),
+                round_trip_ns: UInt64(max(0, member.roundTrip / .nanoseconds(1))))
+        }
+        let array = try SizedArray<trireme_member>(target, count: capacity, "members")
+        try required(count, "count").pointee = members.count
+        array.fill(with: members)
+    }
+}
+
+@_cdecl("trireme_get_configuration")
+public func getConfiguration(
+    _ pointer: UnsafeRawPointer?, _ target: UnsafeMutableRawPointer?, _ capacity: Int,
+    _ length: UnsafeMutablePointer<Int>?, _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let json = ClusterFileText.json(try ReplicaHandle.at(pointer).replica.configurationInForce).text
+        length?.pointee = json.utf8.count
+        try store(whole: json, at: target, capacity: capacity)
+    }
+}

@@ -1,0 +1,129 @@
+// One subscription of a routing client: the feeds of some shards, in one order. The client's thread.
+import CTriremeAPI
+import Trireme
+import TriremeClient
+
+final class MergedSubscription {
+    private struct Lane {
+        let place: Int
+        /// Where the shard's feed goes on.
+        var start: FeedStart
+        /// Of its subscription at the shard's client; `nil` while it pauses, and after it has failed.
+        var tag: UInt64?
+        var bytes: Int = 0
+        var asked: UInt64?
+        var failure: KeptCompletion?
+    }
+    /// A shard's feed pauses while so much of it waits, and goes on below a quarter of that. Its replica keeps the rest.
+    private static var laneBytes: Int { 4 << 20 }
+
+    let tag: UInt64
+    /// After the entries that were handed out.
+    private(set) var cursor: ShardCursor
+    private let kind: FeedKind
+    private let ends: ShardEnds
+    /// Gives tags that no other merge of this client has.
+    private let nextTag: () -> UInt64
+    private var merge: FeedMerge<KeptCompletion>
+    /// By shard.
+    private var lanes: [Int: Lane] = [:]
+    /// It comes in the place of all further entries.
+    private(set) var outcome: KeptCompletion?
+
+    init(_ request: Subscription, _ ends: ShardEnds, nextTag: @escaping () -> UInt64) throws(TriremeError) {
+        guard request.start.position == nil else {
+            throw .argument("a position names one shard, and this client routes by key: give the subscription a cursor")
+        }
+        let shards = request.shards ?? ends.map.shards.map(\.id)
+        (tag, kind, cursor) = (request.tag, request.kind, request.cursor ?? ShardCursor())
+        (self.ends, self.nextTag, merge) = (ends, nextTag, FeedMerge(shards: shards))
+        for shard in shards {
+            guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
+                throw ends.map.unknown(shard)
+            }
+            lanes[shard] = Lane(place: place, start: cursor.positions[shard].map(FeedStart.after) ?? request.start)
+        }
+        do throws(TriremeError) {
+            for shard in lanes.keys { try follow(shard) }
+        } catch {
+            end()
+            throw error
+        }
+    }
+
+    func end(_ last: KeptCompletion? = nil) {
+        for shard in lanes.keys { pause(shard) }
+        outcome = outcome ?? last ?? KeptCompletion(.reply(UnsafeRawBufferPointer(start: nil, count: 0)), tag: tag)
+    }
+
+    /// Takes what one poll of a shard's client has given. Completions with other tags are not this subscription's.
+    func take(_ polled: [KeptCompletion], from shard: Int, _ end: any ShardEnd) {
+        guard var lane = lanes[shard], let inner = lane.tag else { return }
+        for var kept in polled where kept.completion.tag == inner {
+            kept.completion.tag = tag
+            guard kept.completion.kind == TRIREME_ENTRY else {
+                kept.bytes = Array("shard \(shard): ".utf8) + kept.bytes
+                (lane.failure, lane.tag) = (kept, nil)
+                break
+            }
+            // The cursor must name a shard whose entries still wait, or a restart would begin somewhere else.
+            if [.oldestKept, .newest].contains(lane.start.kind), cursor.positions[shard] == nil {
+                cursor.positions[shard] = kept.completion.position.verbatim.justBefore
+            }
+            (lane.start, lane.bytes) = (.after(kept.completion.position.verbatim), lane.bytes + kept.footprint)
+            merge.take(kept, time: kept.completion.time_us, from: shard)
+        }
+        lanes[shard] = lane
+        if let progress = end.progress(of: inner) {
+            merge.pass(progress.passed, in: shard)
+            cursor.positions[shard] = cursor.positions[shard] ?? progress.origin
+        }
+        if lane.bytes >= Self.laneBytes { pause(shard) }
+    }
+
+    /// Hands out entries until it has to wait or has ended. Returns how many.
+    func deliver(limit: Int, into completions: inout Completions) -> Int {
+        var count = 0
+        while count < limit, outcome == nil {
+            switch merge.next() {
+            case .deliver(let shard, let kept):
+                completions.append(kept)
+                (cursor.positions[shard], count) = (kept.completion.position.verbatim, count + 1)
+                release(kept.footprint, of: shard)
+            case .wait(let shards, let time):
+                for shard in shards { wait(for: shard, beyond: time) }
+                return count
+            }
+        }
+        return count
+    }
+
+    private func release(_ bytes: Int, of shard: Int) {
+        lanes[shard]?.bytes -= bytes
+        guard let lane = lanes[shard], lane.tag == nil, lane.failure == nil, lane.bytes < Self.laneBytes / 4 else {
+            return
+        }
+        do { try follow(shard) } catch { lanes[shard]?.failure = KeptCompletion(.refused(error), tag: tag) }
+    }
+
+    private func wait(for shard: Int, beyond time: UInt64?) {
+        guard let lane = lanes[shard] else { return }
+        // A shard that has failed never passes the time, and is never left out.
+        if let failure = lane.failure { return end(failure) }
+        guard let time, let inner = lane.tag, lane.asked != time else { return }
+        lanes[shard]?.asked = time
+        (try? ends.end(at: lane.place, for: .feeds))?.ask(tag: inner, beyond: time)
+    }
+
+    private func follow(_ shard: Int) throws(TriremeError) {
+        guard var lane = lanes[shard] else { return }
+        let inner = nextTag()
+        try ends.end(at: lane.place, for: .feeds).subscribe(Subscription(kind: kind, start: lane.start, tag: inner))
+        (lane.tag, lane.asked) = (inner, nil)
+        lanes[shard] = lane
+    }
+    private func pause(_ shard: Int) {
+        guard let inner = lanes[shard]?.tag.take(), let place = lanes[shard]?.place else { return }
+        (try? ends.end(at: place, for: .feeds))?.unsubscribe(tag: inner)
+    }
+}

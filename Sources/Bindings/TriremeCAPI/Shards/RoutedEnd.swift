@@ -1,0 +1,209 @@
+// A client that sends each request to the shard of its key, and merges subscriptions. The client's thread.
+import CTriremeAPI
+import Synchronization
+import Trireme
+import TriremeClient
+import TriremeClientProtocol
+
+final class RoutedEnd: ClientEnd {
+    private let epoll: Epoll
+    private let bell: Bell
+    private let make: ShardEnds.Make
+    /// Until the map has come: the client that asks for it, and since when.
+    private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, timeout: Duration?)?
+    @exclusivity(unchecked) private var shards: (ends: ShardEnds, merges: Merges)?
+    private let isWoken: Atomic<Bool> = Atomic(false)
+    /// A request was refused as `overloaded`, so whatever may have made room ends a poll's wait.
+    @exclusivity(unchecked) private var wantsRoom: Bool = false
+
+    /// - Parameter map: `nil` to ask for it with ``init(_:)``.
+    init(_ map: ShardMap?, make: @escaping ShardEnds.Make) throws(TriremeError) {
+        (epoll, bell, self.make) = (try Epoll(), try Bell(), make)
+        try epoll.add(bell.descriptor)
+        map.map(adopt)
+    }
+    convenience init(_ settings: RemoteSettings) throws(TriremeError) {
+        try self.init(nil) { (shard, _) throws(TriremeError) in try RemoteEnd(settings.ofShard(shard)) }
+        let client = try RemoteClient(settings, wantsMap: true)
+        try epoll.add(client.descriptor)
+        lookup = (client, .now, settings.timeout)
+    }
+
+    var descriptor: Int32 { epoll.descriptor }
+    var outstanding: Int {
+        guard let (ends, merges) = shards else { return 0 }
+        return ends.made(for: .requests).reduce(merges.count) { $0 + $1.outstanding }
+    }
+    var session: trireme_session {
+        trireme_session(cluster: shards.map { trireme_cluster($0.ends.map.cluster) } ?? trireme_cluster(), number: 0)
+    }
+
+    // MARK: The map
+
+    private func adopt(_ map: ShardMap) {
+        let ends = ShardEnds(map, epoll, make: make)
+        (shards, lookup) = ((ends, Merges(ends)), nil)
+    }
+
+    func waitUntilConnected(timeout: Duration?) throws(TriremeError) {
+        guard let client = lookup?.client else { return }
+        try client.connect(timeout: timeout ?? RemoteEnd.forever)
+        client.map.map(adopt)
+    }
+
+    /// Throws `overloaded` while the map has not come.
+    @inline(__always) func known() throws(TriremeError) -> (ends: ShardEnds, merges: Merges) {
+        if let shards { return shards }
+        return try askForMap()
+    }
+    private func askForMap() throws(TriremeError) -> (ends: ShardEnds, merges: Merges) {
+        if let (client, since, timeout) = lookup {
+            if try client.connects(within: .zero) { client.map.map(adopt) }
+            if shards == nil, let timeout, .now - since >= timeout {
+                lookup?.since = .now
+                throw client.timedOut(after: timeout)
+            }
+        }
+        if let shards { return shards }
+        wantsRoom = true
+        throw TriremeError(.overloaded, "the client has not got the shard map yet: poll, and try again")
+    }
+
+    // MARK: Requests
+
+    /// Gives each row of requests that share a shard to that shard's client.
+    ///
+    /// - Parameter body: gets the client, and the index after the row.
+    @inline(__always)
+    func route(
+        _ keys: UnsafeBufferPointer<trireme_bytes>, taken: inout Int,
+        _ body: (any ShardEnd, _ until: Int, _ taken: inout Int) throws(TriremeError) -> Void
+    ) throws(TriremeError) {
+        let ends = try known().ends
+        func place(_ index: Int) throws(TriremeError) -> Int {
+            ends.map.place(ofRange: KeyRange.of(try bytes(keys[index].data, keys[index].length, of: "a key")))
+        }
+        var next: Int?
+        while taken < keys.count {
+            let row: Int
+            if let next { row = next } else { row = try place(taken) }
+            var until = taken
+            // A wrong key ends the row, and is reported once the requests before it are taken.
+            repeat {
+                until += 1
+                next = until < keys.count ? try? place(until) : nil
+            } while next == row
+            try noting { () throws(TriremeError) in try body(ends.end(at: row, for: .requests), until, &taken) }
+        }
+    }
+
+    @inline(__always)
+    private func noting<Value>(_ body: () throws(TriremeError) -> Value) throws(TriremeError) -> Value {
+        do { return try body() } catch {
+            if error.code == .overloaded { wantsRoom = true }
+            throw error
+        }
+    }
+
+    /// Requests need no key where there is only one shard.
+    private func withOnlyShard<Value>(_ body: (any ShardEnd) throws(TriremeError) -> Value) throws(TriremeError)
+        -> Value
+    {
+        let ends = try known().ends
+        guard ends.map.shards.count == 1 else {
+            throw .argument(
+                "the cluster has \(ends.map.shards.count) shards, so each request needs a key: call trireme_submit_by_key or trireme_read_by_key"
+            )
+        }
+        return try noting { () throws(TriremeError) in try body(ends.end(at: 0, for: .requests)) }
+    }
+    func submit(_ commands: SizedArray<trireme_command>, taken: inout Int) throws(TriremeError) {
+        try withOnlyShard { (end) throws(TriremeError) in try end.submit(commands, taken: &taken) }
+    }
+    func submit(_ rest: UnsafeRawBufferPointer, like first: trireme_command, skipped: Int, deadline: Deadline?)
+        throws(TriremeError) -> Int
+    {
+        try withOnlyShard { (end) throws(TriremeError) in
+            try end.submit(rest, like: first, skipped: skipped, deadline: deadline)
+        }
+    }
+    func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError) {
+        try withOnlyShard { (end) throws(TriremeError) in try end.read(queries, taken: &taken) }
+    }
+
+    func subscribe(_ subscription: Subscription) throws(TriremeError) { try known().merges.subscribe(subscription) }
+    func unsubscribe(tag: UInt64) {
+        shards?.merges.unsubscribe(tag: tag)
+        bell.ring()
+    }
+    func cursor(tag: UInt64) -> ShardCursor? { shards?.merges.cursor(tag: tag) }
+    func flush() { shards?.ends.flush() }
+
+    // MARK: Completions
+
+    func poll(into completions: inout Completions, timeout: Duration?) {
+        shards?.ends.beginPoll()
+        shards?.merges.beginPoll()
+        let deadline = ContinuousClock.now + (timeout ?? RemoteEnd.forever)
+        var hasSlept = false
+        while true {
+            _ = bell.answer()
+            let mayHaveRoom = lookup == nil ? take(into: &completions) : pollLookup() || hasSlept
+            let endsWait = mayHaveRoom && exchange(&wantsRoom, with: false)
+            let isWoken = isWoken.exchange(false, ordering: .sequentiallyConsistent)
+            guard completions.count == 0, !endsWait, !isWoken, case let now = ContinuousClock.now, now < deadline else {
+                return
+            }
+            epoll.wait(atMost: min(deadline - now, .seconds(1)))
+            hasSlept = true
+        }
+    }
+
+    /// Returns whether the map has come.
+    private func pollLookup() -> Bool {
+        lookup?.client.collect { _, _, _ in }
+        lookup?.client.map.map(adopt)
+        return lookup == nil
+    }
+
+    /// Returns whether a client of requests had news.
+    private func take(into completions: inout Completions) -> Bool {
+        guard let (ends, merges) = shards else { return false }
+        ends.look()
+        merges.receive()
+        // Entries get half of the room first, so that neither kind starves the other.
+        merges.deliver(limit: (completions.room + 1) / 2, into: &completions)
+        let hadNews =
+            completions.room > 0
+            && ends.serve(.requests, untilFull: true) { _, end in
+                end.poll(into: &completions, timeout: .zero)
+                return completions.room == 0
+            }
+        merges.deliver(limit: completions.room, into: &completions)
+        ends.flush()
+        if ends.hasDue || completions.room == 0 { bell.ring() }
+        return hadNews
+    }
+
+    func wake() {
+        isWoken.store(true, ordering: .sequentiallyConsistent)
+        bell.ring()
+    }
+
+    func close(timeout: Duration?) -> [KeptCompletion] {
+        lookup = nil
+        guard let (ends, merges) = shards else { return [] }
+        var remains = merges.close()
+        let (deadline, copier) = (ContinuousClock.now + (timeout ?? RemoteEnd.forever), PollCopier())
+        // All shards finish side by side, so that one that is down does not use up the others' time.
+        while outstanding > 0, deadline > .now {
+            _ = bell.answer()
+            let polled = copier.poll { _ = take(into: &$0) }
+            remains += polled
+            if polled.isEmpty { epoll.wait(atMost: min(deadline - .now, .seconds(1))) }
+        }
+        for end in ends.made(for: .feeds) { _ = end.close(timeout: .zero) }
+        for end in ends.made(for: .requests) { remains += end.close(timeout: max(.zero, deadline - .now)) }
+        return remains
+    }
+}

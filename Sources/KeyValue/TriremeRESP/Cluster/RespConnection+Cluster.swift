@@ -1,0 +1,233 @@
+// A connection to a node of a Redis Cluster: the check of each command's keys, and CLUSTER.
+import NIOCore
+import Trireme
+import TriremeKeyValue
+
+extension RespConnection {
+    /// How old the probe of a primary may be that MOVED names. A misdirected pipeline waits for a probe only so often.
+    private static var redirectionAge: TimeAmount { .milliseconds(100) }
+
+    /// Answers the command in the parser if its keys belong elsewhere, so that it reaches neither the replica nor a transaction ◆. Returns
+    /// whether it has. What it lets pass with a foreign key becomes a transaction when it is submitted.
+    @inline(never)
+    func redirects(_ found: RespCommandTable.Found, _ own: RespOwnRanges) -> Bool {
+        let places = keyPlaces(of: found, at: 0)
+        var isForeign = false
+        for place in places {
+            let range = KeyRange.of(argument(place))
+            // ◆ A session's retry may have been executed here before the range left.
+            guard own.contains(range) || found.verb == .runInSession && own.hasSeenMove(of: range) else {
+                isForeign = true
+                continue
+            }
+            loop.usage?.note(range)
+        }
+        guard isForeign else { return false }
+        let ranges = places.map { KeyRange.of(argument($0)) }
+        if found.verb == .runInSession, !isInTransaction, let node = loop.configuration.node,
+            let catchUp = node.host.catchUp
+        {
+            redirectSession(ranges, at: node, after: catchUp)
+            return true
+        }
+        // A script is encoded with its first key alone.
+        let mayBeSpread = found.verb != .runInSession && (found.verb != .eval || isInTransaction)
+        guard redirect(ranges, mayBeSpread: mayBeSpread, watches: found.verb == .watch) else { return false }
+        if found.verb == .watch { transaction.isRefused = true }
+        return true
+    }
+
+    /// MOVED tells a session that its command was not executed in this shard. A replica that lags cannot know that ◆.
+    private func redirectSession(
+        _ ranges: [Int], at node: RespClusterNode, after catchUp: @escaping @Sendable (Int) async -> Bool
+    ) {
+        let caughtUp = loop.eventLoop.makePromise(of: Bool.self)
+        isPaused = true
+        caughtUp.futureResult.assumeIsolated().whenSuccess { isCurrent in
+            self.isPaused = false
+            guard !self.isClosed else { return }
+            if isCurrent, ranges.contains(where: { !node.ranges.contains($0) && !node.ranges.hasSeenMove(of: $0) }) {
+                _ = self.redirect(ranges, mayBeSpread: false)
+            } else {
+                self.reply(RespError.behind)
+            }
+            self.resume()
+        }
+        Task {
+            let isCurrent = await catchUp(node.shard)
+            node.host.post(to: node.eventLoop) { caughtUp.succeed(isCurrent) }
+        }
+    }
+
+    private func redirect(_ ranges: [Int], mayBeSpread: Bool, watches: Bool = false) -> Bool {
+        guard let node = loop.configuration.node else { preconditionFailure("a redirection without shards") }
+        let (host, range) = (node.host, ranges[0])
+        let owners = ranges.map { node.ranges.contains($0) ? node.shard : host.hints.owner(ofRange: $0) }
+        let other = owners.first { $0 != owners[0] }
+        // Only a client that follows MOVED keeps each command within one range. From WATCH on, none can follow.
+        if case .transactions = host.reach, mayBeSpread,
+            ranges.contains(where: { $0 != range }) || watches || transaction.isWatched || isInTransaction
+        {
+            for range in ranges where !node.ranges.contains(range) { loop.usage?.note(range) }
+            return false
+        }
+        noteRefusal()
+        if let other {
+            let advice =
+                if case .none(let advice) = host.reach, mayBeSpread { advice } else { "send one command for each" }
+            return refuse(RespError.crossShard(owners[0], other, advice: advice))
+        }
+        let answer = { self.reply(node.redirection(of: range, to: owners[0])) }
+        guard let place = host.prober.place(ofShard: owners[0]),
+            !host.prober.view(place).isFresh(since: loop.eventLoop.now - Self.redirectionAge)
+        else {
+            answer()
+            return true
+        }
+        refresh(place..<place + 1, host.prober, then: answer)
+        return true
+    }
+
+    /// The error for a reply with which the state machine has refused a command; `nil` for any other reply.
+    @inline(__always)
+    func shardError(in reply: UnsafeRawBufferPointer?, of number: UInt32) -> String? {
+        guard let refusal = reply.flatMap(KeyValueRefusal.init), let node = loop.configuration.node else { return nil }
+        if case .moved(let range, let shard) = refusal { return node.redirection(of: range, to: shard) }
+        guard refusal == .locked else { return sessions.isRunning(number) ? RespError.splitInSession : RespError.split }
+        return sessions.isRunning(number) ? RespError.lockedInSession : RespError.locked
+    }
+
+    /// Runs the command in the encoder as a transaction if one of its keys is in another shard. Nothing else of this connection is in flight
+    /// meanwhile.
+    ///
+    /// - Returns: `nil` if the command is this shard's alone; otherwise as ``submit()``.
+    func spread(_ own: RespOwnRanges) -> Bool? {
+        var foreign: [Int] = []
+        KeyValueCommand(loop.encoder.command)?.visitKeys { key in
+            let range = KeyRange.of(key)
+            if !own.contains(range) { foreign.append(range) }
+        }
+        guard !foreign.isEmpty, let host = loop.configuration.node?.host else { return nil }
+        guard case .transactions(let transact) = host.reach else {
+            // ◆ A MULTI may have been queued while the host had transactions. The state machine refuses only ranges that it has seen move.
+            guard let range = foreign.first(where: { !own.hasSeenMove(of: $0) }), let node = loop.configuration.node
+            else { return nil }
+            noteRefusal()
+            return refuse(
+                RespError.crossShard(node.shard, host.hints.owner(ofRange: range), advice: "send one command for each"))
+        }
+        waiting.hasCommandsBefore = outstanding > 0
+        guard !waiting.hasCommandsBefore else { return false }
+        let spread: KeyValueSpread
+        do { spread = try KeyValueSpread(loop.encoder.command) } catch {
+            noteRefusal()
+            return refuse(error.text)
+        }
+        isPaused = true
+        // The transaction keeps the commands, their prepares, and what is in flight.
+        var share = RespLargeInput.Share()
+        loop.largeInput.set(&share, toBytes: 3 * loop.encoder.command.count)
+        Task { [loop, index, share] in
+            let result = await spread.run(with: transact)
+            host.post(to: loop.eventLoop) { loop.endSpread(ofConnection: index, result, share) }
+        }
+        return finishSubmitting(nil, .log, isRead: false)
+    }
+
+    /// Later commands of this connection wait until `answer` has replied.
+    private func refresh(_ places: Range<Int>, _ prober: RespProber, then answer: @escaping () -> Void) {
+        let refreshed = loop.eventLoop.makePromise(of: Void.self)
+        isPaused = true
+        refreshed.futureResult.assumeIsolated().whenSuccess {
+            self.isPaused = false
+            guard !self.isClosed else { return }
+            answer()
+            self.resume()
+        }
+        prober.refresh(places, refreshed)
+    }
+
+    /// The error for a session that another shard has opened.
+    func otherShardsError(_ session: SessionID) -> String? {
+        guard let node = loop.configuration.node,
+            let other = node.host.prober.views.first(where: { $0.cluster == session.cluster })?.shard
+        else { return nil }
+        return RespError.sessionOfShard(other.id, here: node.shard)
+    }
+
+    // MARK: CLUSTER
+
+    func cluster() {
+        guard let node = loop.configuration.node else { preconditionFailure("CLUSTER was found without shards") }
+        let name = text(1).lowercased()
+        let hasTLS = loop.admission?.hasTLS ?? false
+        switch (name, argumentCount) {
+        case ("keyslot", 3): reply { $0.integer(KeyRange.of(argument(2))) }
+        case ("myid", 2): reply { $0.bulk(node.id) }
+        case ("myshardid", 2): reply { $0.bulk(RespNodeAddress.id(cluster: node.cluster, host: nil)) }
+        case ("slots", 2): describeCluster(node) { $0.slots(&$1) }
+        case ("shards", 2): describeCluster(node) { $0.shards(&$1, hasTLS: hasTLS) }
+        case ("nodes", 2): describeCluster(node) { $1.plain($0.nodes) }
+        case ("info", 2): describeCluster(node) { $1.plain($0.information) }
+        case ("keyslot", _), ("myid", _), ("myshardid", _), ("slots", _), ("shards", _), ("nodes", _), ("info", _):
+            refuseSubcommand(Array(RespError.wrongArity("cluster|\(name)").utf8))
+        default: refuseSubcommand(Array(RespError.fixedCluster.utf8))
+        }
+    }
+
+    private func describeCluster(_ node: RespClusterNode, _ fill: @escaping (RespClusterText, inout RespReply) -> Void)
+    {
+        let answer = {
+            self.reply {
+                fill(
+                    RespClusterText(views: node.host.prober.views, owners: node.host.hints.presentShards, own: node),
+                    &$0)
+            }
+        }
+        // A transaction takes its reply when the command is queued.
+        if isGathering { answer() } else { refresh(node.host.prober.views.indices, node.host.prober, then: answer) }
+    }
+}
+
+extension RespClusterNode {
+    fileprivate func redirection(of range: Int, to owner: Int) -> String {
+        guard owner != shard else {
+            return RespError.behind
+        }
+        guard let place = host.prober.place(ofShard: owner) else {
+            return
+                "-CLUSTERDOWN the key has moved to shard \(owner), which this host's cluster file lacks: replace the file, and run trireme shard reload\r\n"
+        }
+        return RespError.moved(range, to: host.prober.view(place))
+    }
+}
+
+extension RespError {
+    fileprivate static let locked: String =
+        "-TRYAGAIN a transaction or a move has locked the key; the command was not executed\r\n"
+    fileprivate static let split: String =
+        "-TRYAGAIN some of the keys have just moved to another shard; the command was not executed\r\n"
+    fileprivate static let splitInSession: String =
+        "-CROSSSLOT a move has put the keys into different shards, and a session has one: give them one {tag}, or send one command for each\r\n"
+    fileprivate static let behind: String =
+        "-TRYAGAIN the key may have just moved here, and this replica is behind; the command was not executed\r\n"
+    /// Not `TRYAGAIN`: a library would send the same number again, and get this stored reply for ever.
+    fileprivate static let lockedInSession: String =
+        "-LOCKED a transaction or a move has locked the key, and the command was not executed: send it again under a new number\r\n"
+    static let fixedCluster: String =
+        "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, MYID and MYSHARDID are served: the cluster file lists the shards, 'trireme shard' moves their ranges, and 'trireme member' changes their members\r\n"
+
+    fileprivate static func moved(_ range: Int, to view: RespShardView) -> String {
+        guard let node = view.primary?.address else {
+            return
+                "-CLUSTERDOWN no member of shard \(view.shard.id) has a respPort in this host's cluster file: give them one, and restart this host\r\n"
+        }
+        return "-MOVED \(range) \(node.name):\(node.port)\r\n"
+    }
+    fileprivate static func crossShard(_ first: Int, _ second: Int, advice: String) -> String {
+        "-CROSSSLOT Keys in request don't hash to the same slot: shards \(first) and \(second) own them; give them one {tag}, or \(advice)\r\n"
+    }
+    fileprivate static func sessionOfShard(_ shard: Int, here: Int) -> String {
+        "-ERR the session is of shard \(shard), and this node is of shard \(here): open a session in each shard, at a node that serves its keys\r\n"
+    }
+}

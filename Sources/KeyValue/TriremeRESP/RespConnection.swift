@@ -1,0 +1,400 @@
+// One client's connection. Owned by its event loop's thread.
+import Glibc
+import NIOCore
+import NIOTLS
+import TriremeKeyValue
+import TriremeRuntime
+
+/// Reads commands from a socket, hands them to the replica, and writes the replies in the order of the commands.
+///
+/// Commands and reads of one client are nearly always completed in the order of their submission, so their replies need no queue: each is
+/// appended to the output as it comes. What the front end answers itself waits in ``held`` until the commands before it have
+/// their replies.
+///
+/// Reading is on demand: the next read is asked for when the input has been used up, not before. That is the back-pressure. It follows
+/// the replica and not the client's reading, up to a bound.
+package final class RespConnection: ChannelInboundHandler {
+    package typealias InboundIn = ByteBuffer
+    package typealias OutboundOut = ByteBuffer
+
+    let loop: RespLoop
+    /// Place in the loop's table; in every tag.
+    let index: Int
+    /// Number of the client, as CLIENT ID gives it.
+    let id: UInt64
+    var name: [UInt8] = []
+    /// What the client tells of its library.
+    var library = (name: "", version: "")
+    var address = ""
+    var localAddress = ""
+    let began: NIODeadline
+    @exclusivity(unchecked) private(set) var lastRead: NIODeadline
+    /// The client has asked for RESP3.
+    @exclusivity(unchecked) var isResp3 = false
+
+    @exclusivity(unchecked) private var context: ChannelHandlerContext?
+    @exclusivity(unchecked) private var input = ByteBuffer()
+    @exclusivity(unchecked) var output: ByteBuffer
+    @exclusivity(unchecked) private var skip = RespSkip()
+    @exclusivity(unchecked) private var share = RespLargeInput.Share()
+    @exclusivity(unchecked) private var backoff = RespBackoff()
+    @exclusivity(unchecked) private var stop = RespStop.none
+    @exclusivity(unchecked) private var isWaitingForRead = false
+    /// Whether the socket takes what is written, up to the low-water mark of what waits.
+    @exclusivity(unchecked) private var isWritable = true
+    @exclusivity(unchecked) var unread = RespUnread()
+    /// MULTI has come, and its EXEC has not.
+    @exclusivity(unchecked) var isInTransaction = false
+    /// A command's outcome is gathered for the transaction, and not submitted or written.
+    @exclusivity(unchecked) var isGathering = false
+    /// The fingerprints of a WATCH are still to come.
+    @exclusivity(unchecked) var isWatching = false
+    @exclusivity(unchecked) var transaction = RespTransaction()
+    /// No more commands are taken; the connection ends when all replies are written.
+    @exclusivity(unchecked) private var isEnding = false
+    /// The connection ends once what has been sent on it is answered.
+    @exclusivity(unchecked) var isRetiring = false
+    /// Nothing more will be read; the connection ends when what was has been answered, or after a while.
+    @exclusivity(unchecked) private var isInputClosed = false
+    /// The last reply has left. What still comes is read and dropped, since a close would answer it with a reset.
+    private var isLingering = false
+    private var patience: Scheduled<Void>?
+
+    /// Commands submitted and completed; they wrap around.
+    @exclusivity(unchecked) private(set) var submitted: UInt32 = 0
+    @exclusivity(unchecked) private var completed: UInt32 = 0
+    @exclusivity(unchecked) private var held = RespHeldReplies()
+
+    @exclusivity(unchecked) private var early = RespEarlyOutcomes()
+    @exclusivity(unchecked) var route = RespRoute()
+    @exclusivity(unchecked) var sessions = RespSessions()
+    @exclusivity(unchecked) var waiting = RespWaiting()
+    @exclusivity(unchecked) var login: RespLogin = RespLogin()
+    /// A reply waits for another thread, which checks a secret or probes nodes. The commands after it wait.
+    @exclusivity(unchecked) var isPaused: Bool = false
+
+    /// Whether the loop has it on its list of connections that wait for room in the sink.
+    var isWaitingForSink = false
+    /// Whether the loop has it on its list of connections that got completions.
+    @exclusivity(unchecked) var isTouched = false
+    var isClosed: Bool { context == nil }
+    /// Whether something has come that was not taken yet.
+    var hasInput: Bool { input.readableBytes > 0 }
+    var inputBytes: Int { input.readableBytes }
+    /// Whether the loop has memory for a command or a transaction that is larger than a batch.
+    var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
+    var outstanding: Int { Int(submitted &- completed) }
+    var nextTag: UInt64 { UInt64(index) << 32 | UInt64(submitted) }
+
+    init(_ loop: RespLoop, index: Int, id: UInt64) {
+        self.loop = loop
+        self.index = index
+        self.id = id
+        began = loop.eventLoop.now
+        lastRead = began
+        output = loop.emptyBuffer
+    }
+
+    // MARK: Channel events
+
+    package func handlerAdded(context: ChannelHandlerContext) {
+        self.context = context
+        (address, localAddress) = (Self.words(context.remoteAddress), Self.words(context.localAddress))
+    }
+
+    package func channelActive(context: ChannelHandlerContext) { read() }
+
+    package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard !isClosed else { return }
+        var bytes = unwrapInboundIn(data)
+        if input.readableBytes == 0 {
+            input = bytes
+        } else {
+            input.discardReadBytes()
+            input.writeBuffer(&bytes)
+        }
+    }
+
+    package func channelReadComplete(context: ChannelHandlerContext) {
+        guard !isLingering else { return context.read() }
+        isWaitingForRead = false
+        lastRead = loop.eventLoop.now
+        resume()
+    }
+
+    package func channelWritabilityChanged(context: ChannelHandlerContext) {
+        isWritable = context.channel.isWritable
+        guard isWritable else { return }
+        endUnread()
+        resume()
+    }
+
+    package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .handshakeCompleted = event as? TLSUserEvent { return completeHandshake() }
+        guard let event = event as? ChannelEvent, event == .inputClosed else { return }
+        guard !isLingering else { return context.close(promise: nil) }
+        isInputClosed = true
+        resume()
+        guard !isClosed else { return }
+        patience = loop.eventLoop.assumeIsolated().scheduleTask(
+            in: .seconds(Int64(loop.configuration.inputClosedSeconds))
+        ) { self.context?.close(promise: nil) }
+    }
+
+    package func channelInactive(context: ChannelHandlerContext) { close() }
+
+    package func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        guard !survives(error) else { return }
+        loop.logger.debug("connection ends", metadata: ["client": "\(address)", "error": "\(error)"])
+        context.close(promise: nil)
+    }
+
+    // MARK: Input
+
+    /// Takes commands from the input as long as there is room for what they cause.
+    private func process() {
+        guard !backoff.isWaiting(now: loop.eventLoop.now) else {
+            stop = .sink
+            return
+        }
+        var consumed = 0
+        input.withUnsafeReadableBytes { bytes in
+            while consumed < bytes.count, !isEnding, !waiting.isUnderWay, !isPaused {
+                guard hasRoom else {
+                    stop = .client
+                    break
+                }
+                let rest = UnsafeRawBufferPointer(rebasing: bytes[consumed...])
+                switch loop.parser.parse(rest, &skip, takesLarge: takesLarge) {
+                case .command(let count):
+                    guard execute() else {
+                        stop = waiting.hasCommandsBefore ? .copies : .sink
+                        // It counts when it is done.
+                        loop.commands &-= 1
+                        return
+                    }
+                    consumed += count
+                case .nothing(let count): consumed += count
+                case .oversize(let count):
+                    consumed += count
+                    if skip.isWatch { transaction.isRefused = true } else { noteRefusal() }
+                    if skip.isCrowded {
+                        reply(RespError.crowded)
+                    } else {
+                        reply(RespError.oversize(limitBytes: loop.commandBytesMaximum))
+                    }
+                case .incomplete: return
+                case .failed(let text):
+                    reply(RespError.invalid(text))
+                    isEnding = true
+                }
+            }
+        }
+        input.moveReaderIndex(forwardBy: consumed)
+        if input.readableBytes == 0 {
+            input = loop.emptyBuffer
+        } else if consumed > 1 << 20, consumed > input.readableBytes {
+            // The storage of a large command goes with it.
+            input = ByteBuffer(bytes: input.readableBytesView)
+        }
+        loop.largeInput.set(&share, toBytes: input.readableBytes &+ transaction.heldBytes)
+    }
+
+    private var hasRoom: Bool {
+        outstanding &+ held.count < loop.configuration.pipelineMaximum
+            && output.readableBytes &+ held.bytes < loop.configuration.outputBytesMaximum && !unread.isFull
+    }
+
+    /// After a burst of input or completions: goes on where ``process()`` had to stop, writes what has gathered, then reads
+    /// on or ends.
+    func resume() {
+        repeat {
+            guard !isClosed else { return }
+            // Its turn will come.
+            if isWaitingForSink { return write() }
+            if stop == .none || hasRoom {
+                stop = .none
+                process()
+            } else if stop == .sink {
+                // Its own replies come first, and then it hears of them.
+                stop = .client
+            }
+            if isEnding, outstanding == 0 { return end() }
+            write()
+            // Writing may have made the room that was missing.
+        } while hasRoom && (stop == .client || stop == .copies && outstanding == 0)
+        if stop == .sink, !isWaitingForSink {
+            isWaitingForSink = true
+            loop.waitForSink(self)
+        }
+        guard stop == .none, !isEnding, !waiting.isUnderWay, !isPaused else { return }
+        if isRetiring, outstanding == 0, !hasInput { return end() }
+        if !isInputClosed { read() } else if outstanding == 0 { end() }
+    }
+
+    private func write() {
+        guard output.readableBytes > 0, let context, isWritable || isPiece() else { return }
+        var bytes = output
+        // Before it is written: a socket that takes it at once may say so, and call here again, during the write.
+        output = loop.emptyBuffer
+        context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
+        // The storage is used again unless the socket still holds it, or it is large.
+        if output.readableBytes == 0, bytes.capacity <= 65_536 {
+            bytes.clear()
+            output = bytes
+        }
+        if !isWritable { boundUnread(context.channel) }
+    }
+
+    /// Ends the connection behind the last reply. Both leave in one segment: a client that saw the reply alone would send its next command, and
+    /// not learn what became of it.
+    private func end() {
+        guard let context else { return }
+        self.context = nil
+        let channel = context.channel
+        if output.readableBytes > 0 {
+            _ = channel.setOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_CORK)), value: 1)
+        }
+        let mayGetMore = isEnding && !isInputClosed && channel.parent != nil
+        context.writeAndFlush(wrapOutboundOut(output)).assumeIsolated().whenComplete { _ in
+            // This sends what the cork holds. A close with unread input would drop it.
+            channel.close(mode: .output).assumeIsolated().whenComplete { _ in
+                guard mayGetMore, channel.isActive else { return channel.close(promise: nil) }
+                self.isLingering = true
+                self.patience = channel.eventLoop.scheduleTask(in: .milliseconds(500)) { channel.close(promise: nil) }
+                channel.read()
+            }
+        }
+        output = loop.emptyBuffer
+    }
+
+    /// The connection ends behind the replies to what it has sent, and takes nothing more.
+    func endBehindReplies() { isEnding = true }
+    /// The connection ends, whatever is under way on it.
+    func endNow() {
+        if let limiter = login.limiter { limiter.close(because: nil) } else { context?.close(promise: nil) }
+    }
+
+    private func read() {
+        guard !isWaitingForRead, let context else { return }
+        isWaitingForRead = true
+        context.read()
+    }
+
+    private func close() {
+        context = nil
+        stopWaiting()
+        loop.admission?.cancelCheck(id: id)
+        endUnread()
+        patience?.cancel()
+        patience = nil
+        input = loop.emptyBuffer
+        output = loop.emptyBuffer
+        held = RespHeldReplies()
+        transaction.forget()
+        loop.largeInput.set(&share, toBytes: 0)
+        loop.remove(self)
+    }
+
+    // MARK: Commands and replies
+
+    /// Submits the command in the loop's encoder. `false`: the replica has no room now.
+    func submit() -> Bool {
+        guard !isGathering else {
+            gather(loop.encoder.command)
+            return true
+        }
+        let bytes = loop.encoder.command.count
+        guard bytes <= loop.commandBytesMaximum else {
+            noteRefusal()
+            return refuse(RespError.oversize(limitBytes: loop.commandBytesMaximum))
+        }
+        if let own = loop.ownRanges, !loop.encoder.operation.hasOneKey || transaction.isWatched,
+            sessions.current == nil,
+            let isDone = spread(own)
+        {
+            return isDone
+        }
+        // A query has to fit into a batch. A longer one goes as a command.
+        let isLarge = bytes > loop.queryBytesMaximum
+        let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !isLarge && sessions.current == nil)
+        let way = route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
+        waiting.hasCommandsBefore = way == .later
+        let refusal: CommandOutcome.Refusal? =
+            switch way {
+            case .log: loop.submit(loop.encoder.command, sessions.current?.envelope, tag: tag)
+            case .read(let mode): loop.read(mode, tag: tag)
+            case .later: .overloaded
+            }
+        if isLarge, refusal == .overloaded, !loop.hasEarlierWaiters {
+            backoff.begin(commandBytes: bytes, now: loop.eventLoop.now)
+        }
+        return finishSubmitting(refusal, way, isRead: isRead)
+    }
+    @inline(__always)
+    func finishSubmitting(_ refusal: CommandOutcome.Refusal?, _ way: RespRoute.Way, isRead: Bool) -> Bool {
+        switch refusal {
+        case nil:
+            sessions.noteSent(submitted)
+            route.noteSent(submitted, way, isRead: isRead)
+            submitted &+= 1
+            return true
+        case .overloaded: return false
+        case let refusal?: reply(refusal)
+        }
+        noteRefusal()
+        return true
+    }
+
+    /// A command's outcome.
+    func complete(_ number: UInt32, _ outcome: CommandOutcome) {
+        guard number == completed else { return early.keep(outcome, of: number) }
+        completeNext(outcome)
+        while !early.isEmpty, let (outcome, reply) = early.take(completed) {
+            if let reply { reply.withUnsafeBytes { completeNext(.executed($0)) } } else { completeNext(outcome) }
+        }
+    }
+    /// - Parameter error: stands in place of the outcome's reply.
+    func completeNext(_ outcome: CommandOutcome, error: String? = nil) {
+        let error = loop.hasShards ? error ?? shardError(in: outcome.reply, of: completed) : nil
+        let outcome = error == nil ? outcome : .refused(.overloaded)
+        let number = completed
+        route.noteCompleted(number)
+        completed &+= 1
+        guard !isClosed else { return }
+        if isWatching, endWatch(number, outcome.reply) {
+            return held.write(after: completed, to: &output)
+        }
+        if outcome.reply == nil, transaction.isWatched { noteRefusal() }
+        if let text = (sessions.isEmpty ? nil : sessions.complete(number, outcome, in: loop.configuration.cluster))
+            ?? error
+        {
+            output.writeString(text)
+        } else if let bytes = outcome.reply {
+            output.writeBytes(bytes)
+        } else {
+            RespError.write(outcome, batchBytes: loop.queryBytesMaximum, to: &output)
+            if case .unknown(.ended) = outcome { isEnding = true }
+        }
+        held.write(after: completed, to: &output)
+    }
+    /// A reply of the front end itself, after those of the commands before it.
+    func reply(_ text: StaticString) {
+        if isGathering {
+            gather(reply: UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+        } else if outstanding == 0 {
+            output.writeStaticString(text)
+        } else {
+            reply(text.withUTF8Buffer { Array($0) })
+        }
+    }
+
+    func reply(_ bytes: [UInt8]) {
+        if isGathering { return bytes.withUnsafeBytes { gather(reply: $0) } }
+        if outstanding == 0 {
+            output.writeBytes(bytes)
+            return
+        }
+        held.add(bytes, after: submitted)
+    }
+}

@@ -1,0 +1,169 @@
+// The head of `trireme status`: whether a replica serves, who orders, and how the members look from there.
+import TriremeConfiguration
+import TriremeCore
+import TriremeReports
+import TriremeRuntime
+import TriremeTerminal
+
+package enum ReportText {
+    /// - Parameter name: how the sentence begins, such as "replica 0".
+    package static func lines(_ name: String, _ report: ReplicaReport) -> [String] {
+        var lines = [headline(name, report)]
+        guard report.readiness != .ended, report.readiness != .starting, !report.isUnresponsive else { return lines }
+        let rows =
+            [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level", "role"]]
+            + report.ids.map { row($0, report.members[$0], isMe: $0 == report.me) }
+        lines += Format.table(rows).map { "  " + $0 }
+        lines.append("  " + report.waySentence)
+        lines += (KeyAdvice.lines(report) + troubles(report) + timeouts(report)).map { "  " + $0 }
+        lines.append("  " + versions(report))
+        if let obstacle = compressionObstacle(report) { lines.append("  compression is not in force: " + obstacle) }
+        return lines
+    }
+
+    package static func headline(_ name: String, _ report: ReplicaReport) -> String {
+        switch report.readiness {
+        case .ended: return "\(name) has ended"
+        case .starting:
+            let reached = StartProgress(
+                readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes)
+            return "\(name) is not ready: it is starting; \(reached.sentence)"
+        case .hung, .stuck: return "\(name) is not ready: \(report.reason)"
+        case .ready: return "\(name) is ready: \(role(report))"
+        case .needsSnapshot, .behind:
+            return "\(name) is not ready: \(report.readiness.sentence) (\(Chronicle.progress(report))); \(role(report))"
+        default: return "\(name) is not ready: \(report.reason); \(role(report))"
+        }
+    }
+
+    static func alarms(_ report: ReplicaReport) -> [String] {
+        Alarm.all(members: report.members.count).filter { $0.isRaised(in: report) }.map { $0.sentence(report) }
+    }
+
+    private static func troubles(_ report: ReplicaReport) -> [String] {
+        alarms(report)
+            + report.members.enumerated().flatMap { id, member in
+                (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
+                    + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
+                    + (member.isAcceptor && member.isHeard && !member.isDeaf && !member.isVoting && id != report.me
+                        ? ["the votes of replica \(id) do not count at present"] : [])
+            }
+    }
+
+    /// Empty where an earlier release wrote the page.
+    private static func timeouts(_ report: ReplicaReport) -> [String] {
+        guard report.suspicionNanoseconds > 0 else { return [] }
+        return [
+            "the suspicion timeout is \(duration(report.suspicionNanoseconds)), the election timeout \(duration(report.electionNanoseconds))"
+        ]
+    }
+    /// Empty for 0, which stands for "not measured".
+    private static func duration(_ nanoseconds: UInt64) -> String {
+        nanoseconds == 0 ? "" : Format.duration(microseconds: Double(nanoseconds) / 1e3)
+    }
+
+    /// What is in force, and who holds a higher one back.
+    private static func versions(_ report: ReplicaReport) -> String {
+        var text = "the cluster has \(report.versions)"
+        let newest = report.members.map(\.knows.level).max() ?? 1
+        guard newest > report.versions.level else { return text }
+        let behind = report.ids.filter { report.members[$0].knows.level <= report.versions.level }
+        let silent = report.ids.filter { !report.members[$0].isHeard }
+        func list(_ ids: [Int]) -> String { "replica " + ids.map(String.init).joined(separator: ", ") }
+        if !behind.isEmpty {
+            text += "; level \(newest) follows when \(list(behind)) offers it, too"
+        } else if !silent.isEmpty {
+            text += "; level \(newest) follows when \(list(silent)) is heard"
+        }
+        return text
+    }
+
+    /// Why compression is not in force, where a member wants it.
+    private static func compressionObstacle(_ report: ReplicaReport) -> String? {
+        guard !report.versions.compresses, report.members.contains(where: \.knows.compresses) else { return nil }
+        guard report.versions.level >= Versions.compressionLevel else {
+            return "it needs level \(Versions.compressionLevel)"
+        }
+        let obstacles = report.ids.map { ($0, report.members[$0]) }.compactMap { id, member in
+            !member.isHeard
+                ? "replica \(id) is not heard"
+                : member.knows.compresses ? nil : "replica \(id) does not offer it (set compression there)"
+        }
+        return obstacles.isEmpty ? "the members are about to agree on it" : obstacles.joined(separator: "; ")
+    }
+
+    private static func role(_ report: ReplicaReport) -> String {
+        let sequencer = report.sequencer.map { "replica \($0), the sequencer" } ?? "no sequencer"
+        let own = report.members.indices.contains(report.me) ? report.members[report.me] : ReplicaReport.Member()
+        let witness = own.role == .witness ? ", as a witness" : ""
+        switch report.role {
+        case .sequencer: return "it is the sequencer, in round \(report.round)\(witness)"
+        case .follower: return "it follows \(sequencer)\(witness)"
+        case .observer where own.role == .learner:
+            return "it follows \(sequencer), as a learner" + (own.nextRole == .learner ? "" : " (\(own.roleText))")
+        case .observer: return "it follows \(sequencer), and its votes do not count"
+        }
+    }
+
+    private static func row(_ id: Int, _ member: ReplicaReport.Member, isMe: Bool) -> [String] {
+        let heard =
+            isMe
+            ? "itself"
+            : member.isHeard
+                ? "yes"
+                : member.silentNanoseconds == .max
+                    ? "never" : "\(Format.duration(microseconds: member.silentMicroseconds)) ago"
+        // A witness accepts every version of the state machine.
+        let hasVersion = member.knows.machine > 1 && member.role != .witness && member.nextRole != .witness
+        return [
+            "\(id)", heard, member.silentNanoseconds == .max ? "" : Format.grouped(member.slotsBehind),
+            isMe ? "" : member.isByUnicast ? "unicast" : "multicast",
+            duration(member.roundTripNanoseconds), duration(member.diskNanoseconds),
+            member.clockOffsetNanoseconds.map { ($0 < 0 ? "-" : "+") + Alarm.span($0.magnitude) } ?? "",
+            member.state.differs ? "differs" : member.state.lastEqualSlot > 0 ? "equal" : "",
+            member.silentNanoseconds == .max
+                ? "" : "\(member.knows.level)" + (hasVersion ? ", version \(member.knows.machine)" : ""),
+            member.roleText,
+        ]
+    }
+
+    /// What `--json` adds to the counters.
+    package static func json(_ report: ReplicaReport) -> [JSON.Member] {
+        let members = report.ids.map { ($0, report.members[$0]) }.map { id, member in
+            JSON.members([
+                "id": .integer(id), "role": .string("\(member.role)"), "isJoining": .bool(member.isJoining),
+                "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
+                "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
+                "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
+                "offersCompression": .bool(member.knows.compresses),
+                "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
+                "isDeaf": .bool(member.isDeaf), "isVoting": .bool(member.isVoting),
+                "clockOffsetNanoseconds": member.clockOffsetNanoseconds.map { .integer(Int($0)) } ?? .null,
+                "lastEqualSlot": .unsigned(member.state.lastEqualSlot),
+                "firstUnequalSlot": .unsigned(member.state.firstUnequalSlot),
+                "secret": .integer(Int(member.keys.inUse)), "oldestSecret": .integer(Int(member.keys.oldest)),
+                "newestSecret": .integer(Int(member.keys.newest)), "requiresEncryption": .bool(member.keys.isRequired),
+            ])
+        }
+        return [
+            .init(name: "isReady", value: .bool(report.readiness == .ready)),
+            .init(name: "reason", value: report.readiness == .ready ? .null : .string(report.reason)),
+            .init(name: "role", value: .string("\(report.role)")),
+            .init(name: "sequencer", value: report.sequencer.map(JSON.integer) ?? .null),
+            .init(name: "dissemination", value: .string(report.waySentence)),
+            .init(name: "suspicionTimeoutNanoseconds", value: .unsigned(report.suspicionNanoseconds)),
+            .init(name: "electionTimeoutNanoseconds", value: .unsigned(report.electionNanoseconds)),
+            .init(name: "timeLeadNanoseconds", value: .unsigned(report.timeLeadNanoseconds)),
+            .init(name: "areClocksInDoubt", value: .bool(report.areClocksInDoubt)),
+            .init(
+                name: "hasDiverged",
+                value: .bool(report.members.indices.contains(report.me) && report.members[report.me].state.differs)),
+            .init(name: "alarms", value: .array(alarms(report).map(JSON.string))),
+            .init(name: "members", value: .array(members)),
+        ]
+    }
+}
+
+extension ReplicaReport.Member {
+    fileprivate var silentMicroseconds: Double { Double(silentNanoseconds) / 1e3 }
+}

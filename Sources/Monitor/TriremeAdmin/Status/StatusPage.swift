@@ -1,0 +1,74 @@
+// A replica's counters page at one moment, as `trireme status` and the admin server show it.
+import CTrireme
+import TriremeConfiguration
+import TriremeReports
+import TriremeRuntime
+import TriremeTerminal
+
+package struct StatusPage: Sendable {
+    /// The replica's directory within a cluster's; `nil` when it was named itself.
+    package let name: String?
+    package let processID: Int32
+    /// When the process started, and when the page was read: nanoseconds since 1970, by the replica's clock.
+    package let startNanoseconds: UInt64
+    package let readNanoseconds: UInt64
+    package let entries: [(name: String, value: UInt64)]
+    package let isLive: Bool
+    let isHung: Bool
+    let stuck: StuckCall?
+}
+
+extension StatusPage {
+    package init(name: String?, path: String) throws(CountersPageError) {
+        self.name = name
+        let reader = try CountersReader(path: path + "/counters")
+        // Before the values are read, or those of an ended process could pass for its successor's.
+        isLive = reader.isLive
+        isHung = reader.isHung()
+        stuck = CallNotes.stuckCall(in: path)
+        entries = reader.entries
+        processID = reader.processID
+        startNanoseconds = reader.startNanoseconds
+        readNanoseconds = trm_realtime_nanoseconds()
+    }
+
+    /// In a sentence.
+    package var subject: String { name.map { "replica \($0)" } ?? "this replica" }
+    package subscript(counter: String) -> UInt64 { entries.first { $0.name == counter }?.value ?? 0 }
+
+    /// `nil` where the program that wrote the page did not know of reports yet.
+    package var report: ReplicaReport? {
+        var report = ReplicaReport(entries, isLive: isLive, isHung: isHung)
+        if isLive, report?.isUnresponsive == true || report?.readiness == .starting { report?.note(stuck: stuck) }
+        return report
+    }
+
+    /// What an operator has to act upon, one sentence each.
+    package var warnings: [String] {
+        let stranger = StrangerWarning.line(subject, { self[$0] }, now: readNanoseconds)
+        return damageWarnings + (stranger.map { [$0] } ?? [])
+    }
+
+    /// A counter's value as people write it.
+    package static func text(_ name: String, _ value: UInt64) -> String {
+        switch name {
+        case "stateHash": Format.hex(value)
+        case "strangerAddress": StrangerWarning.text(value)
+        default: Format.grouped(value)
+        }
+    }
+
+    package var json: [JSON.Member] {
+        var members: [JSON.Member] = []
+        if let name { members.append(.init(name: "replica", value: .integer(Int(name) ?? 0))) }
+        members.append(.init(name: "processID", value: .integer(Int(processID))))
+        members.append(.init(name: "isLive", value: .bool(isLive)))
+        members.append(.init(name: "startNanoseconds", value: .unsigned(startNanoseconds)))
+        if let report { members += ReportText.json(report) }
+        for (name, value) in entries where !ReplicaReport.holds(name) {
+            let isNumber = name != "stateHash" && name != "strangerAddress"
+            members.append(.init(name: name, value: isNumber ? .unsigned(value) : .string(Self.text(name, value))))
+        }
+        return members
+    }
+}

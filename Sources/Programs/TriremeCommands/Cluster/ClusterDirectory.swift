@@ -1,0 +1,172 @@
+// What a local cluster keeps in its directory: the cluster file, its key file, a directory for each replica, the control socket.
+import Glibc
+import Trireme
+import TriremeCLISupport
+import TriremeEncryption
+import TriremeStorage
+import TriremeTerminal
+
+package struct ClusterDirectory {
+    package let path: String
+    package let configuration: Configuration
+    /// Its first start has not come so far that all replicas answered: those that have promised nothing yet have to be formatted.
+    package let isNew: Bool
+
+    var clusterFile: String { "\(path)/cluster.json" }
+    package func replica(_ id: Int) -> String { "\(path)/\(id)" }
+    /// What messages call a process.
+    package var noun: String { configuration.shards.isEmpty ? "replica" : "host" }
+    /// There until all replicas have answered once.
+    private static let markName = "first-start"
+    private static let keyName: String = "cluster.key"
+    private var mark: String { "\(path)/\(Self.markName)" }
+
+    /// Opens a cluster's directory, or makes a new cluster in an absent or empty one. What is asked for must not contradict what
+    /// is there.
+    package init(
+        _ path: String, replicas: Int?, respPort: UInt16?, durability: Configuration.Durability?,
+        quorums: Configuration.QuorumSystem? = nil, ordering: Configuration.Ordering? = nil, announced: Int? = nil,
+        partitions: Int? = nil, shards: Int? = nil
+    ) throws {
+        self.path = path
+        let file = "\(path)/cluster.json"
+        if access(file, F_OK) == 0 {
+            configuration = try ClusterFile.loadFounding(file)
+            guard configuration.members.map(\.id) == Array(configuration.members.indices) else {
+                throw CLIError(
+                    "\(file) has the members \(configuration.memberIDs); a local cluster numbers them from 0 without gaps: start each with trireme serve"
+                )
+            }
+            isNew = access("\(path)/\(Self.markName)", F_OK) == 0
+            try check(replicas, configuration.members.count, "--replicas", file)
+            try check(respPort, configuration.members[0].respPort ?? 0, "--resp-port", file)
+            try check(durability?.rawValue, configuration.durability.rawValue, "--durability", file)
+            try check(
+                shards.map(String.init), configuration.shards.isEmpty ? "none" : "\(configuration.shards.count)",
+                "--shards", file)
+            let found =
+                configuration.quorums ?? configuration.shards.first?.quorums
+                ?? .sizes(Configuration.defaultQuorums(members: configuration.members.count))
+            try check(quorums, found, "the quorum system", file)
+            try check(ordering?.rawValue, configuration.ordering.rawValue, "--ordering", file)
+            try check(announced, configuration.announcedMembers, "--announce", file)
+            try check(partitions, configuration.partitions, "--partitions", file)
+            guard configuration.durability == .disk || isNew else {
+                throw CLIError(
+                    "the cluster in \(path) kept its state in memory, and it went with its processes: remove \(path), and start again"
+                )
+            }
+            return
+        }
+        guard mkdir(path, 0o700) == 0 || (errno == EEXIST && Self.isEmpty(path)) else {
+            throw CLIError(
+                errno == EEXIST
+                    ? "\(path) is not empty and has no cluster.json; give --data an absent or empty directory, or one that "
+                        + "trireme cluster made"
+                    : "\(path) cannot be made (\(String(cString: strerror(errno)))); its parent must be there and writable"
+            )
+        }
+        let new = try Self.new(
+            replicas ?? quorums?.namedMembers ?? 3, shards: shards, respPort, durability ?? .disk, quorums,
+            ordering ?? .classic, announced ?? 0, partitions ?? 1)
+        isNew = true
+        // The mark first, and the file in one piece: wherever this is interrupted, the next start goes on with it.
+        let mark = "\(path)/\(Self.markName)"
+        let made = open(mark, O_CREAT | O_WRONLY | O_CLOEXEC, 0o600)
+        guard made >= 0 else { throw CLIError("\(mark) cannot be made (\(String(cString: strerror(errno))))") }
+        close(made)
+        unlink("\(path)/\(Self.keyName)")
+        try KeyFile().create(at: "\(path)/\(Self.keyName)")
+        unlink(file + ".new")
+        try ClusterFileText.write(new, to: file + ".new")
+        guard rename(file + ".new", file) == 0 else {
+            throw CLIError("\(file) cannot be made (\(String(cString: strerror(errno))))")
+        }
+        configuration = try ClusterFile.loadFounding(file)
+    }
+
+    /// Those of one process, each with its shard.
+    package func respPorts(of id: Int) -> [(shard: Int, port: UInt16)] {
+        let shards = configuration.shards.filter { $0.seat(of: id) != nil }.map(\.id)
+        guard let first = configuration.member(id)?.respPort else { return [] }
+        return (configuration.shards.isEmpty ? [0] : shards).map { ($0, first + UInt16($0)) }
+    }
+
+    // MARK: the first start
+
+    /// Whether a replica has to be started with `--format`. Only while nobody else runs this cluster.
+    package func needsFormat(_ id: Int) throws -> Bool {
+        guard isNew else { return false }
+        if configuration.durability == .memory {
+            // No replica of it runs any more, so all have forgotten the same: everything.
+            for directory in [replica(id)] + ShardDisks.directories(in: replica(id)).map(\.path) {
+                for name in ["memory", "counters", "executing", "shards"] { unlink("\(directory)/\(name)") }
+            }
+        }
+        guard configuration.shards.isEmpty else { return try HostDirectory.awaitsFormat(at: replica(id)) }
+        return try DirectoryStage(of: replica(id)).refusalOfFormat(replica(id)) == nil
+    }
+    /// All replicas have answered: from now on a directory that is not formatted is one that was lost.
+    package func finishFirstStart() { unlink(mark) }
+
+    /// - Parameter quorums: with shards, those of each shard.
+    private static func new(
+        _ replicas: Int, shards: Int?, _ respPort: UInt16?, _ durability: Configuration.Durability,
+        _ quorums: Configuration.QuorumSystem?, _ ordering: Configuration.Ordering, _ announced: Int,
+        _ partitions: Int
+    ) throws -> Configuration {
+        guard (1...15).contains(replicas) else {
+            throw CLIError("--replicas is \(replicas); 1 to 15 are possible")
+        }
+        if let shards, !(1...Configuration.Shard.mostOnHost).contains(shards) {
+            throw CLIError("--shards is \(shards); a host runs 1 to \(Configuration.Shard.mostOnHost)")
+        }
+        let ports = try LocalPorts(members: replicas, shards: shards, respPort: respPort)
+        // Each shard's UDP ports begin 32 above those of the one before.
+        var configuration = Configuration(
+            clusterID: .random(), members: (0..<replicas).map(ports.member), interface: "lo",
+            group: try FreeGroup.choose(members: replicas + 32 * ((shards ?? 1) - 1)),
+            quorums: shards == nil ? quorums : nil,
+            durability: durability)
+        if let shards {
+            configuration.shards = Configuration.Shard.evenly(shards, over: Array(0..<replicas), copies: replicas)
+            for place in 0..<shards { configuration.shards[place].quorums = quorums }
+            // All logs are on one disk, and are filled with zeros at the first start.
+            configuration.segmentMebibytes = max(4, configuration.segmentMebibytes / shards)
+        }
+        configuration.keyFile = keyName
+        configuration.ordering = ordering
+        configuration.announcedMembers = announced
+        configuration.partitions = partitions
+        // One or two replicas have no majority beside one of them; whoever asks for that few means it.
+        configuration.allowSingleCopy = replicas <= 2
+        try configuration.validate()
+        return configuration
+    }
+
+    private func check<Value: Equatable>(_ asked: Value?, _ found: Value, _ name: String, _ file: String) throws {
+        guard let asked, asked != found else { return }
+        throw CLIError(
+            "\(name) is \(asked), but \(file) says \(found): leave it out to go on with that cluster, or give another --data"
+        )
+    }
+
+    private static func isEmpty(_ path: String) -> Bool {
+        guard let directory = opendir(path) else { return false }
+        defer {
+            closedir(directory)
+            errno = EEXIST
+        }
+        while let entry = readdir(directory) {
+            let name = withUnsafePointer(to: &entry.pointee.d_name) {
+                $0.withMemoryRebound(to: CChar.self, capacity: Int(NAME_MAX) + 1) { String(cString: $0) }
+            }
+            // A key without the mark is somebody else's, and must not be replaced.
+            let isOurKey = name == keyName && access("\(path)/\(markName)", F_OK) == 0
+            guard isOurKey || [".", "..", "lost+found", markName, "cluster.json.new"].contains(name) else {
+                return false
+            }
+        }
+        return true
+    }
+}

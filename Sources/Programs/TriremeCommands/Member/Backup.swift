@@ -1,0 +1,209 @@
+// `trireme backup` and `trireme restore`: a cluster's state in a file, and a new cluster that begins with it.
+import ArgumentParser
+import CTrireme
+import Glibc
+import Trireme
+import TriremeAdmin
+import TriremeCLISupport
+import TriremeCore
+import TriremeRuntime
+import TriremeStorage
+import TriremeTerminal
+
+struct BackupCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "backup", abstract: "Write one consistent state of a running cluster to a file.",
+        usage:
+            "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--shard <n>] [--allow-stale] [--key <file>]\n"
+            + "trireme backup verify <file> [--key <file>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
+        discussion: """
+            Asks a running replica for a snapshot, and copies it with its checksums. It holds every command that was acknowledged before. The \
+            cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it.
+
+            Of a cluster with shards it makes a directory with all of them, or with --shard the file of one. Shards on other hosts come \
+            through their admin addresses, with --user. trireme backup collect makes such a directory of files named shard-0, shard-1, ….
+            """)
+
+    @Argument(help: ArgumentHelp("The file to make, or to verify; - is standard output or input.", valueName: "file"))
+    var words: [String]
+    @Option(help: ArgumentHelp("The data directory of a running replica.", valueName: "dir"))
+    var data: String?
+    @Flag(help: "Take what this replica has, even if it is cut off or behind.")
+    var allowStale = false
+    @Option(help: ArgumentHelp("Encrypt the backup with this key file, or verify an encrypted one.", valueName: "file"))
+    var key: String?
+    @OptionGroup var shard: ShardOption
+    @Option(help: ArgumentHelp("For collect: the file of the cluster that the backups are from.", valueName: "file"))
+    var config: String?
+    @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
+
+    /// "verify" or "collect".
+    private var verb: String? { words.count == 2 && ["verify", "collect"].contains(words[0]) ? words[0] : nil }
+
+    func validate() throws {
+        let replicas = [data, remote.at].count { $0 != nil }
+        guard verb != nil ? replicas == 0 && !allowStale && shard.id == nil : words.count == 1 && replicas == 1 else {
+            throw ValidationError("name one file and --data or --at, or verify and one file")
+        }
+        guard (verb == "collect") == (config != nil) else {
+            throw ValidationError("collect and --config belong together: give both, or neither")
+        }
+        // A host's directory leads to the shards of other hosts.
+        if shard.id != nil || data.flatMap({ try? HostDirectory.record(at: $0) }) == nil {
+            try remote.checkHasAddress()
+        }
+    }
+
+    func run() throws {
+        do {
+            if let config {
+                try collect(try ClusterFile.load(config))
+            } else if verb == nil {
+                try write()
+            } else if BackupSet.isDirectory(words[1]) {
+                let set = try BackupSet(in: words[1])
+                try set.verify(in: words[1], key: key)
+                describe(set)
+            } else {
+                try verify()
+            }
+        } catch {
+            throw fail("backup" + (verb.map { " " + $0 } ?? ""), error)
+        }
+    }
+
+    private func collect(_ cluster: Configuration) throws {
+        guard !cluster.shards.isEmpty else {
+            throw CLIError("the cluster file has no shards, so one file is its whole backup: restore that")
+        }
+        let set = try BackupSet(of: cluster) { try BackupSet.check(shard: $0.id, in: words[1], key: key) }
+        try set.write(to: words[1])
+        describe(set)
+    }
+
+    private func describe(_ set: BackupSet) {
+        Terminal.say("\(words[1]) is whole: it has all \(set.shards.count) shards of the cluster \(set.clusterID)")
+        let rows = set.shards.map { ["\($0.shard)", "\($0.slot)", utcText(microseconds: $0.timestamp)] }
+        Format.table([["shard", "slot", "time"]] + rows).forEach(Terminal.say)
+    }
+
+    private func verify() throws {
+        var progress = ByteProgress()
+        let place = try BackupPlace(reading: words[1]).encrypted(withKeyFile: key)
+        let found = try Backup.check(place) { progress.tell("reading", $0, of: $1) }
+        Terminal.say("\(place) is whole")
+        let rows = [
+            ("cluster", found.owner.cluster), ("slot", "\(found.slot)"),
+            ("time", utcText(microseconds: found.timestamp)), ("digest", found.digest.map(Format.hex) ?? "none"),
+            ("partitions", "\(found.partitions)"), ("bytes", Format.grouped(found.lengthBytes)),
+        ]
+        for (name, value) in rows { Terminal.say(name + String(repeating: " ", count: 12 - name.count) + value) }
+    }
+
+    private func write() throws {
+        let isStream = words[0] == "-"
+        guard !isStream || isatty(STDOUT_FILENO) == 0 else {
+            throw CLIError("standard output is a terminal: send it to a file or a pipe")
+        }
+        if !isStream { try Backup.checkNew(words[0]) }
+        let target: BackupPlace = isStream ? .stream(STDOUT_FILENO, name: "standard output") : .file(words[0])
+        let place = try target.encrypted(withKeyFile: key)
+        let replica = try remote.link(otherwise: data, shard: shard.id)
+        let copier = SnapshotCopier(allowsStale: allowStale)
+        let found: BackupDescription
+        do { found = try copier.copy(from: replica, to: place) } catch {
+            guard shard.id == nil, MissingShard.isCause(of: error) else { throw error }
+            return try SetBackup(
+                copier: copier, key: key, credentials: remote.credentials, host: replica, address: remote.at
+            ).write(
+                to: words[0])
+        }
+        let tell = isStream ? Terminal.complain : Terminal.say
+        tell("\(place) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
+    }
+}
+
+extension BackupPlace {
+    fileprivate init(reading word: String) throws {
+        guard word != "-" || isatty(STDIN_FILENO) == 0 else {
+            throw CLIError("standard input is a terminal: send the backup through a pipe, or name its file")
+        }
+        self = word == "-" ? .stream(STDIN_FILENO, name: "standard input") : .file(word)
+    }
+}
+
+struct RestoreCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore", abstract: "Make a member of a new cluster that begins with the state of a backup.",
+        discussion: """
+            Run it for every member of the new cluster, with the same backup, before any of them starts. Then start them with trireme \
+            serve, without --format. The new cluster's file needs a clusterID of its own: a first run with the old file names one. \
+            Members of the old cluster are unknown senders to it, and no member can found it empty.
+
+            For a cluster with shards, name the backup's directory, and a host with --replica. The new cluster needs the same shards and ranges.
+            """)
+
+    @Argument(help: ArgumentHelp("What trireme backup has written; - is standard input.", valueName: "file"))
+    var file: String
+    @Option(help: ArgumentHelp("The new cluster's JSON file.", valueName: "file"))
+    var config: String
+    @Option(help: ArgumentHelp("Which member to make.", valueName: "id"))
+    var replica: Int
+    @Option(help: ArgumentHelp("Its directory: absent or empty.", valueName: "dir"))
+    var data: String
+    @Option(help: ArgumentHelp("The key file of an encrypted backup.", valueName: "file"))
+    var key: String?
+    @OptionGroup var shard: ShardOption
+
+    func run() throws {
+        do {
+            var progress = ByteProgress()
+            let configuration = try ClusterFile.load(config)
+            guard configuration.shards.isEmpty else {
+                return try SetRestore(configuration, host: replica, data: data).restore(
+                    from: file, only: shard.id, key: key)
+            }
+            guard shard.id == nil, !BackupSet.isDirectory(file) else {
+                throw CLIError(
+                    "\(config) has no shards, so it takes one backup file and no --shard: name that file, or list the backup's shards"
+                )
+            }
+            let found = try ReplicaHost.restore(
+                configuration, replica: replica, dataDirectory: data,
+                from: try BackupPlace(reading: file).encrypted(withKeyFile: key)
+            ) { progress.tell("writing the state", $0, of: $1) }
+            Terminal.say(
+                "\(data) begins with the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
+            let cluster = configuration.clusterID
+            guard
+                !LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: ReplicaID(replica))
+                    .beginsWithBackup
+            else { return }
+            Terminal.complain(
+                "trireme restore: this clusterID does not keep members from starting empty, as \(found.drawClusterID()) would: restore every "
+                    + "member before any of them starts, and give none of them --format")
+        } catch {
+            throw fail("restore", error)
+        }
+    }
+}
+
+/// A line on standard error every few seconds, for whoever waits.
+struct ByteProgress {
+    private static let interval: UInt64 = 3_000_000_000
+    private var toldAt = trm_monotonic_nanoseconds()
+
+    /// - Parameter total: 0 where it is not known.
+    /// - Returns: that the work goes on.
+    @discardableResult mutating func tell(_ what: StaticString, _ done: UInt64, of total: UInt64) -> Bool {
+        func mebibytes(_ bytes: UInt64) -> UInt64 { (bytes + (1 << 20) - 1) >> 20 }
+        wait("\(what): \(mebibytes(done))\(total > 0 ? " of \(mebibytes(total))" : "") MiB")
+        return true
+    }
+    mutating func wait(_ line: @autoclosure () -> String) {
+        let now = trm_monotonic_nanoseconds()
+        guard now - toldAt >= Self.interval else { return }
+        toldAt = now
+        Terminal.complain(line())
+    }
+}

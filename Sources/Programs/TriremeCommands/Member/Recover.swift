@@ -1,0 +1,208 @@
+// `trireme recover`: when too few members are left, the state of one of them becomes a file, with which a new cluster begins.
+import ArgumentParser
+import Glibc
+import Trireme
+import TriremeCLISupport
+import TriremeExecution
+import TriremeKeyValue
+import TriremeRuntime
+import TriremeTerminal
+
+struct RecoverCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "recover", abstract: "Save what one member still holds, when too few are left to decide anything.",
+        discussion: """
+            Reads the data directory of a member that does not run, and changes nothing there. It says how far that state reaches, and \
+            what is lost with the other members. With --accept-loss it then writes the state to a file, and prints the commands \
+            that begin a new cluster with it.
+
+            Bring members back instead, as long as their disks are whole: nothing is lost then.
+            """)
+
+    @Argument(help: ArgumentHelp("The file to make, with --accept-loss.", valueName: "file"))
+    var file: String?
+    @Option(help: ArgumentHelp("The data directory of a member that does not run.", valueName: "dir"))
+    var from: String
+    @Option(
+        help: ArgumentHelp(
+            "The old cluster's JSON file (default: cluster.json in the directory, or beside it).",
+            valueName: "file"))
+    var config: String?
+    @Flag(help: "Write the file, though commands may be lost whose clients have seen them acknowledged.")
+    var acceptLoss = false
+    @Option(help: ArgumentHelp("Leave out this slot and all later ones.", valueName: "slot"))
+    var beforeSlot: UInt64?
+    @OptionGroup var shard: ShardOption
+
+    func validate() throws {
+        guard !acceptLoss || file != nil else {
+            throw ValidationError("--accept-loss writes a file: name one that does not exist yet")
+        }
+    }
+
+    func run() throws {
+        do {
+            let config =
+                config ?? (ServedMember.isKept(in: from) ? ServedMember.keptFile(in: from) : "\(parent)cluster.json")
+            guard self.config != nil || access(config, F_OK) == 0 else {
+                throw CLIError("there is no \(config): name the old cluster's file with --config")
+            }
+            let configuration = try shard.configuration(in: ClusterFile.load(config), named: config)
+            // --from may name the shard's own directory, too.
+            let isHost = try HostDirectory.record(at: from) != nil
+            let directory = isHost ? try ShardOption.directory(from, shard: shard.id).path : from
+            var progress = ByteProgress()
+            let found = try ReplicaHost.recover(
+                configuration, dataDirectory: directory, machine: .keyValue(configuration), to: file ?? "",
+                beforeSlot: beforeSlot,
+                progress: { progress.tell($0, $1, of: $2) },
+                acceptsLoss: {
+                    tell($0)
+                    return acceptLoss
+                })
+            guard let found, let file else {
+                Terminal.say(
+                    "Nothing was written. To begin a new cluster with this state, add --accept-loss and the name of a new file."
+                )
+                // Whoever named a file counts on it.
+                if file != nil { throw ExitCode(1) }
+                return
+            }
+            Terminal.say("\(file) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes.")
+            Terminal.say(
+                "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover instead."
+            )
+            if let shard = shard.id { return tellCommands(shard: shard, config, file) }
+            tellCommands(configuration, config, file, clusterID: found.drawClusterID())
+        } catch let code as ExitCode {
+            throw code
+        } catch {
+            throw fail("recover", error)
+        }
+    }
+
+    /// Where the directory lies: empty, or with a slash at its end.
+    private var parent: Substring {
+        from.lastIndex { $0 != "/" }.flatMap { from[...$0].lastIndex(of: "/") }.map { from[...$0] } ?? ""
+    }
+
+    private func tell(_ state: SurvivingState) {
+        Terminal.say(
+            "\(from) has the state of member \(state.member) up to slot \(state.slot). Its last command was ordered at "
+                + "\(utcText(microseconds: state.timestamp)).")
+        if state.votedSlots > 0 {
+            Terminal.say(
+                "The last \(Self.slots(state.votedSlots)) of these are not known to be decided. They count, since this member has voted for "
+                    + "them and clients may have been answered.")
+        }
+        Terminal.say(
+            "May be lost: commands that only the other members have, even if their clients have seen them acknowledged."
+        )
+        if state.slotsLeftOut > 0 {
+            Terminal.say("Left out, as --before-slot says: everything after slot \(state.slot).")
+        }
+        if state.slotsBehindGap > 0 {
+            Terminal.say(
+                "Lost: \(Self.slots(state.slotsBehindGap)) after slot \(state.slot), since something is missing here before them."
+            )
+        }
+        if state.hasDiverged {
+            Terminal.say(
+                "This member's state differed from the majority's: if another member is left, take its directory instead."
+            )
+        }
+        if state.isDamaged {
+            Terminal.say(
+                "This directory is damaged (trireme log verify says where): if another member is left, look at its state, too."
+            )
+        }
+    }
+    private static func slots(_ count: UInt64) -> String { count == 1 ? "slot" : "\(count) slots" }
+
+    private func tellCommands(shard: Int, _ config: String, _ file: String) {
+        Terminal.say(
+            """
+
+            A new cluster needs all shards. Stop the clients, and collect one file for each shard in a new directory:
+
+                mkdir set && mv \(Self.quoted(file)) \(BackupSet.file(ofShard: shard, in: "set"))
+                trireme backup set/shard-N --shard N --data DIR    # for every other shard, on one of its hosts
+                trireme backup collect set --config \(Self.quoted(config))
+
+            Then run trireme restore with that directory for every host of the new cluster.
+            """)
+    }
+
+    /// To be typed as they are, on one machine; on several, each where its member shall live.
+    private func tellCommands(_ configuration: Configuration, _ config: String, _ file: String, clusterID: String) {
+        func directory(_ id: Int) -> String { Self.quoted("\(parent)new-\(id)") }
+        Terminal.say(
+            "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need:\n"
+        )
+        var configuration = configuration
+        if configuration.founded != nil {
+            configuration = Self.founding(like: configuration, clusterID: clusterID)
+            Terminal.say("    echo \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
+        } else {
+            Terminal.say(
+                "    sed 's/\\(\"clusterID\"[^\"]*\"\\)[^\"]*/\\1\(clusterID)/' \(Self.quoted(config)) >new.json")
+        }
+        Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
+        for member in configuration.members {
+            Terminal.say(
+                "    trireme restore \(Self.quoted(file)) --config new.json --replica \(member.id) --data \(directory(member.id))"
+            )
+        }
+        Terminal.say("\nThen start them, without --format:\n")
+        for member in configuration.members {
+            Terminal.say("    trireme serve --config new.json --replica \(member.id) --data \(directory(member.id))")
+        }
+    }
+    /// Only voters found a cluster, and their numbers have no gaps.
+    private static func founding(like changed: Configuration, clusterID: String) -> Configuration {
+        var founding = changed
+        founding.clusterID = ClusterID(clusterID) ?? changed.clusterID
+        (founding.founded, founding.epoch, founding.quorums) = (nil, 1, nil)
+        founding.members = changed.members.filter { $0.role != .witness }
+        for id in founding.members.indices { (founding.members[id].id, founding.members[id].role) = (id, .voter) }
+        // The cluster does not record the ports of a member that was added.
+        for id in founding.members.indices where founding.members[id].respPort == nil {
+            let taken = founding.members.filter { $0.address == founding.members[id].address }.compactMap(\.respPort)
+            let first = founding.members.compactMap(\.respPort).first ?? 6_401
+            founding.members[id].respPort = (first...UInt16.max).first { !taken.contains($0) }
+        }
+        if founding.members.count < 3 { founding.allowSingleCopy = true }
+        // These may have been meant for members that have left.
+        if (try? founding.validate()) == nil { (founding.announcedMembers, founding.sequencer) = (0, .anywhere) }
+        return founding
+    }
+    /// One word for a shell.
+    private static func quoted(_ path: String) -> String {
+        let plain = path.utf8.allSatisfy {
+            switch $0 {
+            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+                UInt8(ascii: "0")...UInt8(ascii: "9"):
+                true
+            default: "/._-+:,@%".utf8.contains($0)
+            }
+        }
+        guard !plain || path.isEmpty else { return path }
+        return "'" + path.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''") + "'"
+    }
+}
+
+extension StateMachines {
+    /// The key-value service, as ``Serve`` runs it.
+    ///
+    /// - Parameter figures: those of each partition are told what INFO shows.
+    static func keyValue(
+        _ configuration: Configuration, _ figures: [KeyValueFigures]? = nil, signal: ShardSignal? = nil
+    ) -> StateMachines {
+        guard configuration.partitions == 1 else {
+            return StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
+        }
+        return configuration.share == nil
+            ? StateMachines(KeyValueStore(figures: figures?[0]))
+            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal))
+    }
+}

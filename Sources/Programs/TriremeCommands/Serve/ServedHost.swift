@@ -1,0 +1,163 @@
+// The shards of one host in `trireme serve`: it starts each, starts one again on request, and ends them.
+import Dispatch
+import Glibc
+import Logging
+import Synchronization
+import Trireme
+import TriremeAccess
+import TriremeAdmin
+import TriremeRESP
+import TriremeShards
+import TriremeTerminal
+
+final class ServedHost: Sendable {
+    /// After so long a shard that does not end is left behind. A replica itself waits 5 s for its disk's last writes.
+    private static let endTimeout: Duration = .seconds(20)
+
+    let id: Int
+    let site: HostSite
+    let links: ServedLinks
+    /// Its lines are on the host's page.
+    let logger: Logger
+    private let path: String
+    private let source: String
+    private let format: Bool
+    private let directory: HostDirectory
+    private let access: Access
+    private let announcer: Announcer
+    private let redis: RespClusterHost
+    private let baseLogger: Logger
+    private let readFile: @Sendable () throws -> Configuration
+    private let running: Mutex<[Int: ServedShard]> = Mutex([:])
+    private let isEnding: Atomic<Bool> = Atomic(false)
+    private let recordedRevision: Atomic<Int> = Atomic(0)
+    private let hasComplained: Atomic<Bool> = Atomic(false)
+    private let recording: DispatchQueue = DispatchQueue(label: "trireme-ranges")
+
+    /// - Parameter readFile: reads the cluster file again.
+    init(
+        _ member: ServedMember, plan: HostPlan, path: String, format: Bool, access: Access, user: ShardHost.User?,
+        announcer: Announcer,
+        logger: Logger, readFile: @escaping @Sendable () throws -> Configuration
+    ) throws {
+        let log = RecentLogLines()
+        let listening = log.listening(to: logger)
+        (id, source, self.path, self.format) = (member.id, member.source, path, format)
+        (self.access, self.announcer, self.readFile) = (access, announcer, readFile)
+        (self.logger, baseLogger) = (listening, logger)
+        directory = try HostDirectory(
+            at: path, member.configuration, host: member.id,
+            directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format
+        ) { listening.warning("\($0)") }
+        redis = try RespClusterHost(member.configuration, host: member.id)
+        links = try ServedLinks(member.configuration, host: member.id, user: user, redis: redis, logger: listening)
+        site = HostSite(
+            member.configuration, host: member.id, log: log, wording: .command,
+            gate: AdminGate(access) { listening.warning("\($0)") },
+            owners: { [atlas = links.atlas] in atlas.presentShards })
+    }
+
+    /// By rising number.
+    var shards: [ServedShard] { running.withLock { $0.values.sorted { $0.id < $1.id } } }
+
+    /// Keeps the shards' ranges in the directory's record, for the status of a host that does not run.
+    func recordRanges() {
+        let revision = links.atlas.revision
+        guard recordedRevision.exchange(revision, ordering: .relaxed) != revision else { return }
+        let complaint = links.atlas.strays.complaint
+        if hasComplained.exchange(complaint != nil, ordering: .relaxed) == false, let complaint {
+            logger.warning("ranges: \(complaint)")
+        }
+        recording.async { [directory, atlas = links.atlas] in directory.noteRanges(of: atlas.presentShards) }
+    }
+
+    /// It returns at once.
+    ///
+    /// - Parameter founds: the shard was added, and has never run.
+    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool, founds: Bool = false) {
+        let log = RecentLogLines()
+        let logger = part.logger(log.listening(to: baseLogger))
+        let page = AdminSite(
+            file.withAdminAddresses(part.configuration, ofShard: part.shard), replica: part.member,
+            directory: part.directory, log: log, wording: .command, gate: site.gate, shard: part.shard)
+        let shard = ServedShard(
+            part, site: page, of: site, keys: KeyReload(logger: logger), directory: directory, announcer: announcer,
+            logger: self.logger)
+        site.add(page, asShard: part.shard, of: file)
+        running.withLock { $0[part.shard] = shard }
+        shard.start(part, adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init)) { [self] in
+            ServedReplica(
+                configuration: part.configuration, id: part.member, directory: part.directory, source: source,
+                mode: try founds
+                    ? directory.mode(ofAdded: part) : directory.mode(of: part, format: format, joins: joins),
+                placement: part.placement, access: access, logger: logger, site: page,
+                shard: ServedReplica.Shard(id: part.shard, redis: redis, directory: directory, links: links) { [site] in
+                    site.configurationInForce
+                })
+        }
+    }
+
+    /// Starts a shard that does not run, as the cluster file describes it now. Calls come one at a time.
+    func start(shard: Int, joins: Bool) throws {
+        guard !isEnding.load(ordering: .relaxed) else { throw CLIError("host \(id) is ending") }
+        if let former = running.withLock({ $0[shard] }), !former.isFinished {
+            throw CLIError(
+                former.failure == nil
+                    ? "shard \(shard) runs here already"
+                    : "shard \(shard) has not closed its files yet: try again, or restart the host if its disk hangs")
+        }
+        let file = try adoptFile()
+        let parts = try HostPlan(file, host: id, dataDirectory: path).parts
+        guard let part = parts.first(where: { $0.shard == shard }) else {
+            throw CLIError(
+                "\(source) does not give host \(id) a shard \(shard): run trireme member add, and write the result of trireme member file there"
+            )
+        }
+        directory.list(shard, at: part.directory, file)
+        start(part, of: file, joins: joins)
+    }
+
+    private func adoptFile(founding: Int? = nil) throws -> Configuration {
+        let file = try readFile()
+        do {
+            try file.checkFollows(site.configurationInForce)
+            if let founding { try file.checkMayFound(added: founding, at: id) }
+        } catch { throw CLIError("\(source): \(error.message)") }
+        try links.adopt(file)
+        site.adopt(file)
+        return file
+    }
+
+    /// Learns of the shards that were added to the cluster file, and founds one of them. Calls come one at a time.
+    ///
+    /// - Returns: the shards that the file gives this host, and that have not started here.
+    func reload(founding: Int?) throws -> [Int] {
+        guard !isEnding.load(ordering: .relaxed) else { throw CLIError("host \(id) is ending") }
+        let file = try adoptFile(founding: founding)
+        let parts = try HostPlan(file, host: id, dataDirectory: path).parts
+        if let part = parts.first(where: { $0.shard == founding }),
+            running.withLock({ $0[part.shard] })?.isFinished != false
+        {
+            directory.list(part.shard, at: part.directory, file)
+            start(part, of: file, joins: false, founds: true)
+        }
+        return parts.map(\.shard).filter { shard in running.withLock { $0[shard] == nil } }
+    }
+
+    /// Ends all shards side by side. Returns those that are stuck.
+    func end() -> [Int] {
+        isEnding.store(true, ordering: .relaxed)
+        let deadline = ContinuousClock.now + Self.endTimeout
+        while true {
+            let left = shards.filter { !$0.isFinished }
+            // A shard that is stuck may still use its event loop.
+            if left.isEmpty {
+                links.stop()
+                blocking { [redis] in await redis.stop() }
+            }
+            guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
+            for shard in left { shard.end() }
+            usleep(10_000)
+        }
+    }
+}

@@ -1,0 +1,133 @@
+// One replica of `trireme serve` from its start to its end, with its key-value store, its RESP port and its control. It is the process's
+// only one, or one shard of a host.
+import Logging
+import Trireme
+import TriremeAccess
+import TriremeAdmin
+import TriremeKeyValue
+import TriremeRESP
+import TriremeRuntime
+import TriremeShards
+
+/// Whoever runs a ``ServedReplica``. All calls come from the thread that does.
+protocol ReplicaSupervisor {
+    /// Asked ten times a second while the replica starts.
+    mutating func goesOn(starting progress: StartProgress) -> Bool
+    /// The replica has opened its directory.
+    func started(_ host: ReplicaHost)
+    /// - Parameter address: where RESP clients can connect from now on; `nil` for a witness.
+    func serves(at address: String?)
+    func goesOn() -> Bool
+    /// Called before anything is stopped, which may take long on a disk that fails.
+    func ends(failure: String?)
+}
+
+struct ServedReplica: Sendable {
+    struct Shard: Sendable {
+        let id: Int
+        let redis: RespClusterHost
+        let directory: HostDirectory
+        let links: ServedLinks
+        /// The whole cluster file, with the members in force.
+        let fileInForce: @Sendable () -> Configuration
+    }
+
+    var configuration: Configuration
+    let id: Int
+    let directory: String
+    /// The cluster file, for messages.
+    let source: String
+    let mode: HostDirectory.Mode
+    let placement: Placement?
+    let access: Access
+    let logger: Logger
+    let site: AdminSite?
+    var shard: Shard?
+
+    /// Returns when the supervisor says so, and everything is stopped.
+    ///
+    /// - Throws: where the replica cannot start, or has ended by itself.
+    func run(under supervisor: inout some ReplicaSupervisor) throws {
+        let figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
+        var isEnded = false
+        let host: ReplicaHost
+        do {
+            host = try ReplicaHost.start(
+                configuration, replica: id, dataDirectory: directory, format: mode == .format, joins: mode == .join,
+                machine: .keyValue(configuration, figures, signal: shard.map { $0.links.signals[$0.id] }), load: nil,
+                countersPath: directory + "/counters",
+                placement: placement, logger: logger,
+                beforeVoting: { [shard] in shard.flatMap { $0.directory.endFounding(of: $0.id) } },
+                goesOn: {
+                    isEnded = isEnded || !supervisor.goesOn(starting: $0)
+                    return !isEnded
+                })
+        } catch {
+            guard isEnded, error.code == .stopped else { throw error }
+            return
+        }
+        defer { host.stop() }
+        supervisor.started(host)
+        if let shard, !host.isWitness, configuration.partitions == 1 {
+            try shard.links.add(
+                Replica(host, configuration, dataDirectory: directory, logger: logger), asShard: shard.id)
+        }
+        defer { shard.map { $0.links.remove(shard: $0.id) } }
+        let address = IPv4.description(host.board.report.members[id].address)
+        // A host has one respPort, also where it is a witness of some shards.
+        let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
+        let server = try port.map { try listen(at: address, $0, for: host, figures) }
+        defer { if let server { blocking { await server.stop() } } }
+        // The site gets the replica after its port is open, so a replica that waits for its port is not ready.
+        site?.attach(host)
+        let control = ReplicaControl(
+            host, configuration, directory: directory, logger: logger, fileInForce: shard?.fileInForce)
+        site?.control.attach(control)
+        supervisor.serves(at: server.map { "\(address):\($0.port)" })
+        while supervisor.goesOn() {
+            control.serve(milliseconds: 100)
+            guard let failure = host.failure else { continue }
+            supervisor.ends(failure: failure)
+            control.finish()
+            throw TriremeError(.stopped, failure)
+        }
+        supervisor.ends(failure: nil)
+        blocking { () async -> Void in
+            await host.letGo(milliseconds: 1_000)
+            // On a busy machine a client may stall for a while between an answer and its next command.
+            await server?.retire(idleMilliseconds: 250, milliseconds: 2_000)
+        }
+    }
+
+    private func listen(
+        at address: String, _ port: UInt16, for host: ReplicaHost, _ figures: [KeyValueFigures]
+    ) throws -> RespServer {
+        guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
+        var settings = RespConfiguration()
+        (settings.access, settings.figures) = (access, figures)
+        (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
+        settings.node = shard.map { $0.redis.node(of: $0.id, replica: host) }
+        settings.agreedTime = { host.agreedTime }
+        let information =
+            [
+                ("cluster", "\(configuration.clusterID)"), ("replica", "\(id)"),
+                ("durability", configuration.durability.rawValue),
+            ] + (shard.map { [("shard", "\($0.id)")] } ?? [])
+        settings.information = { information }
+        let provider = ReplicaClients(
+            clients, commandBytesMaximum: configuration.maximumCommandBytes,
+            queryBytesMaximum: configuration.largestCommandBytes, copies: host.copies,
+            replyBytes: shard?.redis.replyBytes)
+        return try blocking { [settings] in
+            do {
+                return try await RespServer(
+                    host: address, port: Int(port), provider: provider, configuration: settings, logger: logger)
+            } catch {
+                throw TriremeError(
+                    .network,
+                    "RESP cannot listen at \(address):\(port): \(error); free the port, or change respPort in \(source), or give --resp-port",
+                    cause: error)
+            }
+        }
+    }
+}

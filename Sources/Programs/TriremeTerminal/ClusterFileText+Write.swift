@@ -1,0 +1,17 @@
+// Stores a cluster file for the processes that a command starts.
+import Glibc
+import TriremeConfiguration
+
+extension ClusterFileText {
+    /// Writes a new file; one that is there stays, and is an error.
+    package static func write(_ configuration: Configuration, to path: String) throws {
+        guard let file = fopen(path, "wxe") else {
+            throw CLIError("\(path) cannot be written (\(String(cString: strerror(errno))))")
+        }
+        let text = json(configuration).text + "\n"
+        let written = fputs(text, file)
+        guard fclose(file) == 0, written >= 0 else {
+            throw CLIError("\(path) could not be written whole (\(String(cString: strerror(errno))))")
+        }
+    }
+}

@@ -1,0 +1,283 @@
+// What a client asks and what it is answered, over one connection after another. Pure: it has no socket and no clock.
+import TriremeClientProtocol
+
+/// Gives each tag exactly one outcome. `body` may add requests.
+package final class Conversation {
+    package typealias Outcomes = (UInt64, RawOutcome, CommandPosition?) -> Void
+    package typealias Entries = (UInt64, FeedEntry<UnsafeRawBufferPointer>) -> Void
+
+    /// Of requests. A single one may be larger.
+    private static let keptBytesMaximum: Int = 64 << 20
+    /// No more messages are written while the output has so many bytes.
+    private static let outputBytes: Int = 256 << 10
+    private static let queues: [RequestQueue] = [.commands, .linearizable, .atLeast, .local]
+
+    private let capacity: Int
+    /// By `RequestQueue.index`.
+    private let backlogs: [Backlog] = Conversation.queues.map { _ in Backlog() }
+    private var commands: Backlog { backlogs[RequestQueue.commands.index] }
+    private var session: ClientSession
+    private var subscriptions: Subscriptions = Subscriptions()
+    /// Outcomes that the client has given itself. They come before all others.
+    private var settled: Fifo<(tag: UInt64, outcome: RawOutcome)> = Fifo()
+    /// What the last limit has left of a message.
+    private var unread: (queue: RequestQueue, position: CommandPosition, items: Items)?
+    /// For each backlog, how long it has waited for an outcome.
+    private var waited: [UInt64] = Conversation.queues.map { _ in 0 }
+    /// For each backlog, how many stuck replicas it has left since its last outcome.
+    private var stuckReplicas: [Int] = Conversation.queues.map { _ in 0 }
+    /// Commands and reads without an outcome.
+    @exclusivity(unchecked) private var unanswered: Int = 0
+    @exclusivity(unchecked) private var keptBytes: Int = 0
+    /// The backlog that has written last.
+    private var turn: Int = 0
+    /// Rises with the outcomes of commands and reads.
+    private(set) var progress: Int = 0
+
+    package init(_ settings: RemoteSettings) { (capacity, session) = (settings.outstanding, ClientSession(settings)) }
+
+    package var outstanding: Int { unanswered + settled.count + subscriptions.count }
+    var sessionNumber: UInt64? { session.number }
+    var isSessionOver: Bool { session.isOver }
+    var isClosed: Bool { session.isClosing }
+    var hasSettled: Bool { !settled.isEmpty }
+    package var hasUnread: Bool { unread != nil }
+    var isWaiting: Bool { unanswered > 0 }
+
+    // MARK: Requests
+
+    /// Takes requests of one length, as many as there is room for. Their tags count up.
+    package func add(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64)
+        throws(TriremeError) -> Int
+    {
+        let queue = terms.queue
+        if queue == .commands, session.isOver { throw .sessionExpired }
+        let length = items.count / count
+        let fitting =
+            unanswered == 0
+            ? max(1, Self.keptBytesMaximum / max(length, 1)) : (Self.keptBytesMaximum - keptBytes) / max(length, 1)
+        let taken = min(count, capacity - unanswered - settled.count, fitting)
+        guard taken > 0 else { throw .clientIsFull }
+        backlogs[queue.index].append(
+            UnsafeRawBufferPointer(rebasing: items.prefix(taken * length)), count: taken, terms, tag: tag)
+        unanswered += taken
+        keptBytes += taken * length
+        return taken
+    }
+
+    package func subscribe(to feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
+        try subscriptions.add(feed, from: start, tag: tag)
+    }
+    package func unsubscribe(tag: UInt64, as outcome: RawOutcome = .reply(UnsafeRawBufferPointer(start: nil, count: 0)))
+    {
+        if subscriptions.cancel(tag: tag) { settled.append((tag, outcome)) }
+    }
+
+    /// Asks the replicas to tell when a subscription has passed a time. ``progress(of:)`` then shows it.
+    package func ask(tag: UInt64, beyond time: UInt64) { subscriptions.ask(tag: tag, beyond: time) }
+    package func progress(of tag: UInt64) -> FeedProgress? { subscriptions.progress(tag: tag) }
+
+    /// Writes what the connection has not got yet. Returns whether more is left.
+    package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
+        subscriptions.write(to: output)
+        // The queues take turns, so that a full one starves no other.
+        var emptyQueues = 0
+        while emptyQueues < backlogs.count, output.count < Self.outputBytes {
+            turn = (turn + 1) % backlogs.count
+            emptyQueues = writeMessage(of: backlogs[turn], to: output, now: now, clock: clock) ? 0 : emptyQueues + 1
+        }
+        session.next(isWanted: commands.hasUnsent, oldestUnanswered: commands.oldest, now: now)?.write(to: output)
+        return output.count >= Self.outputBytes
+    }
+
+    /// Returns whether there was one.
+    private func writeMessage(of backlog: Backlog, to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
+        guard backlog.hasUnsent, backlog !== commands || session.number != nil,
+            let (terms, number, items) = backlog.nextUnsent()
+        else { return false }
+        if let strength = terms.strength {
+            ClientMessage.reads(strength, items).write(to: output)
+        } else if let session = session.number {
+            let header = CommandHeader(
+                session: session, number: number, oldestUnanswered: commands.oldest,
+                deadline: clock.translate(terms.deadline))
+            ClientMessage.commands(header, items).write(to: output)
+            self.session.noteUse(at: now)
+        }
+        return true
+    }
+
+    package func disconnect(at now: UInt64) {
+        for backlog in backlogs { backlog.disconnect() }
+        subscriptions.disconnect()
+        session.disconnect(at: now)
+        unread = nil
+    }
+
+    // MARK: Outcomes
+
+    /// Hands out what the client has settled itself. Returns how many.
+    package func takeSettled(limit: Int, _ body: Outcomes) -> Int {
+        var count = 0
+        while count < limit, let (tag, outcome) = settled.popFirst() {
+            body(tag, outcome, nil)
+            count += 1
+        }
+        return count
+    }
+
+    /// Takes a message about requests or subscriptions, and returns how many outcomes, entries and time marks it had. ``takeUnread(limit:_:)`` hands replies out.
+    package func take(_ message: ReplicaMessage, of cluster: ClusterID, entries: Entries, _ body: Outcomes)
+        throws(Malformed)
+        -> Int
+    {
+        switch message {
+        case .replies(.session, _, _, let items), .replies(.keepAlive, _, _, let items):
+            try session.take(reply: items.first)
+        case .replies(let queue, let slot, let index, var items):
+            let skipped = try skip(items.count, of: queue)
+            items.removeFirst(skipped)
+            let first = queue == .commands ? index &+ UInt32(skipped) : index
+            if items.count > 0 { unread = (queue, CommandPosition(cluster: cluster, slot: slot, index: first), items) }
+        case .failure(.session, _, let error), .failure(.keepAlive, _, let error): try takeSessionFailure(error)
+        case .failure(let queue, let mayBeExecuted, let error):
+            guard try skip(1, of: queue) == 0, let outcome = outcome(of: error, mayBeExecuted, in: queue) else { break }
+            let tag = backlogs[queue.index].removeOldest()
+            unanswered -= 1
+            noteAnswers(in: queue)
+            body(tag, outcome, nil)
+            return 1
+        case .subscribed(let id, let position): subscriptions.begin(id, after: position)
+        case .passed(let id, let time): return subscriptions.pass(id, time: time) ? 1 : 0
+        case .entry(let id, let entry):
+            guard let tag = subscriptions.advance(id, to: entry.position, time: entry.timestamp) else { break }
+            entries(tag, entry)
+            return 1
+        case .subscriptionEnded(let id, let error):
+            if let tag = subscriptions.remove(id) { settled.append((tag, .refused(error))) }
+        case .welcome, .status, .members, .goodbye, .map: throw Malformed("a message came out of turn")
+        }
+        return 0
+    }
+
+    /// Hands out the replies of the last message. Returns how many.
+    package func takeUnread(limit: Int, _ body: Outcomes) -> Int {
+        guard case (let queue, var position, var items)? = unread.take() else { return 0 }
+        let (backlog, count, step) = (
+            backlogs[queue.index], min(limit, items.count), UInt32(queue == .commands ? 1 : 0)
+        )
+        for _ in 0..<count {
+            unanswered &-= 1
+            body(backlog.removeOldest(), .reply(items.removeFirst()), position)
+            position = CommandPosition(cluster: position.cluster, slot: position.slot, index: position.index &+ step)
+        }
+        if items.count > 0 { unread = (queue, position, items) }
+        noteAnswers(in: queue)
+        return count
+    }
+
+    /// Returns how many of so many outcomes nobody waits for.
+    private func skip(_ count: Int, of queue: RequestQueue) throws(Malformed) -> Int {
+        let backlog = backlogs[queue.index]
+        guard count <= backlog.unwanted + backlog.inFlight else { throw Malformed("an outcome has no request") }
+        let skipped = min(count, backlog.unwanted)
+        backlog.unwanted -= skipped
+        return skipped
+    }
+
+    private func noteAnswers(in queue: RequestQueue) {
+        backlogs[queue.index].release()
+        keptBytes = backlogs.reduce(0) { $0 + $1.byteCount }
+        (waited[queue.index], stuckReplicas[queue.index]) = (0, 0)
+        progress += 1
+    }
+
+    /// `nil` where the request is sent again, or has its outcome among the settled ones.
+    private func outcome(of error: TriremeError, _ mayBeExecuted: Bool, in queue: RequestQueue) -> RawOutcome? {
+        guard queue == .commands else { return .refused(error) }
+        if mayBeExecuted { return .unknown(error) }
+        // Only `expired` speaks of all copies ◆.
+        if commands.isOldestInDoubt, error.code != .expired { return .unknown(.earlierCopyUnknown(error)) }
+        guard error.code == .sessionEnded else { return .refused(error) }
+        // No copy of this command was executed, and the later ones find the session ended too. So a new session may take them ◆.
+        commands.rewindAfterRefusal()
+        endSession()
+        return nil
+    }
+
+    private func takeSessionFailure(_ error: TriremeError) throws(Malformed) {
+        switch try session.answered() {
+        case .open: giveUp(.commands, error)
+        case .close: session.end()
+        case .keepAlive(let number):
+            // A command that may have been executed must not go to a new session. Its own outcome ends this one ◆.
+            let isQuiet = commands.inFlight == 0 && !commands.isOldestInDoubt
+            if error.code == .sessionEnded, number == session.number, isQuiet { endSession() }
+        }
+    }
+
+    private func endSession() {
+        session.end()
+        if session.isOver { giveUp(.commands, .sessionExpired) }
+    }
+
+    // MARK: Giving up
+
+    /// Adds time to all that waits, and gives up what has waited for longer than `timeout`.
+    ///
+    /// - Parameter unserved: for how long no ready replica was heard.
+    package func wait(_ passed: UInt64, timeout: UInt64, unserved: UInt64, error: () -> TriremeError) {
+        for queue in Self.queues {
+            waited[queue.index] = backlogs[queue.index].count == 0 ? 0 : waited[queue.index] + passed
+            if waited[queue.index] >= timeout { giveUp(queue, error()) }
+        }
+        if unserved >= timeout { for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error())) } }
+    }
+
+    /// The client leaves a replica whose state machine is stuck. A read may be the cause, and must not stall one replica after another.
+    package func noteStuckReplica() {
+        for queue in Self.queues where queue.isRead && backlogs[queue.index].inFlight > 0 {
+            stuckReplicas[queue.index] += 1
+            if stuckReplicas[queue.index] == 2 { giveUp(queue, .readStalls) }
+        }
+    }
+
+    package func giveUpAll(_ error: TriremeError) {
+        for queue in Self.queues { giveUp(queue, error) }
+        for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error)) }
+    }
+
+    /// Gives everything up, and ends the session with the next ``write(to:now:clock:)``.
+    func close() {
+        giveUpAll(.clientIsClosed)
+        session.close()
+    }
+
+    private func giveUp(_ queue: RequestQueue, _ error: TriremeError) {
+        if let unread, unread.queue == queue {
+            // Their message was counted as in flight, and is gone with this.
+            backlogs[queue.index].unwanted -= unread.items.count
+            self.unread = nil
+        }
+        let doubt = TriremeError(.outcomeUnknown, "the command may have been executed or not: \(error)", cause: error)
+        backlogs[queue.index].removeAll { tag, wasSent in
+            settled.append((tag, wasSent && queue == .commands ? .unknown(doubt) : .refused(error)))
+            unanswered -= 1
+        }
+        noteAnswers(in: queue)
+    }
+
+    /// Gives back the memory of empty backlogs.
+    func shrink() { for backlog in backlogs { backlog.shrink() } }
+}
+
+extension TriremeError {
+    static let clientIsFull: TriremeError = TriremeError(
+        .overloaded, "the client has no room for another request now: collect outcomes and submit again")
+    static let readStalls: TriremeError = TriremeError(
+        .unavailable,
+        "the state machines of two replicas got stuck while the read was in flight: their logs say in which call")
+    static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
+    static let sessionExpired: TriremeError = TriremeError(
+        .sessionEnded, "the client's session has expired, and renewsSession is off: make a new client")
+}

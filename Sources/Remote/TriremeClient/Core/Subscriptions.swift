@@ -1,0 +1,111 @@
+// A client's subscriptions, and where each one goes on at another replica. Pure.
+import TriremeClientProtocol
+
+/// What a merge has to know of a subscription beside its entries.
+package struct FeedProgress: Equatable, Sendable {
+    /// For a start at the newest or the oldest entry: the position after which that was.
+    package var origin: FeedPosition?
+    /// No entry that is still to come has an earlier time.
+    package var passed: UInt64 = 0
+
+    package init(origin: FeedPosition? = nil) { self.origin = origin }
+}
+
+struct Subscriptions {
+    private struct Subscription {
+        let tag: UInt64
+        let feed: FeedKind
+        var start: FeedStart
+        var isSent: Bool = false
+        var progress: FeedProgress = FeedProgress()
+        /// The time that the subscription has to pass, and whether the present connection knows that.
+        var awaited: (time: UInt64, isSent: Bool)?
+        /// What it had passed before it had a position. Another replica may keep older entries, which must not follow that mark.
+        var floor: UInt64 = 0
+    }
+
+    /// By the id in the protocol. No id is used twice, so late entries of one that has ended find nothing.
+    private var all: [UInt64: Subscription] = [:]
+    private var nextID: UInt64 = 0
+    private var toCancel: [UInt64] = []
+    private var hasUnsent: Bool = false
+
+    var count: Int { all.count }
+
+    mutating func add(_ feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
+        guard all.count < ClientProtocol.subscriptionsMaximum else {
+            throw TriremeError(
+                .invalidArgument,
+                "the client has \(all.count) subscriptions, which is the most: end one, or take another client")
+        }
+        guard !all.values.contains(where: { $0.tag == tag }) else {
+            throw TriremeError(.invalidArgument, "another subscription has the tag \(tag): give each one its own")
+        }
+        all[nextID] = Subscription(tag: tag, feed: feed, start: start)
+        (nextID, hasUnsent) = (nextID + 1, true)
+    }
+
+    /// Returns whether there was one with this tag.
+    mutating func cancel(tag: UInt64) -> Bool {
+        guard let (id, subscription) = all.first(where: { $0.value.tag == tag }) else { return false }
+        all[id] = nil
+        if subscription.isSent { toCancel.append(id) }
+        return true
+    }
+    var tags: [UInt64] { all.sorted { $0.key < $1.key }.map(\.value.tag) }
+
+    mutating func begin(_ id: UInt64, after position: FeedPosition) {
+        all[id]?.start = .after(position)
+        all[id]?.progress.origin = position
+    }
+    /// The subscription has everything up to an entry. Returns its tag, if the caller is to get that entry.
+    mutating func advance(_ id: UInt64, to position: FeedPosition, time: UInt64) -> UInt64? {
+        guard let place = all.index(forKey: id) else { return nil }
+        all.values[place].start = .after(position)
+        return time < all.values[place].floor ? nil : all.values[place].tag
+    }
+
+    func progress(tag: UInt64) -> FeedProgress? { all.values.first { $0.tag == tag }?.progress }
+    mutating func ask(tag: UInt64, beyond time: UInt64) {
+        guard let (id, known) = all.first(where: { $0.value.tag == tag }), known.progress.passed <= time,
+            known.awaited?.time != time
+        else { return }
+        all[id]?.awaited = (time, false)
+        hasUnsent = true
+    }
+    /// Returns whether the subscription runs.
+    mutating func pass(_ id: UInt64, time: UInt64) -> Bool {
+        guard var subscription = all[id] else { return false }
+        subscription.progress.passed = max(subscription.progress.passed, time)
+        if let awaited = subscription.awaited, time > awaited.time { subscription.awaited = nil }
+        if [.oldestKept, .newest].contains(subscription.start.kind) {
+            subscription.floor = subscription.progress.passed
+        }
+        all[id] = subscription
+        return true
+    }
+
+    /// The replica has ended it. Returns its tag.
+    mutating func remove(_ id: UInt64) -> UInt64? { all.removeValue(forKey: id)?.tag }
+
+    mutating func write(to output: StreamBuffer) {
+        for id in exchange(&toCancel, with: []) { ClientMessage.unsubscribe(id: id).write(to: output) }
+        guard exchange(&hasUnsent, with: false) else { return }
+        for (id, subscription) in all.sorted(by: { $0.key < $1.key }) {
+            if !subscription.isSent {
+                ClientMessage.subscribe(id: id, subscription.feed, subscription.start).write(to: output)
+            }
+            // A new connection knows nothing of the request.
+            if let awaited = subscription.awaited, !awaited.isSent || !subscription.isSent {
+                ClientMessage.awaitTime(id: id, time: awaited.time).write(to: output)
+            }
+            all[id]?.isSent = true
+            all[id]?.awaited?.isSent = true
+        }
+    }
+
+    mutating func disconnect() {
+        for id in all.keys { all[id]?.isSent = false }
+        (toCancel, hasUnsent) = ([], true)
+    }
+}

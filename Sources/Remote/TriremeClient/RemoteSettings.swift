@@ -1,0 +1,99 @@
+// How a remote client finds its cluster and gets in.
+import TriremeClientProtocol
+
+/// What a ``RemoteCluster``, a ``RemoteService`` or a ``RemoteClient`` is told.
+public struct RemoteSettings: Sendable {
+    /// The PEM files of a client. They need the package's trait `Encryption`.
+    public struct TLS: Sendable, Equatable {
+        /// The path of the authorities that sign the members' certificates. `nil`: those of the system.
+        public var authority: String?
+        /// The path of the client's certificate, for a cluster that sets `tls.clientAuthority`.
+        public var certificate: String?
+        /// The path of that certificate's key. Other users must not be able to read it.
+        public var privateKey: String?
+
+        /// Names the files, and reads none of them.
+        public init(authority: String? = nil, certificate: String? = nil, privateKey: String? = nil) {
+            (self.authority, self.certificate, self.privateKey) = (authority, certificate, privateKey)
+        }
+    }
+
+    /// HOST:PORT of one member or more. The client tries them in this order, and learns the other members from the first that answers.
+    public var addresses: [String]
+    /// The name in the cluster's users file. `nil`: the user `default`.
+    public var user: String?
+    /// The user's secret. Without ``tls`` it crosses the network in plaintext.
+    public var secret: String?
+    /// `nil`: plaintext.
+    public var tls: TLS?
+    /// The client refuses a replica of another cluster. With shards it is the ID in the cluster file. `nil`: it keeps to the cluster that answers first.
+    public var cluster: ClusterID?
+    /// Commands and reads that may be unanswered at a time: 1 to 65,536.
+    public var outstanding: Int = 16_384
+    /// The client's session expires when nothing of it is ordered for so long. Make it longer than ``timeout``.
+    public var sessionIdle: Duration = .seconds(60)
+    /// Whether the client opens a new session when its own has expired. Otherwise all later commands get `sessionEnded`.
+    public var renewsSession: Bool = true
+    /// The client leaves a replica that is silent for so long: 250 ms or more. The replica speaks three times within that.
+    public var silenceTimeout: Duration = .seconds(1)
+    /// Requests fail once no replica has answered any of their kind for so long. Subscriptions end after so long without a ready replica. `nil`: never.
+    public var timeout: Duration? = .seconds(30)
+
+    /// For a client of one shard: ports that can say where that shard is.
+    var guides: [Endpoint] = []
+
+    /// The defaults, with the addresses to begin with.
+    public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {
+        (self.addresses, self.user, self.secret, self.tls) = (addresses, user, secret, tls)
+    }
+
+    /// Checks all settings, and returns the addresses.
+    func checkedAddresses() throws(TriremeError) -> [Endpoint] {
+        func require(_ holds: Bool, _ sentence: @autoclosure () -> String) throws(TriremeError) {
+            guard holds else { throw TriremeError(.invalidArgument, sentence()) }
+        }
+        try require(
+            (1...256).contains(addresses.count),
+            "addresses has \(addresses.count) entries; 1 to 256 are needed, such as 10.0.0.1:7500")
+        try require((1...65_536).contains(outstanding), "outstanding is \(outstanding); it must be 1 to 65536")
+        try require(
+            silenceTimeout >= .milliseconds(250), "silenceTimeout is \(silenceTimeout); it must be 250 ms or more")
+        try require(timeout ?? .seconds(1) > .zero, "timeout is \(timeout ?? .zero); it must be above 0")
+        try require(
+            user == nil || secret != nil,
+            "user is set and secret is not: give the secret that trireme user add has shown")
+        try require(
+            user?.utf8.count ?? 0 <= 64 && secret?.utf8.count ?? 0 <= 512,
+            "user or secret is too long; they have 64 and 512 bytes at most: give what trireme user add has shown")
+        try require(
+            (tls?.certificate == nil) == (tls?.privateKey == nil),
+            "tls.certificate and tls.privateKey belong together: give both")
+        try SessionID.check(idle: sessionIdle)
+        return try addresses.map { (text) throws(TriremeError) in try Endpoint(text, name: "addresses") }
+    }
+
+    /// Reads the files, and returns what gives a connection its TLS.
+    func tlsSessions() throws(TriremeError) -> (Endpoint) -> TLSSession? {
+        guard let tls else { return { _ in nil } }
+        #if Encryption
+            let context = try TLSContext(
+                authority: tls.authority, identity: tls.certificate.map { ($0, tls.privateKey ?? "") })
+            return { context.session(server: $0.host) }
+        #else
+            _ = tls
+            throw TriremeError(
+                .invalidConfiguration,
+                "tls needs the trait Encryption: ask for traits: [\"Encryption\"] in Package.swift")
+        #endif
+    }
+}
+
+/// A log line that shows the settings must not show the secret.
+extension RemoteSettings: CustomStringConvertible, CustomReflectable {
+    /// The addresses and the user.
+    public var description: String { "RemoteSettings(addresses: \(addresses), user: \(user ?? "none"))" }
+    /// Leaves the secret out of `dump`.
+    public var customMirror: Mirror {
+        Mirror(self, children: ["addresses": addresses, "user": user as Any, "tls": tls as Any])
+    }
+}

@@ -1,0 +1,287 @@
+// Keeps a conversation connected to a replica that serves it.
+import CTriremeSockets
+import TriremeClientProtocol
+
+final class Connector {
+    static let tickNanoseconds: UInt64 = 50_000_000
+    /// A longer gap between two ticks counts as this much: a client that nobody has polled has given no replica a chance.
+    private static let gapMaximum: UInt64 = 250_000_000
+    /// A replica that answers no request for so many silence timeouts is left.
+    private static let silencesInStall: UInt64 = 5
+    private static let ticksBetweenShrinking: Int = 200
+
+    let bell: Bell
+    private let settings: RemoteSettings
+    private let conversation: Conversation
+    private let makeTLS: (Endpoint) -> TLSSession?
+    private var route: Route
+    /// The address whose name the client waits for, and for how long it has.
+    private var awaited: (endpoint: Endpoint, nanoseconds: UInt64)?
+    /// By name. One that takes too long goes on, and serves the next try.
+    private var lookups: [String: NameLookup] = [:]
+    private var link: Link?
+    /// The caller may still use replies in their buffers.
+    private var endedLinks: [Link] = []
+    /// Of a flush, which may run within the caller's closure. The link ends with the next ``advance(limit:entries:_:)``.
+    private var failure: TriremeError?
+    private var readiness: Readiness?
+    private var tickedAt: UInt64 = monotonicNanoseconds()
+    private var ticks: Int = 0
+    /// For how long no ready replica was heard.
+    private var unserved: UInt64 = 0
+    private(set) var cluster: ClusterID?
+    private let purpose: Purpose
+    /// The answer to the purpose `map`. The connection ends with it.
+    private(set) var map: ShardMap?
+    /// Why every address has refused the client. It tries again for the next request.
+    var refusal: TriremeError?
+    private var isClosed: Bool = false
+    /// The last ``advance(limit:entries:_:)`` has read the socket.
+    private var hasLooked: Bool = false
+
+    init(_ settings: RemoteSettings, _ conversation: Conversation, wantsMap: Bool) throws(TriremeError) {
+        route = Route(seeds: try settings.checkedAddresses(), guides: settings.guides, salt: .random(in: .min ... .max))
+        purpose = wantsMap ? .map : settings.cluster.map(Purpose.cluster) ?? .anyCluster
+        (makeTLS, bell) = (try settings.tlsSessions(), try Bell())
+        (self.settings, self.conversation, cluster) = (settings, conversation, settings.cluster)
+    }
+
+    /// The replica that has welcomed the client.
+    var replica: Endpoint? { link?.cluster == nil ? nil : link?.endpoint }
+    var addresses: [Endpoint] { route.all }
+
+    /// Makes the descriptor readable again while something may be left. An edge-triggered event loop would not come back for that.
+    func announceLeftovers() {
+        guard readiness != nil else { return }
+        let hasInput = link.map {
+            !exchange(&hasLooked, with: false) || $0.stream.hasMore || Frame($0.stream.input.bytes)?.body != nil
+        }
+        if hasInput == true || conversation.hasUnread || conversation.hasSettled { bell.ring() }
+    }
+
+    func descriptor() throws(TriremeError) -> Int32 {
+        if let readiness { return readiness.descriptor }
+        let new = try Readiness(bell: bell, tickNanoseconds: Self.tickNanoseconds)
+        new.watch(link?.stream)
+        readiness = new
+        bell.ring()
+        return new.descriptor
+    }
+
+    func timedOut(after timeout: Duration) -> TriremeError {
+        TriremeError(
+            .unavailable, "no replica has answered within \(timeout.wholeNanoseconds / 1_000_000) ms (\(route.report))")
+    }
+
+    // MARK: Sending
+
+    func flush() {
+        guard let link, failure == nil else { return }
+        do {
+            var hasMore: Bool
+            repeat {
+                hasMore =
+                    link.cluster != nil
+                    && conversation.write(to: link.stream.output, now: monotonicNanoseconds(), clock: link.clock)
+                try link.flush()
+            } while hasMore && !link.stream.isBlocked
+            readiness?.watch(link.stream)
+        } catch {
+            failure = error
+            bell.ring()
+        }
+    }
+
+    /// Sleeps until there is something to do.
+    func wait(atMost nanoseconds: UInt64) {
+        let (due, now) = (tickedAt + Self.tickNanoseconds, monotonicNanoseconds())
+        trm_socket_wait(
+            link?.stream.descriptor ?? -1, link?.stream.isBlocked ?? false, bell.descriptor,
+            min(nanoseconds, due - min(due, now)))
+    }
+
+    func close() {
+        disconnect()
+        isClosed = true
+    }
+
+    // MARK: Receiving
+
+    /// Takes what has arrived, runs the timers, and connects where that is needed. Returns how often it has called a closure.
+    ///
+    /// The bytes that the closures have got stay until the next call.
+    func advance(limit: Int, entries: Conversation.Entries, _ body: Conversation.Outcomes) -> Int {
+        endedLinks.removeAll()
+        if ticks >= Self.ticksBetweenShrinking { shrink() }
+        readiness?.takeTick()
+        var count = 0
+        hasLooked = false
+        do throws(TriremeError) {
+            if let link {
+                try take(from: link, count: &count, limit: limit, entries: entries, body)
+                if count == 0, !isHeldBack, !isClosed {
+                    // A socket tells its error once, and a flush may have got it.
+                    do throws(TriremeError) { try link.receive() } catch { throw failure ?? error }
+                    hasLooked = true
+                    try take(from: link, count: &count, limit: limit, entries: entries, body)
+                }
+            }
+            // What the replica has sent comes first.
+            if count == 0, let failure { throw failure }
+            try tick()
+        } catch {
+            leave(error)
+        }
+        connect()
+        return count
+    }
+
+    /// What is settled is older than the next message's outcomes, so the caller gets it first.
+    private var isHeldBack: Bool { conversation.hasSettled && !conversation.isClosed }
+
+    private func take(
+        from link: Link, count: inout Int, limit: Int, entries: Conversation.Entries, _ body: Conversation.Outcomes
+    ) throws(TriremeError) {
+        while count < limit, !isHeldBack {
+            guard !conversation.hasUnread else {
+                count += conversation.takeUnread(limit: limit - count, body)
+                continue
+            }
+            let message: ReplicaMessage?
+            do { message = try link.nextMessage() } catch { throw TriremeError(error) }
+            guard let message else { return }
+            guard try !takeNews(message, from: link) else { continue }
+            guard let cluster = link.cluster else {
+                throw TriremeError(Malformed("an outcome came before the welcome"))
+            }
+            do { count += try conversation.take(message, of: cluster, entries: entries, body) } catch {
+                throw TriremeError(error)
+            }
+        }
+    }
+
+    /// Returns whether the message was about the replica itself.
+    private func takeNews(_ message: ReplicaMessage, from link: Link) throws(TriremeError) -> Bool {
+        switch message {
+        case .map(let found) where purpose == .map: try adopt(found)
+        // A replica of the protocol's first version has no shards.
+        case .welcome(let found, _, _, let members) where purpose == .map: try adopt(.whole(found, members: members))
+        case .welcome(let found, let health, let clock, let members):
+            try adopt(cluster: found)
+            route.noteWelcome()
+            route.learn(members)
+            guard health == .ready || !route.isChoosy else { throw .notReady }
+            (link.cluster, link.health) = (found, health)
+            link.clock.note(clock, now: monotonicNanoseconds())
+        case .status(let health, let clock):
+            // Before the welcome it only says that the replica is checking the secret.
+            guard link.cluster != nil else { break }
+            link.health = health
+            link.clock.note(clock, now: monotonicNanoseconds())
+            if health == .ready {
+                route.noteService()
+                unserved = 0
+            }
+        case .members(let members) where link.cluster == nil: route.learn(hints: members)
+        case .members(let members): route.learn(members)
+        case .goodbye(let error): throw error
+        case .entry:
+            unserved = 0
+            return false
+        default: return false
+        }
+        return true
+    }
+
+    private func adopt(cluster found: ClusterID) throws(TriremeError) {
+        if let cluster, cluster != found {
+            throw TriremeError(
+                .wrongCluster,
+                "it is a member of cluster \(found), and the client's is \(cluster): correct the address, or make a new client"
+            )
+        }
+        cluster = found
+    }
+    private func adopt(_ found: ShardMap) throws(TriremeError) {
+        try adopt(cluster: found.cluster)
+        // Nothing that follows counts.
+        link?.stream.input.removeFirst(link?.stream.input.count ?? 0)
+        map = found
+        close()
+    }
+
+    // MARK: Time, and the next replica
+
+    private func tick() throws(TriremeError) {
+        let now = monotonicNanoseconds()
+        // The descriptor's timer may be a little early.
+        guard now - tickedAt >= Self.tickNanoseconds * 9 / 10 else { return }
+        let passed = min(now - tickedAt, Self.gapMaximum)
+        (tickedAt, ticks) = (now, ticks + 1)
+        unserved = conversation.outstanding == 0 ? 0 : unserved + passed
+        if let timeout = settings.timeout {
+            conversation.wait(passed, timeout: timeout.wholeNanoseconds, unserved: unserved) {
+                timedOut(after: timeout)
+            }
+        }
+        let silence = min(settings.silenceTimeout, .seconds(86_400)).wholeNanoseconds
+        awaited?.nanoseconds += passed
+        guard awaited?.nanoseconds ?? 0 < silence else {
+            throw TriremeError(.unavailable, "the lookup of its name has not ended")
+        }
+        // A slow caller may not have taken yet what the replica has sent.
+        guard hasLooked else { return }
+        try link?.check(
+            passed: passed, progress: conversation.isWaiting ? conversation.progress : nil, silence: silence,
+            stall: route.replicaCount > 1 ? Self.silencesInStall * silence : nil)
+    }
+
+    private func shrink() {
+        ticks = 0
+        guard !conversation.isWaiting else { return }
+        conversation.shrink()
+        link?.stream.shrink()
+    }
+
+    private func leave(_ error: TriremeError) {
+        if link?.health == .stuck { conversation.noteStuckReplica() }
+        disconnect()
+        guard let lasting = route.fail(error, now: monotonicNanoseconds()) else { return }
+        conversation.giveUpAll(lasting)
+        refusal = lasting
+    }
+
+    private func disconnect() {
+        readiness?.watch(nil)
+        if let link = link.take() {
+            link.stream.shutDown()
+            endedLinks.append(link)
+        }
+        (failure, awaited) = (nil, nil)
+        conversation.disconnect(at: monotonicNanoseconds())
+    }
+
+    private func connect() {
+        while link == nil, refusal == nil, !isClosed {
+            do throws(TriremeError) {
+                guard let (endpoint, address) = try nextAddress() else { return }
+                link = try Link(to: endpoint, at: address, tls: makeTLS(endpoint), settings, purpose)
+            } catch {
+                leave(error.code == .unavailable ? error : TriremeError(.unavailable, error.message))
+            }
+        }
+    }
+
+    /// `nil` during a pause or a lookup.
+    private func nextAddress() throws(TriremeError) -> (Endpoint, UInt32)? {
+        guard let endpoint = awaited?.endpoint ?? route.next(now: monotonicNanoseconds()) else { return nil }
+        if let address = IPv4.parse(endpoint.host) { return (endpoint, address) }
+        if lookups[endpoint.host] == nil { lookups[endpoint.host] = try NameLookup(endpoint.host, bell: bell) }
+        guard let result = lookups[endpoint.host]?.result else {
+            awaited = awaited ?? (endpoint, 0)
+            return nil
+        }
+        (lookups[endpoint.host], awaited) = (nil, nil)
+        return (endpoint, try result.get())
+    }
+}

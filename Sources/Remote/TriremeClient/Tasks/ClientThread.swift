@@ -1,0 +1,207 @@
+// The thread that runs one fast client for any number of tasks.
+import Synchronization
+import TriremeClientProtocol
+
+/// Tasks post jobs. All else belongs to the thread.
+final class ClientThread: @unchecked Sendable {
+    enum Job {
+        case call(Call)
+        case subscribe(FeedKind, FeedStart, FeedBuffer)
+        case unsubscribe(FeedBuffer)
+        /// The buffer wants another time.
+        case ask(FeedBuffer)
+        case close(Duration, CheckedContinuation<Void, Never>?)
+    }
+    struct Facts {
+        var cluster: ClusterID?
+        var session: SessionID?
+        var replica: Endpoint?
+        var map: ShardMap?
+    }
+
+    /// `nil` once the thread has ended.
+    private let inbox: Mutex<[Job]?> = Mutex([])
+    private let published: Mutex<Facts> = Mutex(Facts())
+    private let isAbandoned: Atomic<Bool> = Atomic(false)
+
+    private let client: RemoteClient
+    private var nextTag: UInt64 = 0
+    /// Calls that the client had no room for.
+    private var queue: Fifo<Call> = Fifo()
+    private var calls: [UInt64: Call] = [:]
+    private var feeds: [UInt64: FeedBuffer] = [:]
+    /// The earliest timeout of a call.
+    private var alarm: UInt64 = .max
+
+    /// Returns at once. Requests wait for the connection.
+    init(unconnected settings: RemoteSettings) throws(TriremeError) {
+        client = try RemoteClient(settings)
+        try detachThread(named: "trireme-client") { [self] in run() }
+    }
+
+    /// Returns once a replica has let the client in.
+    ///
+    /// - Parameter wantsMap: the thread ends then, and ``facts`` has the map.
+    init(_ settings: RemoteSettings, wantsMap: Bool = false) async throws(TriremeError) {
+        client = try RemoteClient(settings, wantsMap: wantsMap)
+        let failure: TriremeError? = await withTaskCancellationHandler {
+            await withCheckedContinuation { waiter in
+                do throws(TriremeError) {
+                    try detachThread(named: "trireme-client") { [self] in
+                        let failure = connect(timeout: settings.timeout)
+                        waiter.resume(returning: failure)
+                        if failure == nil, !wantsMap { run() }
+                    }
+                } catch {
+                    waiter.resume(returning: error)
+                }
+            }
+        } onCancel: {
+            isAbandoned.store(true, ordering: .relaxed)
+        }
+        if let failure { throw failure }
+    }
+
+    var facts: Facts { published.withLock { $0 } }
+
+    func post(_ job: Job) {
+        let count = inbox.withLock { inbox in
+            inbox?.append(job)
+            return inbox?.count
+        }
+        if count == 1 { client.wake() }
+        if count == nil { Self.refuse(job) }
+    }
+
+    private static func refuse(_ job: Job) {
+        switch job {
+        case .call(let call): call.end(.failure(.clientIsClosed))
+        case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
+        case .unsubscribe, .ask: break
+        case .close(_, let waiter): waiter?.resume()
+        }
+    }
+
+    // MARK: The thread
+
+    private func connect(timeout: Duration?) -> TriremeError? {
+        let start = ContinuousClock.now
+        do {
+            while try !client.connects(within: .milliseconds(50)) {
+                if isAbandoned.load(ordering: .relaxed) {
+                    return TriremeError(.stopped, "the task was cancelled while the client connected")
+                }
+                if let timeout, .now - start >= timeout { return client.timedOut(after: timeout) }
+            }
+        } catch {
+            return error
+        }
+        publish()
+        return nil
+    }
+
+    private func run() {
+        while true {
+            var jobs = inbox.withLock { exchange(&$0, with: []) ?? [] }[...]
+            while let job = jobs.popFirst() {
+                switch job {
+                case .call(let call):
+                    queue.append(call)
+                    alarm = min(alarm, call.timesOutAt)
+                case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
+                case .unsubscribe(let buffer): feeds.first { $0.value === buffer }.map { unsubscribe($0.key) }
+                case .ask(let buffer): feeds.first { $0.value === buffer }.map { ask($0.key, for: buffer) }
+                case .close(let timeout, _): return close(timeout: timeout, refusing: [job] + jobs)
+                }
+            }
+            submitQueued()
+            collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
+        }
+    }
+
+    private func close(timeout: Duration, refusing jobs: [Job]) {
+        client.close(timeout: timeout)
+        collect(waitingAtMost: nil)
+        while let call = queue.popFirst() { Self.refuse(.call(call)) }
+        (inbox.withLock { $0.take() ?? [] } + jobs).forEach(Self.refuse)
+    }
+
+    private func submitQueued() {
+        while !queue.isEmpty {
+            let call = queue[0]
+            do {
+                try call.submit { () throws(TriremeError) in
+                    let bytes = call.bytes
+                    if let strength = call.strength {
+                        try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
+                    } else {
+                        try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)
+                    }
+                    (calls[nextTag], nextTag) = (call, nextTag + 1)
+                }
+            } catch {
+                if error.code == .overloaded { return }
+                call.end(.failure(error))
+            }
+            queue.popFirst()
+        }
+    }
+
+    private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
+        do {
+            try client.subscribe(to: feed, from: start, tag: nextTag)
+            ask(nextTag, for: buffer)
+            (feeds[nextTag], nextTag) = (buffer, nextTag + 1)
+        } catch {
+            buffer.fail(error)
+        }
+    }
+    private func ask(_ tag: UInt64, for buffer: FeedBuffer) { buffer.wanted.map { client.ask(tag: tag, beyond: $0) } }
+    private func unsubscribe(_ tag: UInt64) {
+        client.unsubscribe(tag: tag)
+        feeds.removeValue(forKey: tag)?.announce()
+    }
+
+    private func collect(waitingAtMost timeout: Duration?) {
+        var answered: [(Call, Result<Call.Reply, TriremeError>)] = []
+        client.collect(waitingAtMost: timeout) { tag, entry in
+            if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
+        } _: { tag, outcome, position in
+            switch (outcome, calls.removeValue(forKey: tag), position) {
+            case (.reply(let bytes), let call?, let position?):
+                answered.append((call, .success((Array(bytes), position))))
+            case (.refused(let error), let call?, _), (.unknown(let error), let call?, _):
+                answered.append((call, .failure(error)))
+            case (.refused(let error), nil, _): feeds.removeValue(forKey: tag)?.fail(error)
+            default: break
+            }
+        }
+        // A task that has its reply sees the session of that reply.
+        publish()
+        for (call, result) in answered { call.end(result) }
+        for (tag, buffer) in feeds {
+            client.progress(of: tag).map(buffer.note)
+            buffer.announce()
+        }
+    }
+
+    private func publish() {
+        let facts = Facts(cluster: client.cluster, session: client.session, replica: client.endpoint, map: client.map)
+        published.withLock { $0 = facts }
+    }
+
+    /// Returns the time until the next timeout. It looks at all calls, so once in a millisecond at most.
+    private func timeOutCalls() -> UInt64 {
+        let now = monotonicNanoseconds()
+        guard now >= alarm else { return alarm - now }
+        var (waiting, next) = (Fifo<Call>(), UInt64.max)
+        func isWaiting(_ call: Call) -> Bool {
+            if call.timesOutAt <= now { call.timeOut() } else { next = min(next, call.timesOutAt) }
+            return !call.isOver
+        }
+        while let call = queue.popFirst() { if isWaiting(call) { waiting.append(call) } }
+        (queue, calls) = (waiting, calls.filter { isWaiting($0.value) })
+        alarm = max(next, now + 1_000_000)
+        return alarm - now
+    }
+}

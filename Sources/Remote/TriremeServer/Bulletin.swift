@@ -1,0 +1,65 @@
+// What a listener tells its clients unasked: whether the replica is ready, its clock, and the members. The listener's thread.
+import Trireme
+import TriremeClientProtocol
+import TriremeRuntime
+
+struct Bulletin {
+    /// What one connection has got.
+    struct Told {
+        var edition: Int = 0
+        var health: ReplicaHealth = .notReady
+        var ticksAgo: UInt32 = 0
+    }
+    private let host: ReplicaHost
+    private let address: String
+    private var health: ReplicaHealth = .notReady
+    private(set) var members: [MemberAddress] = []
+    /// Rises when `members` changes.
+    private var edition: Int = 0
+
+    init(_ host: ReplicaHost, address: String) { (self.host, self.address) = (host, address) }
+
+    func begin() { host.announce(clientAddress: address) }
+
+    /// Any thread.
+    static func members(in report: ReplicaReport, of host: ReplicaHost, ownAddress: String) -> [MemberAddress] {
+        report.ids.map { id in
+            let told = id == report.me ? ownAddress : host.clientAddress(of: id, in: report)
+            return MemberAddress(id: UInt32(id), address: told.flatMap { Endpoint($0) }?.description ?? "")
+        }
+    }
+
+    mutating func refresh() {
+        let report = host.board.report
+        let present = Self.members(in: report, of: host, ownAddress: address)
+        if present != members { (members, edition) = (present, edition + 1) }
+        health = report.readiness == .ready ? .ready : report.readiness == .stuck ? .stuck : .notReady
+    }
+
+    /// What a goodbye says. It names no request, since the client's earlier copies may have been executed.
+    func reason(for error: TriremeError) -> String {
+        let report = host.board.report
+        return report.readiness == .ready
+            ? "it has turned the client away (\(error.code))"
+            : "it is not ready: \(Wording.library().of(report.reason))"
+    }
+
+    mutating func welcome(_ connection: Connection) {
+        refresh()
+        connection.told = Told(edition: edition, health: health)
+        connection.send(.welcome(host.cluster, health, clock: monotonicNanoseconds() / 1_000, members))
+    }
+
+    /// Call it with every tick. Returns whether it has sent something.
+    func update(_ connection: Connection) -> Bool {
+        connection.told.ticksAgo += 1
+        let told = connection.told
+        guard told.edition != edition || told.health != health || told.ticksAgo >= connection.statusTicks else {
+            return false
+        }
+        if told.edition != edition { connection.send(.members(members)) }
+        connection.send(.status(health, clock: monotonicNanoseconds() / 1_000))
+        connection.told = Told(edition: edition, health: health)
+        return true
+    }
+}

@@ -1,0 +1,104 @@
+// What a service calls to let clients on other hosts in.
+import Trireme
+import TriremeClientProtocol
+
+/// Serves remote clients at a TCP port, on a thread of its own. It keeps its replica running, and ends with it or with ``stop()``.
+public final class ClientListener: Sendable {
+    /// The TCP port that it listens on.
+    public let port: Int
+    /// HOST:PORT that the members name to clients.
+    public let address: String
+    private let gate: Gate
+    private let mailbox: Mailbox
+
+    package convenience init(
+        _ replica: Replica, on place: String, advertising: String?, limits: ListenerLimits = ListenerLimits()
+    ) throws(TriremeError) {
+        try self.init(replica, on: place, advertising: advertising, nil, nil, limits)
+        for warning in gate.warnings { replica.host.warn("clients: \(warning)") }
+    }
+
+    /// The shards of a host share a gate and a directory.
+    init(
+        _ replica: Replica, on place: String, advertising: String?, _ sharedGate: Gate?, _ directory: ShardDirectory?,
+        _ limits: ListenerLimits
+    ) throws(TriremeError) {
+        guard !replica.host.isWitness else {
+            throw TriremeError(
+                .invalidArgument,
+                "listen: this replica is a witness, and has no state machine: listen at the other members")
+        }
+        guard !replica.hasEnded else {
+            throw TriremeError(.stopped, "listen: the replica has ended: start it again first")
+        }
+        let advertised = try advertising.map { (text) throws(TriremeError) in try Endpoint(text, name: "advertising") }
+        guard advertised?.host != "0.0.0.0" else {
+            throw TriremeError(
+                .invalidArgument, "advertising has the host 0.0.0.0: name the address at which clients reach this host")
+        }
+        if let sharedGate { gate = sharedGate } else { gate = try Gate(replica.configuration) }
+        mailbox = try Mailbox()
+        let socket = try ListeningSocket(place)
+        port = Int(socket.port)
+        address =
+            advertised?.description
+            ?? "\(socket.address == 0 ? Self.ownHost(of: replica) : IPv4.description(socket.address)):\(port)"
+        let signpost = Signpost(served: try ServedReplica(replica, address: address, mailbox), directory: directory)
+        try ListenerLoop(signpost, socket, gate, mailbox, limits, warn: replica.host.warn).start()
+        if advertised == nil, socket.address >> 24 == 127, !replica.configuration.members.allSatisfy(Self.isOnThisHost)
+        {
+            replica.host.warn(
+                "clients: this member tells them the address \(address), which only its own host reaches: listen at 0.0.0.0, or advertise another one"
+            )
+        }
+    }
+
+    private static func isOnThisHost(_ member: Configuration.Member) -> Bool {
+        member.address.hasPrefix("127.") || member.address == "localhost"
+    }
+
+    /// The name in the configuration is the one that a certificate has.
+    private static func ownHost(of replica: Replica) -> String {
+        let report = replica.host.board.report
+        return replica.configuration.member(report.me)?.address ?? IPv4.description(report.members[report.me].address)
+    }
+
+    /// Reads the files that `usersFile` and `tls` name again. A user that was removed or changed loses its connections.
+    ///
+    /// - Throws: for a file that cannot be used. The listener keeps what it had of that one.
+    public func reloadAccess() throws(TriremeError) {
+        defer { dismissChangedUsers() }
+        try gate.reload()
+    }
+    func dismissChangedUsers() { mailbox.post { $0.dismissChangedUsers() } }
+
+    /// Closes the port and all connections, and waits for that. The clients go on at other members.
+    public func stop() { mailbox.stopAndWait() }
+}
+
+extension Replica {
+    /// Lets clients on other hosts send commands, reads and subscriptions. `tls` and `usersFile` of the configuration decide who gets in;
+    /// without them everybody does. Those two need the trait `Encryption`.
+    ///
+    /// It takes four of the replica's 64 clients.
+    ///
+    /// - Parameters:
+    ///   - address: an IPv4 address and a port. 0.0.0.0 stands for all addresses of the host, and port 0 for any free one.
+    ///   - advertising: HOST:PORT at which clients reach it, if that is another one, as behind NAT. For 0.0.0.0 the default is this
+    ///     member's address in the configuration.
+    /// - Throws: `network` when the port cannot be had, `invalidConfiguration` for a file, `invalidArgument`, `overloaded`, `stopped`.
+    @discardableResult public func listen(on address: String, advertising: String? = nil) throws(TriremeError)
+        -> ClientListener
+    {
+        try ClientListener(self, on: address, advertising: advertising)
+    }
+}
+
+extension ServiceReplica {
+    /// Lets clients on other hosts in, as the raw replica's `listen(on:advertising:)` does.
+    @discardableResult public func listen(on address: String, advertising: String? = nil) throws(TriremeError)
+        -> ClientListener
+    {
+        try raw.listen(on: address, advertising: advertising)
+    }
+}

@@ -1,0 +1,173 @@
+// What a listener knows of one remote client, and what it writes to it. The listener's thread.
+import Trireme
+import TriremeClientProtocol
+
+final class Connection {
+    enum Stage {
+        case greeting, hello
+        /// Another thread checks the secret.
+        case checking
+        case open
+        /// It sends its last bytes, and drops what comes.
+        case leaving
+        case closed
+    }
+
+    private static let firstWindow: Int = 16
+    private static let goodbyeDelayMaximum: UInt64 = 1_000_000_000
+
+    let id: UInt64
+    let peer: HostPort
+    let stream: SocketStream
+    let hasTLS: Bool
+    private(set) var stage: Stage = .greeting
+    /// When the stage began, or bytes of a large message last came.
+    var since: UInt64
+    /// What its hello has asked for.
+    var purpose: Purpose = .anyCluster
+    private(set) var caller: Caller = Caller(mayWrite: false)
+
+    /// By `RequestQueue.index`.
+    @exclusivity(unchecked) var inFlight: InlineArray<6, Int> = InlineArray(repeating: 0)
+    /// Items of the first message in the input that are submitted or refused.
+    var itemsDone: Int = 0
+    /// That message waits for room, so nothing more is read.
+    var isHeld: Bool = false
+    /// Its share of the memory for large messages.
+    var largeBytes: Int = 0
+    /// Requests that may be in flight. It grows with each outcome, and keeps the expected replies within a bound.
+    private var window: Int = Connection.firstWindow
+    /// About the largest recent reply.
+    private(set) var replyBytes: Int = 1
+    var told: Bulletin.Told = Bulletin.Told()
+    /// It wants a status after so many ticks.
+    var statusTicks: UInt32 = 1
+    private let limits: ListenerLimits
+    /// From its first subscription on.
+    var feeds: FeedSender?
+    /// Subscriptions that it has begun since the last tick.
+    var newSubscriptions: Int = 0
+    /// Queues that this replica no longer answers. The goodbye follows the outcomes of the others.
+    private var abandoned: Set<RequestQueue> = []
+    private var goodbye: (error: TriremeError, latest: UInt64)?
+
+    // The loop's own notes.
+    var events: UInt32 = 0
+    var isTouched: Bool = false
+    var isListedAsHeld: Bool = false
+    var countedOutput: Int = 0
+    var receivedAtShrinking: Int = 0
+    /// When its socket last took a part of a larger output.
+    var drainedAt: UInt64 = 0
+
+    init(id: UInt64, descriptor: Int32, peer: HostPort, tls: TLSSession?, limits: ListenerLimits) {
+        (self.id, self.peer, self.limits, hasTLS) = (id, peer, limits, tls != nil)
+        (stream, since) = (SocketStream(descriptor: descriptor, tls: tls), monotonicNanoseconds())
+    }
+
+    func enter(_ next: Stage) {
+        // A stranger has one timeout for all its stages.
+        if next == .open || next == .leaving { since = monotonicNanoseconds() }
+        stage = next
+        guard next == .leaving || next == .closed else { return }
+        feeds.take()?.unsubscribeAll()
+        isHeld = false
+    }
+    func admit(_ caller: Caller) {
+        self.caller = caller
+        enter(.open)
+    }
+
+    func send(_ message: ReplicaMessage) { message.write(to: stream.output) }
+
+    func dismiss(_ error: TriremeError) { leave(with: .goodbye(error)) }
+    func leave(with last: ReplicaMessage) {
+        guard stage != .leaving, stage != .closed else { return }
+        if stage == .greeting { ClientProtocol.greet(stream.output, version: ClientProtocol.firstVersion) }
+        send(last)
+        enter(.leaving)
+    }
+
+    // MARK: Requests
+
+    var hasOutputRoom: Bool { stream.output.count < limits.outputBytes }
+
+    /// How many more requests of a queue it may submit now.
+    func room(in queue: RequestQueue) -> Int {
+        hasOutputRoom ? (queue.isRead ? min(window, limits.reads) : window) - inFlight[queue.index] : 0
+    }
+
+    func answers(_ queue: RequestQueue) -> Bool { stage == .open && (abandoned.isEmpty || !abandoned.contains(queue)) }
+
+    /// Answers the oldest request of a queue. Where another replica may do better, it sends the client there instead.
+    func fail(_ queue: RequestQueue, _ error: TriremeError, mayBeExecuted: Bool) {
+        guard answers(queue) else { return }
+        // The cluster of a session has the version for its commands, and this replica may not know that yet.
+        let isFinal =
+            !error.isWorthRetrying || queue == .keepAlive || (error.code == .unsupportedVersion && queue != .commands)
+        guard !isFinal else { return send(.failure(queue, mayBeExecuted: mayBeExecuted, error)) }
+        abandoned.insert(queue)
+        sendElsewhere(because: error)
+    }
+    private func sendElsewhere(because error: TriremeError) {
+        goodbye = goodbye ?? (error, monotonicNanoseconds() + Self.goodbyeDelayMaximum)
+    }
+
+    /// A replica that stops still answers the commands in flight, and one that is cut off its local reads.
+    func sayGoodbyeIfDue(_ bulletin: Bulletin) {
+        guard let goodbye else { return }
+        let owes = RequestQueue.allCases.contains { answers($0) && $0 != .keepAlive && inFlight[$0.index] > 0 }
+        if !owes || monotonicNanoseconds() >= goodbye.latest {
+            dismiss(TriremeError(.unavailable, bulletin.reason(for: goodbye.error)))
+        }
+    }
+
+    /// Returns how many outcomes there were.
+    func takeOutcomes(of queue: RequestQueue, from client: inout Client, limit: Int) -> Int {
+        var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
+        let (output, outputMaximum) = (stream.output, 4 * limits.allOutputBytes)
+        let count = client.collectWithPositions(limit: limit) { _, outcome, position in
+            guard isOpen else { return }
+            switch outcome {
+            case .reply(let reply):
+                writer.append(reply, slot: position?.slot ?? 0, index: position?.index ?? 0)
+                guard reply.count > largest || reply.count > 1_024 else { return }
+                largest = max(largest, reply.count)
+                guard output.count - largest > outputMaximum else { return }
+                // The replies have grown faster than the window could shrink.
+                writer.finish()
+                dismiss(
+                    TriremeError(
+                        .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread"))
+            case .refused(let error):
+                writer.finish()
+                fail(queue, error, mayBeExecuted: false)
+            case .unknown(let error):
+                writer.finish()
+                fail(queue, error, mayBeExecuted: true)
+            }
+            isOpen = answers(queue)
+        }
+        writer.finish()
+        guard count > 0 else { return 0 }
+        inFlight[queue.index] -= count
+        replyBytes = max(largest, replyBytes - replyBytes / 16)
+        window = max(1, min(window + count, CommandID.window, limits.expectedBytes / replyBytes))
+        return count
+    }
+
+    // MARK: Subscriptions
+
+    /// Moves entries to the output if that has room. Returns whether some may be left.
+    func sendEntries() -> Bool {
+        guard let feeds else { return false }
+        guard stream.output.count < limits.outputBytes / 2 else { return true }
+        for (id, error) in feeds.drain(into: stream.output) {
+            feeds.unsubscribe(id: id)
+            if error.isWorthRetrying { sendElsewhere(because: error) } else { send(.subscriptionEnded(id: id, error)) }
+        }
+        return false
+    }
+
+    var unsentBytes: Int { stream.output.count + (feeds?.byteCount ?? 0) }
+}

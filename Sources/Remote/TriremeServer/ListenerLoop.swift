@@ -1,0 +1,316 @@
+// The thread of a listener: it waits for sockets and for the replica, and serves the connections that have news.
+import CTriremeSockets
+import Glibc
+import Trireme
+import TriremeClientProtocol
+
+/// Only its thread uses it after ``start()``.
+final class ListenerLoop: @unchecked Sendable {
+    /// The ids of connections follow these in epoll's events.
+    private static let socketID: UInt64 = 0
+    private static let bellID: UInt64 = 1
+    private static let tickNanoseconds: UInt64 = UInt64(ClientProtocol.statusMilliseconds.lowerBound) * 1_000_000
+    private static let ticksBetweenShrinking: Int = 50
+    /// Between the ticks of a host's or a shard's port without connections. A host may have 65 such ports.
+    private static let idleTickNanoseconds: UInt64 = 1_000_000_000
+
+    private let mailbox: Mailbox
+    private let limits: ListenerLimits
+    private let epoll: Int32
+    private var socket: ListeningSocket?
+    /// `nil` after the end, which lets the replica go.
+    private var signpost: Signpost?
+    private var reception: Reception
+    private var served: ServedReplica? { signpost?.served }
+
+    private var connections: [UInt64: Connection] = [:]
+    private var nextID: UInt64 = 2
+    /// Those to serve in this turn.
+    private var touched: [Connection] = []
+    /// Those whose next message waits for room, the longest waiting first.
+    private var held: [Connection] = []
+    private var outputBytes: Int = 0
+    private var outputWasLowAt: UInt64 = monotonicNanoseconds()
+    private var largeBytes: Int = 0
+    private var ticks: Int = 0
+    private var isAccepting: Bool = true
+    private var isStopped: Bool = false
+
+    init(
+        _ signpost: Signpost, _ socket: ListeningSocket, _ gate: Gate, _ mailbox: Mailbox, _ limits: ListenerLimits,
+        warn: @escaping @Sendable (String) -> Void
+    ) throws(TriremeError) {
+        (self.signpost, self.socket, self.mailbox, self.limits) = (signpost, socket, mailbox, limits)
+        reception = Reception(gate, mailbox, limits, warn: warn)
+        epoll = try checked(epoll_create1(Int32(EPOLL_CLOEXEC)))
+        watch(EPOLL_CTL_ADD, socket.descriptor, id: Self.socketID, EPOLLIN.rawValue)
+        watch(EPOLL_CTL_ADD, mailbox.bell.descriptor, id: Self.bellID, EPOLLIN.rawValue)
+    }
+    deinit { Glibc.close(epoll) }
+
+    func start() throws(TriremeError) {
+        // On the caller's thread, so that of a replica's two listeners the later one is announced.
+        served?.bulletin.begin()
+        do { try detachThread(named: "trireme-clients") { self.run() } } catch {
+            mailbox.close()
+            throw error
+        }
+    }
+
+    private func run() {
+        var events = [epoll_event](repeating: epoll_event(), count: 256)
+        var tickedAt = monotonicNanoseconds()
+        while !isStopped {
+            let isIdle = connections.isEmpty && isAccepting && signpost?.directory != nil
+            let tickAt = tickedAt + (isIdle ? Self.idleTickNanoseconds : Self.tickNanoseconds)
+            let wait = touched.isEmpty ? (tickAt - min(tickAt, monotonicNanoseconds())) / 1_000_000 + 1 : 0
+            let count = epoll_wait(epoll, &events, Int32(events.count), Int32(wait))
+            for event in events[..<max(0, Int(count))] { handle(event) }
+            if case let now = monotonicNanoseconds(), now >= tickAt {
+                tickedAt = now
+                takeNews()
+                tick(now)
+            }
+            serveTouched()
+        }
+        (socket, signpost) = (nil, nil)
+        for connection in connections.values {
+            connection.dismiss(TriremeError(.unavailable, "it has stopped serving clients"))
+            try? connection.stream.flush()
+            close(connection)
+        }
+        (touched, held) = ([], [])
+        mailbox.close()
+    }
+
+    // MARK: What other threads post
+
+    func stop() { isStopped = true }
+    func touch(id: UInt64) { connections[id].map(touch) }
+    func settle(id: UInt64, _ verdict: Admission) {
+        guard let connection = connections[id] else { return }
+        if reception.settle(connection, verdict, at: signpost) { served?.bulletin.welcome(connection) }
+        touch(connection)
+    }
+    func dismissChangedUsers() {
+        for connection in connections.values where connection.stage == .open && !connection.caller.isCurrent() {
+            connection.dismiss(
+                TriremeError(.unauthenticated, "the user was removed or changed: connect with its present secret"))
+            touch(connection)
+        }
+    }
+
+    // MARK: Events
+
+    private func handle(_ event: epoll_event) {
+        switch event.data.u64 {
+        case Self.socketID: accept()
+        case Self.bellID:
+            _ = mailbox.bell.answer()
+            takeNews()
+        case let id:
+            guard let connection = connections[id] else { return }
+            touch(connection)
+            guard event.events & ~EPOLLOUT.rawValue != 0 else { return }
+            guard connection.events & EPOLLIN.rawValue != 0 else { return close(connection) }
+            do {
+                if try connection.stream.receive(), connection.stage == .open {
+                    connection.since = monotonicNanoseconds()
+                }
+            } catch {
+                reception.explain(error, to: connection)
+                close(connection)
+            }
+        }
+    }
+
+    private func takeNews() {
+        // Asked first, since the last outcomes come before the end.
+        if served?.hasEnded == true { isStopped = true }
+        touchHeld()
+        served?.requests?.deliver(touch)
+        for job in mailbox.take() { job(self) }
+    }
+
+    private func accept() {
+        do {
+            for _ in 0..<64 {
+                guard let (descriptor, peer) = try socket?.accept() else { return }
+                let (connection, loser) = reception.open(descriptor, id: nextID, peer: peer)
+                (connections[nextID], nextID, connection.events) = (connection, nextID + 1, EPOLLIN.rawValue)
+                watch(EPOLL_CTL_ADD, descriptor, id: connection.id, connection.events)
+                loser.map(close)
+            }
+        } catch {
+            reception.noteNoDescriptor()
+            accept(false)
+        }
+    }
+    private func accept(_ accepts: Bool) {
+        guard let socket, exchange(&isAccepting, with: accepts) != accepts else { return }
+        watch(EPOLL_CTL_MOD, socket.descriptor, id: Self.socketID, accepts ? EPOLLIN.rawValue : 0)
+    }
+
+    private func tick(_ now: UInt64) {
+        accept(true)
+        ticks += 1
+        guard !connections.isEmpty else {
+            outputWasLowAt = now
+            return
+        }
+        served?.bulletin.refresh()
+        for connection in connections.values {
+            let stream = connection.stream
+            let isLate = now - min(now, connection.since) > limits.timeoutNanoseconds
+            if isLate, connection.stage != .open || (connection.largeBytes > 0 && !connection.isHeld) {
+                // A load balancer's probe says nothing, and is not worth a line.
+                if connection.stage != .leaving, stream.received > 0 {
+                    reception.note(connection.stage == .open ? .unfinished : .timeout, of: connection)
+                }
+                close(connection)
+                continue
+            }
+            let isIdle =
+                ticks.isMultiple(of: Self.ticksBetweenShrinking)
+                && exchange(&connection.receivedAtShrinking, with: stream.received) == stream.received
+            stream.shrink(isBusy: !isIdle)
+            connection.newSubscriptions = 0
+            if connection.stage == .checking { connection.send(.status(.notReady, clock: 0)) }
+            let isTold =
+                connection.stage == .open && connection.hasOutputRoom && served?.bulletin.update(connection) == true
+            if isTold || connection.stage == .checking { touch(connection) }
+        }
+        relieveOutput(now)
+    }
+
+    /// Closes the connections with the most unsent bytes while all together have too many. One that reads has some time to catch up.
+    private func relieveOutput(_ now: UInt64) {
+        func isOver(beside worst: Connection) -> Bool { outputBytes - worst.replyBytes > limits.allOutputBytes }
+        while outputBytes > limits.allOutputBytes,
+            let worst = connections.values.max(by: { $0.countedOutput < $1.countedOutput }), isOver(beside: worst)
+        {
+            let isReading = now - min(now, worst.drainedAt) < limits.timeoutNanoseconds / 10
+            if isReading, outputBytes < 4 * limits.allOutputBytes, now - outputWasLowAt < limits.timeoutNanoseconds {
+                return
+            }
+            reception.note(.unread, of: worst)
+            close(worst)
+        }
+        outputWasLowAt = now
+    }
+
+    // MARK: Serving
+
+    private func touch(_ connection: Connection) {
+        if !exchange(&connection.isTouched, with: true) { touched.append(connection) }
+    }
+    private func touchHeld() {
+        for connection in held {
+            connection.isListedAsHeld = false
+            touch(connection)
+        }
+        held.removeAll(keepingCapacity: true)
+    }
+
+    private func serveTouched() {
+        // Those that are touched again meanwhile wait for the next turn, so that one busy connection cannot keep the thread.
+        let count = touched.count
+        for place in 0..<count {
+            let connection = touched[place]
+            connection.isTouched = false
+            if connection.stage != .closed { serve(connection) }
+        }
+        touched.removeFirst(count)
+        // One more try finds a buffer that came before the reactor saw this.
+        if served?.requests?.want(buffers: !held.isEmpty) == true { touchHeld() }
+    }
+
+    private func serve(_ connection: Connection) {
+        let stream = connection.stream
+        do {
+            if connection.stage != .open, let verdict = try reception.read(from: connection) {
+                settle(id: connection.id, verdict)
+            }
+            if let requests = served?.requests { try read(from: connection, requests) }
+        } catch {
+            reception.note(.malformed, of: connection, detail: error.reason)
+            connection.dismiss(
+                TriremeError(.network, "the client does not follow Trireme's client protocol, since \(error.reason)"))
+        }
+        if connection.stage == .greeting || connection.stage == .hello, stream.received > limits.strangerBytes {
+            reception.note(.tooManyBytes, of: connection)
+            return close(connection)
+        }
+        let hasMoreEntries = connection.sendEntries()
+        if let served { connection.sayGoodbyeIfDue(served.bulletin) }
+        let (hadRoom, sent) = (connection.hasOutputRoom, stream.sent)
+        do { try stream.flush() } catch { return close(connection) }
+        if stream.isBlocked, stream.sent > sent { connection.drainedAt = monotonicNanoseconds() }
+        if connection.stage == .leaving {
+            // To close with unread input would reset the connection, and the client might lose the goodbye.
+            stream.input.removeFirst(stream.input.count)
+            releaseLarge(of: connection)
+            if !stream.isBlocked { stream.shutDown() }
+        }
+        if (hasMoreEntries && !stream.isBlocked) || (!hadRoom && connection.hasOutputRoom) { touch(connection) }
+        let unsent = connection.unsentBytes
+        outputBytes += unsent - exchange(&connection.countedOutput, with: unsent)
+        let reads = !connection.isHeld && connection.stage != .checking
+        let events = (reads ? EPOLLIN.rawValue : 0) | (stream.isBlocked ? EPOLLOUT.rawValue : 0)
+        if exchange(&connection.events, with: events) != events {
+            watch(EPOLL_CTL_MOD, stream.descriptor, id: connection.id, events)
+        }
+    }
+
+    private func read(from connection: Connection, _ requests: Requests) throws(Malformed) {
+        let input = connection.stream.input
+        if exchange(&connection.isHeld, with: false) { connection.since = monotonicNanoseconds() }
+        while connection.stage == .open, let frame = Frame(input.bytes) {
+            guard frame.bodyBytes <= ClientProtocol.requestBytesMaximum else {
+                throw Malformed(
+                    "a message has \(frame.bodyBytes) bytes, and may have \(ClientProtocol.requestBytesMaximum)")
+            }
+            if frame.bodyBytes > limits.largeBytes, connection.largeBytes == 0 {
+                guard largeBytes == 0 || largeBytes + frame.bodyBytes <= limits.allLargeBytes else {
+                    return hold(connection)
+                }
+                (connection.largeBytes, largeBytes) = (frame.bodyBytes, largeBytes + frame.bodyBytes)
+            }
+            guard let body = frame.body else { return }
+            guard try requests.take(try ClientMessage(kind: frame.kind, body: body), from: connection) else {
+                return hold(connection)
+            }
+            input.removeFirst(frame.totalBytes)
+            releaseLarge(of: connection)
+        }
+    }
+
+    private func hold(_ connection: Connection) {
+        connection.isHeld = true
+        // One that waits for its client to read is served when its socket has room.
+        if connection.hasOutputRoom, !exchange(&connection.isListedAsHeld, with: true) { held.append(connection) }
+    }
+
+    private func releaseLarge(of connection: Connection) {
+        guard connection.largeBytes > 0 else { return }
+        largeBytes -= exchange(&connection.largeBytes, with: 0)
+        connection.stream.shrink(isBusy: true)
+        touchHeld()
+    }
+
+    private func close(_ connection: Connection) {
+        guard connections.removeValue(forKey: connection.id) != nil else { return }
+        watch(EPOLL_CTL_DEL, connection.stream.descriptor, id: connection.id, 0)
+        connection.enter(.closed)
+        // Its requests in flight still refer to it.
+        connection.stream.close()
+        reception.forget(connection)
+        releaseLarge(of: connection)
+        outputBytes -= exchange(&connection.countedOutput, with: 0)
+    }
+
+    private func watch(_ operation: Int32, _ descriptor: Int32, id: UInt64, _ events: UInt32) {
+        var event = epoll_event(events: events, data: epoll_data_t(u64: id))
+        epoll_ctl(epoll, operation, descriptor, &event)
+    }
+}

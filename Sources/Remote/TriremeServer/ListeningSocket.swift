@@ -1,0 +1,57 @@
+// A TCP port that accepts connections without blocking.
+import CTriremeSockets
+import Glibc
+import Trireme
+import TriremeClientProtocol
+
+final class ListeningSocket {
+    let descriptor: Int32
+    /// 0: all.
+    let address: UInt32
+    private(set) var port: UInt16
+
+    init(_ text: String) throws(TriremeError) {
+        guard let place = HostPort.toListen(at: text) else {
+            throw TriremeError(
+                .invalidArgument,
+                "listen: the address is \"\(String(text.prefix(100)).printable)\"; an IPv4 address with a port is needed, such as 0.0.0.0:7500"
+            )
+        }
+        (descriptor, address, port) = (try makeSocket(), place.address, place.port)
+        Self.set(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
+        let bound = withSocketAddress(address, port) { place, length in
+            var length = length
+            guard bind(descriptor, place, length) == 0, listen(descriptor, 1_024) == 0,
+                getsockname(descriptor, place, &length) == 0
+            else { return errno }
+            port = UInt16(bigEndian: UnsafeRawPointer(place).load(as: sockaddr_in.self).sin_port)
+            return 0
+        }
+        guard bound == 0 else {
+            let remedy =
+                switch bound {
+                case EADDRINUSE: "choose another port, or end the process that `ss -ltnp` shows there"
+                case EACCES: "choose a port above 1023"
+                default: "name an address of this host, or 0.0.0.0"
+                }
+            throw TriremeError(
+                .network, "listen: \(place) cannot be had (\(String(cString: strerror(bound)))): \(remedy)")
+        }
+    }
+    deinit { close(descriptor) }
+
+    /// `nil` when nobody waits.
+    func accept() throws(TriremeError) -> (descriptor: Int32, peer: HostPort)? {
+        var (address, port): (UInt32, UInt16) = (0, 0)
+        let accepted = trm_socket_accept(descriptor, &address, &port)
+        guard accepted >= 0 || [EMFILE, ENFILE, ENOBUFS, ENOMEM].contains(errno) else { return nil }
+        // A client whose host is gone acknowledges no status.
+        Self.set(try checked(accepted), Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, 60_000)
+        return (accepted, HostPort(address: address, port: port))
+    }
+
+    private static func set(_ descriptor: Int32, _ level: Int32, _ option: Int32, _ value: Int32) {
+        var value = value
+        setsockopt(descriptor, level, option, &value, 4)
+    }
+}

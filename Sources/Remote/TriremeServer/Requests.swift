@@ -1,0 +1,141 @@
+// Hands the requests of remote clients to the replica. The listener's thread.
+import Trireme
+import TriremeClientProtocol
+
+final class Requests {
+    private static let readOnly: TriremeError = TriremeError(
+        .notPermitted, "this user may only read, and a command needs the permission write: ask for a user that has it")
+
+    private let replica: Replica
+    private let mailbox: Mailbox
+    private let commands: SharedClient
+    /// By `RequestQueue.index`. Each strength has its own client, so that none holds up another.
+    private let readers: [SharedClient]
+
+    init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
+        (self.replica, self.mailbox) = (replica, mailbox)
+        commands = try SharedClient(replica, bell: mailbox.bell)
+        readers = try (0..<RequestQueue.commands.index).map { (_) throws(TriremeError) in
+            try SharedClient(replica, bell: mailbox.bell)
+        }
+    }
+
+    var hasReplicaEnded: Bool { commands.client.isStopped }
+    /// Returns whether that has changed.
+    func want(buffers: Bool) -> Bool { commands.want(buffers: buffers) }
+
+    func deliver(_ body: (Connection) -> Void) {
+        commands.deliver(body)
+        for reader in readers { reader.deliver(body) }
+    }
+
+    /// Returns whether the message is done. Otherwise call it again when there may be room.
+    func take(_ message: ClientMessage, from connection: Connection) throws(Malformed) -> Bool {
+        let cluster = commands.client.cluster
+        switch message {
+        case .hello: throw Malformed("a second hello came")
+        case .commands(let header, let items):
+            let deadline = header.deadline == 0 ? nil : Deadline(word: header.deadline)
+            return submit(items, to: .commands, from: connection) { (client, items, done) throws(TriremeError) in
+                let id = CommandID(
+                    session: SessionID(cluster: cluster, number: header.session), number: header.number &+ UInt64(done),
+                    oldestUnanswered: header.oldestUnanswered)
+                guard items.each > 0 else {
+                    try client.submit(items.first, id: header.session == 0 ? nil : id, deadline: deadline, tag: 0)
+                    return 1
+                }
+                return try client.submit(
+                    items.bytes, each: items.each, id: header.session == 0 ? nil : id, deadline: deadline, tag: 0)
+            }
+        case .reads(let strength, let items):
+            return submit(items, to: RequestQueue(strength), from: connection) {
+                (client, items, _) throws(TriremeError) in
+                try client.submitRead(items.first, strength, tag: 0)
+                return 1
+            }
+        case .openSession(let idle):
+            return control(from: connection) { (client) throws(TriremeError) in
+                try client.submitOpenSession(idle: .microseconds(idle), tag: 0)
+            }
+        case .keepAlive(let session, let oldest):
+            return control(from: connection, in: .keepAlive) { (client) throws(TriremeError) in
+                try client.submitKeepAlive(
+                    SessionID(cluster: cluster, number: session), oldestUnanswered: oldest, tag: 0)
+            }
+        case .closeSession(let session):
+            return control(from: connection) { (client) throws(TriremeError) in
+                try client.submitCloseSession(SessionID(cluster: cluster, number: session), tag: 0)
+            }
+        case .subscribe(let id, let kind, let start):
+            guard connection.hasOutputRoom, connection.newSubscriptions < ClientProtocol.subscriptionsMaximum else {
+                return false
+            }
+            connection.newSubscriptions += 1
+            let feeds =
+                connection.feeds
+                ?? FeedSender { [mailbox, owner = connection.id] in mailbox.post { $0.touch(id: owner) } }
+            connection.feeds = feeds
+            // The client goes on after this position if the replica fails before the first entry.
+            if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica) {
+                connection.send(.subscribed(id: id, after: newest))
+            }
+        case .unsubscribe(let id): connection.feeds?.unsubscribe(id: id)
+        case .awaitTime(let id, let time): connection.feeds?.ask(id: id, beyond: time)
+        }
+        return true
+    }
+
+    private func control(
+        from connection: Connection, in queue: RequestQueue = .session,
+        _ call: (inout Client) throws(TriremeError) -> Void
+    ) -> Bool {
+        step(in: queue, from: connection) { (client, _) throws(TriremeError) in
+            try call(&client)
+            return 1
+        } > 0
+    }
+
+    /// - Parameter call: submits some of the items, given how many came before them, and returns how many.
+    @inline(__always)
+    private func submit(
+        _ all: Items, to queue: RequestQueue, from connection: Connection,
+        _ call: (inout Client, Items, Int) throws(TriremeError) -> Int
+    ) -> Bool {
+        var items = all
+        items.removeFirst(connection.itemsDone)
+        while items.count > 0, connection.answers(queue) {
+            let done = step(in: queue, from: connection) { (client, room) throws(TriremeError) in
+                try call(&client, items.prefix(room), connection.itemsDone)
+            }
+            guard done > 0 else { return false }
+            items.removeFirst(done)
+            connection.itemsDone += done
+        }
+        connection.itemsDone = 0
+        return true
+    }
+
+    /// Submits or refuses some requests, and returns how many.
+    ///
+    /// - Parameter call: gets how many it may submit, and returns how many it has.
+    @inline(__always)
+    private func step(
+        in queue: RequestQueue, from connection: Connection, _ call: (inout Client, Int) throws(TriremeError) -> Int
+    ) -> Int {
+        guard connection.answers(queue) else { return 1 }
+        let room = connection.room(in: queue)
+        guard room > 0 else { return 0 }
+        do throws(TriremeError) {
+            guard connection.caller.mayWrite || queue.isRead else { throw Self.readOnly }
+            let shared = queue.isRead ? readers[queue.index] : commands
+            let taken = try call(&shared.client, room)
+            shared.note(taken, of: connection, in: queue)
+            return taken
+        } catch {
+            // A refusal waits for the outcomes before it.
+            guard error.code != .overloaded, connection.inFlight[queue.index] == 0 else { return 0 }
+            connection.fail(queue, error, mayBeExecuted: false)
+            return 1
+        }
+    }
+}
