@@ -30,9 +30,10 @@ func product(_ name: String, of package: String, with trait: String) -> Target.D
     .product(name: name, package: package, condition: .when(traits: [trait]))
 }
 func nio(_ name: String) -> Target.Dependency { product(name, of: "swift-nio", with: "Admin") }
+func inWholeBinary(_ name: String) -> Target.Dependency { .target(name: name, condition: .when(traits: ["Programs"])) }
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let arguments = product("ArgumentParser", of: "swift-argument-parser", with: "Programs")
-let histogram = product("Histogram", of: "hdrhistogram-swift", with: "Programs")
+let arguments = product("ArgumentParser", of: "swift-argument-parser", with: "Bench")
+let histogram = product("Histogram", of: "hdrhistogram-swift", with: "Bench")
 let metrics = product("CoreMetrics", of: "swift-metrics", with: "Metrics")
 let nioSSL = product("NIOSSL", of: "swift-nio-ssl", with: "Encryption")
 let encryption = Target.Dependency.target(name: "TriremeEncryption", condition: .when(traits: ["Encryption"]))
@@ -87,11 +88,10 @@ let sharding = layer(
 /// Keys, TLS and users. Only the trait Encryption builds them.
 let security = layer(
     "Sources/Security",
-    module("TriremeEncryption", "CTriremeEncryption", "TriremeConfiguration", "TriremeTransport"),
-    module("TriremeTLS", "CTriremeTLS", "TriremeConfiguration", nioSSL),
+    module("TriremeEncryption", "CTriremeCrypto", "TriremeConfiguration", "TriremeTransport"),
+    module("TriremeTLS", "CTriremeCrypto", "TriremeConfiguration", nioSSL),
     module("TriremeAccess", "TriremeConfiguration", "TriremeEncryption", "TriremeTLS", nioSSL),
-    .target(name: "CTriremeEncryption", dependencies: [nioSSL]),
-    .target(name: "CTriremeTLS", dependencies: [nioSSL]))
+    .target(name: "CTriremeCrypto", dependencies: [nioSSL]))
 
 /// The live page and the metrics.
 let monitor = layer(
@@ -99,6 +99,7 @@ let monitor = layer(
     module(
         "TriremeAdmin", "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports",
         "TriremeRuntime", "TriremeTerminal", access, nioSSL, nio("NIOCore"), nio("NIOHTTP1"), nio("NIOPosix"),
+        nio("NIOTLS"),
         resources: ["page.html", "page.css", "page.js", "common.js", "host.html", "host.js"].map {
             .embedInCode("Page/" + $0)
         }),
@@ -137,19 +138,28 @@ let testKit = layer(
 let programs = layer(
     "Sources/Programs",
     executable(
-        "TriremeCLI", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeCommands",
-        "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeTerminal", "TriremeTuning", arguments),
+        "TriremeCLI", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchCommand", "TriremeBenchSuite",
+        "TriremeCLISupport", "TriremeCommands", "TriremeReports", "TriremeRuntime", "TriremeTerminal", "TriremeTuning",
+        arguments),
     module(
         "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeCore",
         "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeReports", "TriremeRuntime",
         "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),
     module("TriremeCLISupport", "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal", arguments),
     module("TriremeTerminal", "CTrireme", "TriremeConfiguration"),
-    module(
-        "TriremeBench", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeClient", "TriremeCore", "TriremeEncryption",
-        "TriremeExecution", "TriremeReports", "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage",
-        "TriremeTerminal", "TriremeTransport", "TriremeTuning", histogram, logging),
     module("TriremeTuning"),
+    executable("TriremeBenchCLI", "TriremeBenchCommand", "TriremeConfiguration", arguments),
+    module(
+        "TriremeBenchCommand", "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeTerminal",
+        arguments, inWholeBinary("TriremeBenchSuite")),
+    module(
+        "TriremeBench", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
+        "TriremeRuntime", "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning", histogram, logging,
+        encryption, inWholeBinary("TriremeClient"), inWholeBinary("TriremeServer")),
+    module(
+        "TriremeBenchSuite", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeCore",
+        "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeShards",
+        "TriremeStorage", "TriremeTerminal", logging),
     .target(name: "CAllocations"))
 
 /// What checks and measures Trireme itself.
@@ -176,7 +186,8 @@ let tests = layer(
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
     suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeEncryption", "TriremeTransport"),
     suite(
-        "TriremeEncryptionTests", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeConfiguration",
+        "TriremeEncryptionTests", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchSuite",
+        "TriremeConfiguration",
         "TriremeCore", "TriremeEncryption", "TriremeStorage", "TriremeTransport"),
     suite(
         "TriremeRuntimeTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeRuntime", "TriremeStorage",
@@ -188,7 +199,8 @@ let tests = layer(
     .testTarget(
         name: "TriremeServiceTests",
         dependencies: [
-            "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeClient",
+            "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeBenchSuite",
+            "TriremeClient",
             "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue",
             "TriremeRESP", "TriremeRuntime", "TriremeStorage", "TriremeTransport", logging, nioSSL, nio("NIOCore"),
             nio("NIOEmbedded"),
@@ -201,7 +213,8 @@ let tests = layer(
         "TriremeCore", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeStorage", "TriremeTerminal",
         "TriremeTuning"),
     suite(
-        "TriremeBenchTests", "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeExecution",
+        "TriremeBenchTests", "CAllocations", "Trireme", "TriremeBench", "TriremeBenchSuite", "TriremeCLISupport",
+        "TriremeExecution",
         "TriremeRuntime", "TriremeStorage", "TriremeTerminal", histogram),
     .testTarget(
         name: "TriremeExplorerTests", dependencies: ["TriremeCore", "TriremeExplorer"], swiftSettings: settings),
@@ -224,6 +237,7 @@ let package = Package(
         .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
         .library(name: "TriremeTesting", targets: ["TriremeTesting"]),
         .executable(name: "trireme", targets: ["TriremeCLI"]),
+        .executable(name: "trireme-bench", targets: ["TriremeBenchCLI"]),
         .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
         // Tools/link-library makes libtrireme.so of this product's objects.
@@ -236,9 +250,10 @@ let package = Package(
             name: "Encryption",
             description: "Encrypts the datagrams between members and backups, and gives clients TLS and users."),
         .trait(name: "Compression", description: "Compresses batches with the system's LZ4 (liblz4.so.1)."),
+        .trait(name: "Bench", description: "The command trireme-bench alone.", enabledTraits: ["Compression"]),
         .trait(
             name: "Programs", description: "The command trireme, the benchmarks, the simulator and all tests.",
-            enabledTraits: ["Admin", "Compression", "Encryption", "Metrics"]),
+            enabledTraits: ["Admin", "Bench", "Compression", "Encryption", "Metrics"]),
         .default(enabledTraits: ["Programs"]),
     ],
     dependencies: [
@@ -246,7 +261,8 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
-        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
+        // Any release may change the private headers that CTriremeCrypto includes. Widen the range after `make test` has passed with it.
+        .package(url: "https://github.com/apple/swift-nio-ssl", "2.37.6"..."2.37.6"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
     targets: Array(
@@ -265,7 +281,8 @@ if Context.environment["TRIREME_FUZZ"] != nil {
         .executableTarget(
             name: "fuzz",
             dependencies: [
-                "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeClient",
+                "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeBenchSuite",
+                "TriremeClient",
                 "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeKeyValue", "TriremeRESP",
                 "TriremeRuntime", "TriremeStorage", "TriremeTransport", logging, nioSSL, nio("NIOCore"),
                 nio("NIOEmbedded"),

@@ -95,7 +95,7 @@ import TriremeAdmin
         talker.writeAndFlush(ByteBuffer(string: header), promise: nil)
         #expect(try await closes(talker))
         var silent: [any Channel] = []
-        for _ in 0..<AdminConnections.unknownMaximum { silent.append(try await connect(server)) }
+        for _ in 0..<AdminServer.admission.connections { silent.append(try await connect(server)) }
         #expect(try await here.client(server.address.port, trusting: nil).outcome("/healthz") == "200 unknown")
         #expect(try await closes(silent[0]))
         #expect(silent.dropFirst().allSatisfy { $0.isActive })
@@ -154,7 +154,7 @@ import TriremeAdmin
         // The other two members never start.
         var configuration = Configuration(
             clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
-            group: .init(address: "239.77.2.2", port: 31_800 + UInt16(getpid() % 32) * 20), durability: .memory)
+            group: .init(address: "239.77.2.2", port: 19_600 + UInt16(getpid() % 20) * 20), durability: .memory)
         (configuration.tls, configuration.usersFile) = (here.tls(), here.users)
         let replica = try await Replica(
             configuration, id: 0, dataDirectory: here.users + "-data", format: true, stateMachine: Idle())

@@ -80,5 +80,8 @@ func serve(
     _ site: @escaping AdminServer.Site = { .text($0.caller.map { $0.name ?? "anybody" } ?? "unknown") }
 ) async throws -> AdminServer {
     try await AdminServer(
-        at: anyPort, gate: gate, idleSeconds: 600, admissionMilliseconds: admissionMilliseconds, site: site)
+        at: anyPort, gate: gate, idleSeconds: 600,
+        admission: AdmissionPolicy(
+            connections: AdminServer.admission.connections,
+            timeoutNanoseconds: UInt64(admissionMilliseconds) * 1_000_000), site: site)
 }

@@ -6,8 +6,9 @@ import Testing
     init() { trm_count_allocations() }
 
     /// Every way to the heap is counted, by the thread that goes it and for the process; giving back is not.
-    @Test func everyAllocationIsCounted() {
-        guard trm_allocations() != .max else { return }  // Under a sanitizer nothing is.
+    @Test(.disabled(if: dlsym(nil, "__sanitizer_print_stack_trace") != nil, "a sanitizer has its own allocator"))
+    func everyAllocationIsCounted() throws {
+        try #require(trm_allocations() != .max)
         let calls = 1_000
         let kept = UnsafeMutablePointer<UnsafeMutableRawPointer?>.allocate(capacity: calls)
         defer { kept.deallocate() }

@@ -1,6 +1,7 @@
 // What `trireme bench-cores` makes of its runs.
 import Testing
 import TriremeBench
+import TriremeBenchSuite
 
 @Suite struct CoresResultTests {
     private var result: CoresResult {

@@ -2,6 +2,7 @@
 import Foundation
 import Testing
 import TriremeBench
+import TriremeBenchSuite
 import TriremeCLISupport
 
 @Suite struct HostTests {

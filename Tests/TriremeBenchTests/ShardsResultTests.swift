@@ -1,6 +1,7 @@
 // The figures of `make bench-shards`, from given rounds.
 import Testing
 import TriremeBench
+import TriremeBenchSuite
 
 @Suite struct ShardsResultTests {
     private var curve: ShardCurve {

@@ -4,6 +4,7 @@ import Foundation
 import Glibc
 import Testing
 import TriremeBench
+import TriremeBenchSuite
 import TriremeEncryption
 
 @Suite struct HostConnectionTests {

@@ -3,6 +3,7 @@ import CTrireme
 import Glibc
 import Trireme
 import TriremeBench
+import TriremeBenchSuite
 import TriremeEncryption
 import TriremeStorage
 import TriremeTransport

@@ -64,7 +64,7 @@ struct StreamTests {
     func items() throws {
         let disk = try formatted()
         var log = try open(disk)
-        guard case .vote(_, _, _, let entry) = vote(9) else { return }
+        guard case .vote(_, _, _, let entry) = vote(9) else { preconditionFailure("it is not a vote") }
         let items: [LogItem] = [
             promise(4), vote(2),
             .vote(

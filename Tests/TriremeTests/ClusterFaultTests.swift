@@ -3,46 +3,6 @@ import CTrireme
 import Foundation
 import Testing
 import Trireme
-import TriremeExecution
-
-/// Three replicas; those that are healthy stay up while one goes through life after life.
-private final class Trio {
-    let configuration: Configuration
-    let directory = NSTemporaryDirectory() + "trireme-faults-\(UUID().uuidString)"
-    private var hosts = [ReplicaHost?](repeating: nil, count: 3)
-
-    init() throws {
-        var configuration = Configuration(
-            clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
-            group: .init(address: "239.77.4.1", port: TestPorts.trio))
-        configuration.segmentMebibytes = 1
-        configuration.segments = 8
-        configuration.batchBytes = 16_384
-        configuration.windowBatches = 4
-        // The disk of a machine that builds beside this is slow at times.
-        configuration.refuseAfterMilliseconds = 0
-        self.configuration = configuration
-        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-    }
-    deinit {
-        for host in hosts { host?.stop() }
-        try? FileManager.default.removeItem(atPath: directory)
-    }
-    /// Its threads inherit the faults of the calling one.
-    @discardableResult func start(_ replica: Int, format: Bool = false) throws -> ReplicaHost {
-        let host = try ReplicaHost.start(
-            configuration, replica: replica, dataDirectory: "\(directory)/\(replica)", format: format,
-            machine: StateMachines(Ledger()), load: nil, countersPath: "\(directory)/counters-\(replica)",
-            replicasHere: 3)
-        hosts[replica] = host
-        return host
-    }
-    func host(_ replica: Int) -> ReplicaHost { hosts[replica]! }
-    func stop(_ replica: Int) {
-        hosts[replica]?.stop()
-        hosts[replica] = nil
-    }
-}
 
 /// A replica that does not start though nothing fails any more.
 private struct Unstarted: Error, CustomStringConvertible { let description: String }
@@ -53,9 +13,9 @@ struct ClusterFaultTests {
     /// the while. Afterwards replica 0 starts without faults, and all three give the same balance.
     @Test("the other two go on and agree, and nothing acknowledged is lost") func oneOfThree() throws {
         let faults = try #require(Faults())
-        let trio = try Trio()
+        let trio = TestCluster(port: TestPorts.trio)
         defer { withExtendedLifetime(faults) { trio.stop(0) } }
-        for replica in 0..<3 { try trio.start(replica, format: true) }
+        for replica in 0..<3 { try trio.startBare(replica, format: true) }
         // What is acknowledged by the healthy ones, and by the one with the fault.
         let healthy = Account()
         let faulty = Account()
@@ -69,11 +29,11 @@ struct ClusterFaultTests {
         func live() {
             trio.stop(0)
             faults.adopt()
-            let host = try? trio.start(0)
+            let host = try? trio.startBare(0)
             faults.release()
             if host == nil { refused += 1 }
             for _ in 0..<3 {
-                for replica in 1...2 { healthy.use(trio.host(replica), 2) }
+                for replica in 1...2 { healthy.use(trio.bare[replica]!, 2) }
                 if let host, host.failure == nil { faulty.use(host, 2) }
             }
             if host?.failure != nil { ended += 1 }
@@ -88,7 +48,7 @@ struct ClusterFaultTests {
             var tries = 0
             while true {
                 do {
-                    try trio.start(0)
+                    try trio.startBare(0)
                     break
                 } catch {
                     tries += 1
@@ -98,10 +58,10 @@ struct ClusterFaultTests {
             }
             for replica in 0..<3 {
                 let asker = Account()
-                var balance = asker.use(trio.host(replica), 1, amount: 0)
+                var balance = asker.use(trio.bare[replica]!, 1, amount: 0)
                 // It may just be catching up by a snapshot.
                 while balance == nil, asker.unknown > 0, asker.unknown < 10 {
-                    balance = asker.use(trio.host(replica), 1, amount: 0)
+                    balance = asker.use(trio.bare[replica]!, 1, amount: 0)
                 }
                 let balanceText = balance.map(String.init) ?? "nothing (\(asker.refusals), \(asker.stoodStill))"
                 #expect(

@@ -4,42 +4,25 @@ import Foundation
 import Testing
 import Trireme
 import TriremeExecution
+import TriremeReports
 import TriremeRuntime
 
 /// One replica of a cluster of one, through a life: founded, used, ended, started again, used, ended.
 private final class Life {
-    let configuration: Configuration
-    let directory: String
+    let cluster: TestCluster
     let account = Account()
 
     init(number: Int) {
-        let port = TestPorts.alone(number)
-        var configuration = Configuration(
-            clusterID: .random(), members: [.init(id: 0, address: "127.0.0.1")], interface: "lo",
-            group: .init(address: "239.77.3.1", port: port))
-        configuration.allowSingleCopy = true
-        configuration.segmentMebibytes = 1
-        configuration.segments = 4
-        configuration.batchBytes = 16_384
-        configuration.windowBatches = 4
-        // The disk of a machine that builds beside this is slow at times.
-        configuration.refuseAfterMilliseconds = 0
-        self.configuration = configuration
-        directory = NSTemporaryDirectory() + "trireme-fault-\(UUID().uuidString)"
+        cluster = TestCluster(members: 1, port: TestPorts.alone(number))
+        cluster.configuration.segments = 4
     }
-    deinit { try? FileManager.default.removeItem(atPath: directory) }
 
-    private func start(format: Bool) throws -> ReplicaHost {
-        try ReplicaHost.start(
-            configuration, replica: 0, dataDirectory: directory, format: format,
-            machine: StateMachines(Ledger()), load: nil, countersPath: directory + "/counters", replicasHere: 1)
-    }
     func run() {
         for format in [true, false] {
             do {
-                let host = try start(format: format)
+                let host = try cluster.startBare(0, format: format)
                 account.use(host, 12)
-                host.stop()
+                cluster.stop(0)
             } catch {
                 account.refused("\(error)")
             }
@@ -48,8 +31,8 @@ private final class Life {
     }
     /// What is there when nothing fails any more; nil where the directory was never founded.
     func balance() -> Int64? {
-        guard let host = try? start(format: false) else { return nil }
-        defer { host.stop() }
+        guard let host = try? cluster.startBare(0) else { return nil }
+        defer { cluster.stop(0) }
         return Account().use(host, 1, amount: 0)
     }
 }
@@ -75,7 +58,7 @@ struct FaultTests {
             "ring_update_file", "ring_register_region", "ring_buffers_register", "ring_enter", "ring_poll",
         ]
         let ofThreads = ["epoll_create", "epoll_control", "epoll_wait", "file_duplicate"]
-        let byThreads = ProcessInfo.processInfo.environment["TRIREME_IO"] == "threads"
+        let byThreads = ProcessInfo.processInfo.environment["TRIREME_IO"] == "threads" || ThreadsAdvice.here() != nil
         for name in (byThreads ? ofThreads : ofUring) + [
             "ring_buffers_map", "ring_write", "ring_read", "ring_receive", "direct_open", "direct_flags",
             "direct_stat", "zero_open", "zero_write", "zero_sync", "lock_open", "lock_take",

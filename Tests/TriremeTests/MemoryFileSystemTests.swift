@@ -12,13 +12,7 @@ struct MemoryFileSystemTests {
     /// Starts a replica that is alone, and asks it something.
     private func use(_ durability: Configuration.Durability, allow: Bool = false) async throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        var configuration = Configuration(
-            clusterID: .random(), members: [.init(id: 0, address: "127.0.0.1")], interface: "lo",
-            group: .init(address: "239.77.5.1", port: TestPorts.memory), durability: durability)
-        configuration.allowSingleCopy = true
-        configuration.segmentMebibytes = 1
-        configuration.segments = 4
-        configuration.batchBytes = 16_384
+        var configuration = TestCluster(members: 1, durability: durability, port: TestPorts.memory).configuration
         configuration.allowMemoryFileSystem = allow
         let replica = try await Replica(
             configuration, id: 0, dataDirectory: directory, format: true, stateMachine: Ledger())

@@ -4,52 +4,6 @@ import Synchronization
 import Testing
 import Trireme
 
-/// A cluster in temporary directories, on ports of its own.
-final class TestCluster {
-    var configuration: Configuration
-    let directory: String
-    var replicas: [Int: Replica] = [:]
-
-    init(
-        members: Int = 3, durability: Configuration.Durability = .disk, named address: String = "127.0.0.1",
-        clusterID: ClusterID = .random(), pollMicroseconds: Int? = nil
-    ) {
-        var configuration = Configuration(
-            clusterID: clusterID, members: (0..<members).map { .init(id: $0, address: address) }, interface: "lo",
-            group: .init(address: "239.77.2.1", port: TestPorts.take()), durability: durability)
-        configuration.allowSingleCopy = members == 1
-        configuration.segmentMebibytes = 1
-        configuration.segments = 8
-        configuration.batchBytes = 16_384
-        configuration.windowBatches = 4
-        configuration.pollMicroseconds = pollMicroseconds
-        // The disk of a machine that builds beside this is slow at times.
-        configuration.refuseAfterMilliseconds = 0
-        self.configuration = configuration
-        directory = NSTemporaryDirectory() + "trireme-test-\(UUID().uuidString)"
-    }
-    deinit {
-        for replica in replicas.values { replica.stop() }
-        TestPorts.giveBack(configuration.group.port)
-        try? FileManager.default.removeItem(atPath: directory)
-    }
-    func start(_ id: Int, format: Bool = false) async throws { try await start(id, format: format, Ledger()) }
-    func start(_ id: Int, format: Bool = false, _ machine: some StateMachine & Sendable) async throws {
-        try? FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-        replicas[id] = try await Replica(
-            configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, stateMachine: machine)
-    }
-    @discardableResult func start<Service: ReplicatedService & Sendable>(
-        _ id: Int, format: Bool = false, service: Service
-    ) async throws -> ServiceReplica<Service> {
-        let replica = try await ServiceReplica(
-            configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, service: service)
-        replicas[id] = replica.raw
-        return replica
-    }
-    func stop(_ id: Int) { replicas.removeValue(forKey: id)?.stop() }
-}
-
 private func command(_ account: UInt64, _ amount: Int64) -> [UInt8] {
     withUnsafeBytes(of: (account.littleEndian, amount.littleEndian)) { Array($0) }
 }

@@ -29,9 +29,9 @@ import TriremeRuntime
                 let replies = (0..<filled).map { _ in
                     [UInt8](repeating: UInt8(number & 127), count: Int(random.below(9)))
                 }
-                let bytes = replies.flatMap { reply in
-                    withUnsafeBytes(of: UInt32(reply.count).littleEndian) { Array($0) } + reply
-                        + [UInt8](repeating: 0, count: -reply.count & 3)
+                let bytes = replies.flatMap { (reply: [UInt8]) -> [UInt8] in
+                    let length: [UInt8] = withUnsafeBytes(of: UInt32(reply.count).littleEndian) { Array($0) }
+                    return length + reply + [UInt8](repeating: 0, count: -reply.count & 3)
                 }
                 bytes.withUnsafeBytes { reactor.gateway.executed(count: batch.count, replies: $0, at: .none) }
                 expected += replies + [[UInt8]](repeating: [], count: batch.count - filled)

@@ -4,7 +4,19 @@ import Glibc
 import Synchronization
 
 enum TestPorts {
-    private static let base = 10_000 + UInt16(getpid() % 21) * 1_000
+    /// The process keeps its block's lock until it ends. The blocks are below the ports that `trireme bench` chooses.
+    private static let base: UInt16 = {
+        while true {
+            for first: UInt16 in stride(from: 10_000, to: 19_600, by: 1_200) {
+                close(open("/tmp/trireme-ports-\(first)", O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o644))
+                let lock = open("/tmp/trireme-ports-\(first)", O_RDONLY | O_CLOEXEC)
+                precondition(lock >= 0, "a lock file in /tmp cannot be read")
+                if flock(lock, LOCK_EX | LOCK_NB) == 0 { return first }
+                close(lock)
+            }
+            sleep(1)
+        }
+    }()
     private static let free = Mutex<[UInt16]>((0..<48).map { base + $0 * 20 })
 
     /// Of a small cluster, until it gives them back. Those that have been free for longest come first.
@@ -15,7 +27,7 @@ enum TestPorts {
     /// Of the three whose calls fail.
     static var trio: UInt16 { base + 980 }
     /// Of one cluster of up to four shards at a time, for UDP and for TCP.
-    static var shards: UInt16 { 31_000 + UInt16(getpid() % 13) * 128 }
+    static var shards: UInt16 { base + 1_000 }
     /// Of the one on a file system in memory.
     static var memory: UInt16 { base + 990 }
 }

@@ -23,23 +23,15 @@ private struct Tally: StateMachine {
 }
 
 @Suite(.serialized) struct UnequalBatchTests {
-    private final class Cluster {
-        let shared = TestCluster()
-        var replicas: [Int: Replica] = [:]
+    private final class Load {
+        let cluster = TestCluster()
         var expected: UInt64 = 0
         var sent: UInt64 = 0
-        deinit { for replica in replicas.values { replica.stop() } }
 
         func start(_ id: Int, batchBytes: Int, format: Bool = false) async throws {
-            var configuration = shared.configuration
-            configuration.segmentMebibytes = 4
-            configuration.batchBytes = batchBytes
-            try FileManager.default.createDirectory(atPath: shared.directory, withIntermediateDirectories: true)
-            replicas[id] = try await Replica(
-                configuration, id: id, dataDirectory: "\(shared.directory)/\(id)", format: format, stateMachine: Tally()
-            )
+            (cluster.configuration.segmentMebibytes, cluster.configuration.batchBytes) = (4, batchBytes)
+            try await cluster.start(id, format: format, Tally())
         }
-        func stop(_ id: Int) { replicas.removeValue(forKey: id)?.stop() }
 
         /// Submits a command of so many bytes, and compares its reply with what all commands so far amount to.
         func submit(_ bytes: Int, at id: Int) async throws {
@@ -49,33 +41,33 @@ private struct Tally: StateMachine {
                 expected = Tally.add(sent, to: expected)
                 withUnsafeBytes(of: sent.littleEndian) { command.append(contentsOf: $0) }
             }
-            let reply = try await replicas[id]!.submit(command)
+            let reply = try await cluster.replicas[id]!.submit(command)
             let found = reply.withUnsafeBytes { $0.count == 8 ? $0.loadUnaligned(as: UInt64.self) : 0 }
             #expect(found == expected, "a command of \(bytes) bytes at replica \(id)")
         }
     }
 
     @Test func theSmallestOwnBatchesDoNotLimitWhatIsReceived() async throws {
-        let cluster = Cluster()
+        let load = Load()
         let small = 4_096
         let large = 61_440
-        try await cluster.start(0, batchBytes: small, format: true)
-        for id in 1...2 { try await cluster.start(id, batchBytes: large, format: true) }
+        try await load.start(0, batchBytes: small, format: true)
+        for id in 1...2 { try await load.start(id, batchBytes: large, format: true) }
         for _ in 0..<20 {
-            try await cluster.submit(61_304, at: 1)
-            try await cluster.submit(3_960, at: 0)
+            try await load.submit(61_304, at: 1)
+            try await load.submit(3_960, at: 0)
         }
         // It lacks what was sent meanwhile, and asks the others for it.
-        cluster.stop(0)
-        for _ in 0..<40 { try await cluster.submit(61_304, at: 2) }
-        try await cluster.start(0, batchBytes: small)
-        try await cluster.submit(8, at: 0)
+        load.cluster.stop(0)
+        for _ in 0..<40 { try await load.submit(61_304, at: 2) }
+        try await load.start(0, batchBytes: small)
+        try await load.submit(8, at: 0)
         // The size changes over old data, at all and in both directions.
-        for id in 0..<3 { cluster.stop(id) }
-        try await cluster.start(0, batchBytes: large)
-        for id in 1...2 { try await cluster.start(id, batchBytes: small) }
-        for id in 0..<3 { try await cluster.submit(3_960, at: id) }
-        try await cluster.submit(61_304, at: 0)
-        try await cluster.submit(8, at: 1)
+        for id in 0..<3 { load.cluster.stop(id) }
+        try await load.start(0, batchBytes: large)
+        for id in 1...2 { try await load.start(id, batchBytes: small) }
+        for id in 0..<3 { try await load.submit(3_960, at: id) }
+        try await load.submit(61_304, at: 0)
+        try await load.submit(8, at: 1)
     }
 }

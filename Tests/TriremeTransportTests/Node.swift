@@ -146,14 +146,14 @@ enum Loopback {
     static let cluster = DatagramCluster(low: 0x0123_4567_89AB_CDEF, high: 0xFEDC_BA98_7654_3210)
 
     /// Blocks of ports lie above those of whole clusters, which tests beside these start at any time, and below those that the kernel hands out.
-    private static let portBlocks = 175
+    private static let portBlocks = 130
     private static let blockPorts = 20
     private static let nextBlock = Atomic(Int.random(in: 0..<portBlocks))
 
     /// A port and a group that nobody uses. Tests get the blocks in turn, because a port that is free may belong to a test that has not bound it yet.
     static func place() -> (port: UInt16, group: UInt32) {
         while true {
-            let port = UInt16(29_200 + nextBlock.add(1, ordering: .relaxed).oldValue % portBlocks * blockPorts)
+            let port = UInt16(30_100 + nextBlock.add(1, ordering: .relaxed).oldValue % portBlocks * blockPorts)
             let group: UInt32 = 239 << 24 | 77 << 16 | UInt32.random(in: 0...0xFFFF) & 0xFF7F
             if (port..<port + UInt16(blockPorts)).allSatisfy(isFree) { return (port, group) }
         }

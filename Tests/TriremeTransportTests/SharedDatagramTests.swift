@@ -170,7 +170,10 @@ import TriremeTransport
         let batch = TestBatch(lane: 1, sequence: 1, bytes: 64)
         Self.send(HeaderTests.control([1]) + batch.frame(from: HeaderTests.sender), toPort: place.port)
         try #require(turn([node]) { node.batches == 1 })
-        guard case .batch(_, _, _, let content, let isAligned) = node.batchesSeen[0] else { return }
+        guard case .batch(_, _, _, let content, let isAligned) = node.batchesSeen[0] else {
+            Issue.record("it is not a batch")
+            return
+        }
         #expect(content == batch.payload && isAligned)
     }
 

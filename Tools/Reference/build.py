@@ -32,7 +32,7 @@ def extract(names: list[str], folder: Path) -> None:
     target = json.loads(run("swiftc", "-print-target-info"))["target"]["triple"]
     # A C module has a map of its own, or one that SwiftPM has written.
     maps = [
-        *modules.ROOT.glob("*/*/include/module.modulemap"),
+        *modules.ROOT.glob("Sources/*/*/include/module.modulemap"),
         *modules.ROOT.glob(".build/checkouts/*/Sources/*/include/module.modulemap"),
         *(path for path in built.glob("*.build/module.modulemap") if "umbrella" in path.read_text())]
     flags = [word for path in maps for word in ("-Xcc", f"-fmodule-map-file={path}")]

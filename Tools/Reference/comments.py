@@ -73,6 +73,7 @@ def main() -> int:
     found = [
         f"{path.relative_to(modules.ROOT)}:{number}: {problem}"
         for name in names for path in modules.sources(name) for number, problem in problems(path.read_text())]
+    found += [f"{name} has no sources in Sources/*/{name}" for name in names if not modules.sources(name)]
     for line in found:
         print(line)
     return 1 if found else 0

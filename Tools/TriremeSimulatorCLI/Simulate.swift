@@ -49,7 +49,7 @@ struct Simulate: ParsableCommand {
     var seed: UInt64?
     @Option(
         help: ArgumentHelp(
-            "What runs are drawn from: standard, wide, mixed, announced, partitioned, returning, combined, distant, discordant, retrying, encrypted, compressed, resting, changing, sharded or transfers (default: standard; --soak: all in turn).",
+            "What runs are drawn from: \(Self.mixNames) (default: standard; --soak: all in turn).",
             valueName: "mix"))
     var mix: String?
     @Option(
@@ -78,13 +78,13 @@ struct Simulate: ParsableCommand {
     @Option(help: ArgumentHelp("Seeds that once failed: replayed; a soak adds to it.", valueName: "file"))
     var corpus: String?
 
+    private static let mixNames: String = Mix.allCases.map(\.rawValue).joined(separator: ", ") + ", or all"
+    private var mixes: [Mix]? { mix.map { name in Mix.allCases.filter { name == "all" || name == $0.rawValue } } }
+
     func validate() throws {
         if let seeds, seeds < 1 { throw ValidationError("--seeds is \(seeds); 1 or more are needed") }
         if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs is \(jobs); 1 to 256 are possible") }
-        if let mix, Mix(rawValue: mix) == nil {
-            throw ValidationError(
-                "--mix is \(mix); it is one of \(Mix.allCases.map(\.rawValue).joined(separator: ", "))")
-        }
+        if let mix, mixes == [] { throw ValidationError("--mix is \(mix); it is one of \(Self.mixNames)") }
         if let circumstance, Circumstance(rawValue: circumstance) == nil {
             throw ValidationError(
                 "--circumstance is \(circumstance); it is one of "
@@ -112,10 +112,14 @@ struct Simulate: ParsableCommand {
         if linkSets { throw ExitCode(searchLinkSets()) }
         if let soak { throw ExitCode(try runSoak(seconds: soak)) }
         if let corpus { throw ExitCode(try replay(corpus)) }
-        let code = SimulatorCommand.run(
-            seeds: seeds ?? (seed == nil ? 1_000 : 1), firstSeed: seed ?? 1, mix: mix.flatMap(Mix.init) ?? .standard,
-            under: circumstance.flatMap(Circumstance.init), trace: trace, hashes: hashes, jobs: threads,
-            keepGoing: keepGoing, write: { Terminal.say($0) }, tell: Self.tell)
+        var code: Int32 = 0
+        for each in mixes ?? [.standard] where code == 0 || keepGoing {
+            if mix == "all" { Terminal.say("mix \(each.rawValue)") }
+            code |= SimulatorCommand.run(
+                seeds: seeds ?? (seed == nil ? 1_000 : 1), firstSeed: seed ?? 1, mix: each,
+                under: circumstance.flatMap(Circumstance.init), trace: trace, hashes: hashes, jobs: threads,
+                keepGoing: keepGoing, write: { Terminal.say($0) }, tell: Self.tell)
+        }
         throw ExitCode(code)
     }
 
@@ -143,7 +147,7 @@ struct Simulate: ParsableCommand {
 
     private func runSoak(seconds: Double) throws -> Int32 {
         let soak = Soak(
-            seconds: seconds, mixes: mix.flatMap(Mix.init).map { [$0] } ?? Mix.allCases,
+            seconds: seconds, mixes: mixes ?? Mix.allCases,
             firstSeed: seed ?? UInt64(UInt32.random(in: 1 ... .max)),
             jobs: threads, corpus: corpus)
         return try soak.run(write: { Terminal.say($0) })

@@ -10,7 +10,7 @@ package struct RespConfiguration: Sendable {
     package var access: (any RespAccess)?
     /// Set where the replica is one of a shard, and so a node of a Redis Cluster.
     package var node: RespClusterNode?
-    package var admission: RespAdmissionLimits = RespAdmissionLimits()
+    package var admission: AdmissionPolicy = AdmissionPolicy()
     var restrictsAccess: Bool { access.map { $0.needsUsers || $0.serverTLS != nil } ?? false }
     /// Commands of one connection that are on their way; then its socket is not read until some have been answered. More than
     /// any benchmark's pipeline, so that it binds only who sends without end.

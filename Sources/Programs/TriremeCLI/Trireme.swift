@@ -1,5 +1,6 @@
 // The command line: parses, and hands over. One file for each subcommand.
 import ArgumentParser
+import TriremeBenchCommand
 import TriremeCLISupport
 import TriremeCommands
 import TriremeConfiguration

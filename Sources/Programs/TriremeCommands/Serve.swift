@@ -173,9 +173,9 @@ struct Serve: ParsableCommand {
         let signals = ServeSignals(
             signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
             onReload: served.links.reloadAccess
-        ) { served.shards.filter { $0.failure == nil }.map(\.keys) }
+        ) { served.keys }
         let control = HostControl(served, directory: data)
-        for part in host.plan.parts { served.start(part, of: file, joins: join, founds: part.shard == founding) }
+        for part in host.plan.parts { try served.start(part, of: file, joins: join, founds: part.shard == founding) }
         served.site.control.attach(control)
         var watch = HostWatch(host: member.id, announcer)
         var anyRuns: Bool { served.shards.contains { $0.failure == nil } }
@@ -188,7 +188,7 @@ struct Serve: ParsableCommand {
         Announcer.warn(announcer.manager.stopping())
         let stuck = served.end()
         if hasFailed, let first = served.shards.first {
-            throw CLIError("no shard runs; shard \(first.id): \(first.failure ?? "")")
+            throw CLIError("no shard runs; shard \(first.id): \(first.failure?.message ?? "")")
         }
         guard !stuck.isEmpty else { return }
         throw CLIError("\(Configuration.list("shard", stuck)) did not end in time: check the disk")

@@ -6,7 +6,7 @@
 /// let ledger = try await RemoteService<Ledger>(RemoteSettings(addresses: ["10.0.0.1:7500"]))
 /// let balance = try await ledger.submit(.deposit(account: 7, amount: 100))
 /// ```
-public struct RemoteService<Service: ReplicatedService>: Sendable {
+public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
     /// The same client in the raw layer.
     public let raw: RemoteCluster
     private let coder: ServiceCoder<Service>
@@ -20,12 +20,7 @@ public struct RemoteService<Service: ReplicatedService>: Sendable {
     }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
-    @discardableResult public func submit(
-        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Service.Reply {
-        try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
-    }
-    /// As ``submit(_:deadline:timeout:)``, and with the position at which the command was executed.
+    /// It also returns the position at which the command was executed.
     public func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
@@ -35,12 +30,7 @@ public struct RemoteService<Service: ReplicatedService>: Sendable {
     }
 
     /// Asks the state at one replica. A query that throws had no effect.
-    public func query(
-        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Service.Answer {
-        try await queryWithPosition(query, strength, timeout: timeout).answer
-    }
-    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered. The events after it are those that the answer lacks.
+    /// It also returns the position of the state that has answered. The events after it are those that the answer lacks.
     public func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {

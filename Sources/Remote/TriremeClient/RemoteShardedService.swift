@@ -6,7 +6,7 @@
 /// let ledger = try await RemoteShardedService<Ledger>(RemoteSettings(addresses: ["10.0.0.1:7000"]))
 /// let balance = try await ledger.submit(.deposit(account: 7, amount: 100))
 /// ```
-public struct RemoteShardedService<Service: ShardedService>: Sendable {
+public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
     /// The same client in the raw layer.
     public let raw: RemoteShards
     private let router: ServiceRouter<Service>
@@ -21,12 +21,7 @@ public struct RemoteShardedService<Service: ShardedService>: Sendable {
     }
 
     /// Submits a command to its shard, again if need be, and waits for its reply. It is executed once at most.
-    @discardableResult public func submit(
-        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Service.Reply {
-        try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
-    }
-    /// As ``submit(_:deadline:timeout:)``, and with the command's position in its shard.
+    /// It also returns the command's position in its shard.
     public func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
@@ -41,12 +36,7 @@ public struct RemoteShardedService<Service: ShardedService>: Sendable {
     }
 
     /// Asks the state of the query's shard. A query that throws had no effect.
-    public func query(
-        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Service.Answer {
-        try await queryWithPosition(query, strength, timeout: timeout).answer
-    }
-    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered.
+    /// It also returns the position of the state that has answered.
     public func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {

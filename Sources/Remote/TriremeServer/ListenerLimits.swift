@@ -1,13 +1,11 @@
 // What remote clients may take of a replica (docs/CLIENT_PROTOCOL.md).
+import Trireme
 
 package struct ListenerLimits: Sendable {
     package var connections: Int = 10_000
-    /// Connections that are not welcomed yet. Beyond it, the address with the most loses its oldest.
-    package var strangers: Int = 1_024
-    /// For the welcome, for a pause within a large message, and for reading a goodbye.
-    package var timeoutNanoseconds: UInt64 = 10_000_000_000
-    /// What a stranger may send: a handshake and one whole TLS record fit.
-    package var strangerBytes: Int = 32_768
+    package var admission: AdmissionPolicy = AdmissionPolicy()
+    /// The timeout of admission also bounds a pause within a large message, and the reading of a goodbye.
+    var timeoutNanoseconds: UInt64 { admission.timeoutNanoseconds }
     /// A connection's requests wait while it has so many unsent bytes.
     package var outputBytes: Int = 1 << 20
     /// A connection's requests wait while those in flight are expected to bring so many bytes of replies.

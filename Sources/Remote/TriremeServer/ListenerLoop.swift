@@ -163,9 +163,9 @@ final class ListenerLoop: @unchecked Sendable {
             let stream = connection.stream
             let isLate = now - min(now, connection.since) > limits.timeoutNanoseconds
             if isLate, connection.stage != .open || (connection.largeBytes > 0 && !connection.isHeld) {
-                // A load balancer's probe says nothing, and is not worth a line.
-                if connection.stage != .leaving, stream.received > 0 {
-                    reception.note(connection.stage == .open ? .unfinished : .timeout, of: connection)
+                if connection.stage != .leaving, let note = limits.admission.noteOnTimeout(hasSent: stream.received > 0)
+                {
+                    reception.note(connection.stage == .open ? .unfinished : note, of: connection)
                 }
                 close(connection)
                 continue
@@ -237,8 +237,10 @@ final class ListenerLoop: @unchecked Sendable {
             connection.dismiss(
                 TriremeError(.network, "the client does not follow Trireme's client protocol, since \(error.reason)"))
         }
-        if connection.stage == .greeting || connection.stage == .hello, stream.received > limits.strangerBytes {
-            reception.note(.tooManyBytes, of: connection)
+        if connection.stage == .greeting || connection.stage == .hello,
+            let refusal = limits.admission.refusal(afterBytes: stream.received)
+        {
+            reception.note(refusal, of: connection)
             return close(connection)
         }
         let hasMoreEntries = connection.sendEntries()

@@ -12,7 +12,7 @@ struct Reception {
 
     init(_ gate: Gate, _ mailbox: Mailbox, _ limits: ListenerLimits, warn: @escaping @Sendable (String) -> Void) {
         (self.gate, self.mailbox, self.limits) = (gate, mailbox, limits)
-        (refusals, strangers) = (RefusalLog("clients", warn: warn), UnknownCallers(maximum: limits.strangers))
+        (refusals, strangers) = (RefusalLog("clients", warn: warn), limits.admission.makeWaitingList())
     }
 
     func note(_ kind: RefusalLog.Kind, of connection: Connection, detail: String? = nil) {
@@ -37,8 +37,10 @@ struct Reception {
     func read(from connection: Connection) throws(Malformed) -> Admission? {
         let input = connection.stream.input
         if connection.stage == .greeting {
-            if !connection.hasTLS, input.bytes.first == Self.handshakeRecord {
-                note(.unexpectedTLS, of: connection)
+            if !connection.hasTLS, let first = input.bytes.first,
+                let refusal = limits.admission.refusal(ofFirstByte: first, hasTLS: false)
+            {
+                note(refusal, of: connection)
                 connection.dismiss(TriremeError(.unauthenticated, "this port speaks no TLS"))
                 return nil
             }
@@ -66,8 +68,6 @@ struct Reception {
             mailbox.post { $0.settle(id: id, verdict) }
         }
     }
-    /// The first byte of every TLS connection.
-    private static let handshakeRecord: UInt8 = 22
 
     /// Returns whether the connection is open now.
     mutating func settle(_ connection: Connection, _ verdict: Admission, at signpost: Signpost?) -> Bool {

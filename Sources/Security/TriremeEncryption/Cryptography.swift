@@ -1,5 +1,5 @@
 // Random bytes, hashes and comparisons for code that handles secrets.
-import CTriremeEncryption
+import CTriremeCrypto
 
 package enum Cryptography {
     package static let hashBytes: Int = Int(TRM_HASH_BYTES)

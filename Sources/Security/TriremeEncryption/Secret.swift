@@ -1,5 +1,5 @@
 // One secret of a key file, and the keys that are derived from it.
-import CTriremeEncryption
+import CTriremeCrypto
 import TriremeTransport
 
 package enum Cipher: String, CaseIterable, Sendable {

@@ -1,5 +1,5 @@
 // TLS for connections that have no event loop.
-import CTriremeTLS
+import CTriremeCrypto
 import NIOSSL
 import TriremeConfiguration
 

@@ -2,27 +2,17 @@
 import Logging
 import Synchronization
 
-/// The replicas that run in this process.
-package protocol LocalReplicas: AnyObject, Sendable {
-    /// The one that takes a shard's commands; `nil` where there is none.
-    ///
-    /// - Throws: `stopped` once the host has stopped.
-    func replica(of shard: Int) throws(TriremeError) -> Replica?
-    func failure(of shard: Int) -> TriremeError?
-    var hasStopped: Bool { get }
-}
-
 /// Its background work ends when the host stops, or when nobody refers to this.
 package final class HostLinks: Sendable {
     package let router: ShardRouter
     /// `nil` unless ranges follow their users.
     package let usage: UsageCounter?
-    let local: any LocalReplicas
+    let local: ShardSupervisor
     let id: Int
     private let user: ShardHost.User?
     private let file: Shared<Configuration>
 
-    package init(_ configuration: Configuration, host: Int, user: ShardHost.User?, local: any LocalReplicas)
+    package init(_ configuration: Configuration, host: Int, user: ShardHost.User?, local: ShardSupervisor)
         throws(TriremeError)
     {
         let file = Shared(configuration)

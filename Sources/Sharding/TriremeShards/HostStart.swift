@@ -34,7 +34,7 @@ package struct ShardStart: Sendable {
 
     let part: HostPlan.Part
     let mode: HostDirectory.Mode
-    let directory: HostDirectory
+    let beforeVoting: @Sendable () -> String?
     let logger: Logger
     let onFailure: @Sendable (TriremeError) async -> Void
 
@@ -44,7 +44,7 @@ package struct ShardStart: Sendable {
         try await Replica(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
             joins: mode == .join, machine: machine, placement: part.placement,
-            beforeVoting: { [weak directory, id] in directory?.endFounding(of: id) }, logger: logger,
+            beforeVoting: beforeVoting, logger: logger,
             onFailure: onFailure)
     }
 }

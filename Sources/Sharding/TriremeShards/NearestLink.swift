@@ -3,11 +3,11 @@ import Synchronization
 
 final class NearestLink: ShardLink {
     private let shard: ShardMap.Entry
-    private let local: any LocalReplicas
+    private let local: ShardSupervisor
     private let others: OtherHosts
     private let remote: Mutex<(any ShardLink)?> = Mutex(nil)
 
-    init(to shard: ShardMap.Entry, _ local: any LocalReplicas, _ others: OtherHosts) {
+    init(to shard: ShardMap.Entry, _ local: ShardSupervisor, _ others: OtherHosts) {
         (self.shard, self.local, self.others) = (shard, local, others)
     }
 

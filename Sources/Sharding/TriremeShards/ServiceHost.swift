@@ -8,7 +8,7 @@ import TriremeExecution
 /// let host = try await ServiceHost(configuration, id: 0, dataDirectory: "/var/lib/ledger") { shard in Ledger() }
 /// let balance = try await host.submit(.deposit(account: 7, amount: 100))
 /// ```
-public struct ServiceHost<Service: ShardedService>: Sendable {
+public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     /// The same host in the raw layer, with the map, the failures and the restarts.
     public let raw: ShardHost
     private let router: ServiceRouter<Service>
@@ -67,14 +67,7 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     }
 
     /// Submits a command to the shard of its key, and waits for its reply.
-    @discardableResult public func submit(
-        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
-    )
-        async throws(TriremeError) -> Service.Reply
-    {
-        try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
-    }
-    /// As ``submit(_:deadline:timeout:)``, and with the command's position in its shard's order.
+    /// It also returns the command's position in its shard's order.
     public func submitWithPosition(_ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil)
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
     {
@@ -126,12 +119,7 @@ public struct ServiceHost<Service: ShardedService>: Sendable {
     }
 
     /// Asks the state of the query's shard. A query that throws had no effect.
-    public func query(_ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil)
-        async throws(TriremeError) -> Service.Answer
-    {
-        try await queryWithPosition(query, strength, timeout: timeout).answer
-    }
-    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered.
+    /// It also returns the position of the state that has answered.
     public func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     )

@@ -80,11 +80,11 @@ public final class ShardHost: Sendable {
         }
         let local = try await LocalShards(start, starting: starting)
         (self.local, configuration, id) = (local, start.configuration, start.id)
-        links = try HostLinks(start.configuration, host: start.id, user: start.user, local: local)
+        links = try HostLinks(start.configuration, host: start.id, user: start.user, local: local.supervisor)
     }
 
     /// The map that remote clients get, which follows changes of members; `nil` without a client port.
-    package var servedMap: ShardMap? { local.servedMap }
+    package var servedMap: ShardMap? { local.supervisor.listeners?.map }
     /// Which shard owns each key, as far as this host has learnt of moves.
     public var map: ShardMap { router.map }
 
@@ -154,9 +154,9 @@ public final class ShardHost: Sendable {
     /// The replicas that run here, by shard: for their status, holds, backups, members and a thread's own ``Client``.
     ///
     /// A replica takes whatever it is given, so send it only keys that ``map`` gives its shard.
-    public var replicas: [Int: Replica] { local.replicas }
+    public var replicas: [Int: Replica] { local.supervisor.replicas }
     /// Why shards of this host do not run, by shard.
-    public var failures: [Int: TriremeError] { local.failures }
+    public var failures: [Int: TriremeError] { local.supervisor.failures }
 
     /// Stops a shard's replica if it runs, and starts it again. The other shards go on.
     ///
@@ -179,7 +179,7 @@ public final class ShardHost: Sendable {
     }
 
     /// Reads the files that `usersFile` and `tls` name again, for remote clients and other hosts.
-    public func reloadAccess() throws(TriremeError) { try local.reloadAccess() }
+    public func reloadAccess() throws(TriremeError) { try local.supervisor.listeners?.reloadAccess() }
 
     /// Ends all replicas, and waits for their threads. Commands in flight get `outcomeUnknown`.
     ///

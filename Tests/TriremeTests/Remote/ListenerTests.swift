@@ -12,7 +12,7 @@ import TriremeServer
         (Array("TRIREME".utf8) + [9, 8, 0, 0, 0, 6, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0], "no hello"),
     ])
     func aStrangerIsToldWhatIsWrong(bytes: [UInt8], words: String) async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let client = try BareConnection(cluster.listeners[0]!, greets: false)
         client.send(bytes)
         #expect(try await client.goodbye()?.message.contains(words) == true)
@@ -20,7 +20,7 @@ import TriremeServer
     }
 
     @Test func aMessageBeyondTheLimitIsRefusedByItsHeader() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let client = try BareConnection(cluster.listeners[0]!)
         client.send([65, 0, 0, 4, 2, 0, 0, 0])
         #expect(try await client.goodbye()?.message.contains("has 67108929 bytes") == true)
@@ -28,9 +28,9 @@ import TriremeServer
     }
 
     @Test func silentConnectionsAndUnfinishedMessagesEnd() async throws {
-        let cluster = ListeningCluster()
-        cluster.limits.timeoutNanoseconds = 200_000_000
-        try await cluster.start()
+        let cluster = TestCluster(members: 1, durability: .memory)
+        cluster.limits.admission.timeoutNanoseconds = 200_000_000
+        try await cluster.listen()
         let (silent, unfinished) = (
             try BareConnection(cluster.listeners[0]!, greets: false), try BareConnection(cluster.listeners[0]!)
         )
@@ -41,9 +41,9 @@ import TriremeServer
 
     /// Its replies would have 4 GB. It gets all that it waits for once it reads, so the listener has neither closed it nor kept them.
     @Test func aClientThatDoesNotReadWaitsAndDelaysNobody() async throws {
-        let cluster = ListeningCluster()
+        let cluster = TestCluster(members: 1, durability: .memory)
         cluster.limits.allOutputBytes = 40 << 20
-        try await cluster.start()
+        try await cluster.listen()
         let (lazy, remote) = (try BareConnection(cluster.listeners[0]!), try await RemoteCluster(cluster.settings))
         for _ in 0..<4_000 { lazy.read([255]) }
         #expect(try await lazy.exchange { _ in true })
@@ -62,11 +62,11 @@ import TriremeServer
     }
 
     @Test func theClientWithTheMostUnreadRepliesIsClosed() async throws {
-        let cluster = ListeningCluster()
+        let cluster = TestCluster(members: 1, durability: .memory)
         (cluster.limits.allOutputBytes, cluster.limits.outputBytes, cluster.limits.expectedBytes) = (
             8 << 20, 1 << 30, 1 << 30
         )
-        try await cluster.start()
+        try await cluster.listen()
         let lazy = try BareConnection(cluster.listeners[0]!)
         for _ in 0..<28 { lazy.read([255]) }
         try await eventually {
@@ -78,7 +78,7 @@ import TriremeServer
 
     /// The decoders are fuzzed by themselves. This gives the replica what they let through.
     @Test func extremeNumbersGetOutcomes() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let remote = try await RemoteCluster(cluster.settings)
         _ = try await remote.submit([])
         let (client, session) = (try BareConnection(cluster.listeners[0]!), try #require(remote.session))
@@ -106,12 +106,12 @@ import TriremeServer
             if case .goodbye(let error) = message { Issue.record("\(error)") }
             return expected == 0
         }
-        #expect(isOpen && cluster.base.replicas[0]?.failure == nil)
+        #expect(isOpen && cluster.replicas[0]?.failure == nil)
     }
 
     @Test func aPortThatIsTakenIsNamed() async throws {
-        let cluster = try await ListeningCluster().start()
-        let (replica, listener) = (cluster.base.replicas[0]!, cluster.listeners[0]!)
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
+        let (replica, listener) = (cluster.replicas[0]!, cluster.listeners[0]!)
         let error = #expect(throws: TriremeError.self) { try replica.listen(on: listener.address) }
         #expect(error?.code == .network && error?.message.contains(listener.address) == true)
         listener.stop()

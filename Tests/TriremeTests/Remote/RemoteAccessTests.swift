@@ -6,8 +6,8 @@ import TriremeAccess
 import TriremeClient
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct RemoteAccessTests {
-    private let cluster = ListeningCluster()
-    private var folder: String { cluster.base.directory }
+    private let cluster = TestCluster(members: 1, durability: .memory)
+    private var folder: String { cluster.directory }
 
     /// Each certificate signs itself. A user's secret is its name, twice.
     private func start(tls: Bool = true, needsCertificates: Bool = false) async throws {
@@ -18,13 +18,13 @@ import TriremeClient
         ] {
             try addUser(name, permission, secret: name + name, rounds: rounds)
         }
-        cluster.base.configuration.usersFile = folder + "/users"
+        cluster.configuration.usersFile = folder + "/users"
         if tls {
-            cluster.base.configuration.tls = .init(
+            cluster.configuration.tls = .init(
                 certificate: folder + "/member.pem", privateKey: folder + "/member.key",
                 clientAuthority: needsCertificates ? folder + "/other.pem" : nil)
         }
-        try await cluster.start()
+        try await cluster.listen()
     }
     private func addUser(
         _ name: String, _ permission: Permission, secret: String, rounds: Int = 0, replacing: Bool = false
@@ -83,7 +83,7 @@ import TriremeClient
         try await start()
         let shards = ListeningShards([[0], [0]])
         (shards.file.usersFile, shards.file.tls) = (
-            cluster.base.configuration.usersFile, cluster.base.configuration.tls
+            cluster.configuration.usersFile, cluster.configuration.tls
         )
         var settings = try await shards.start().settings()
         await expectRefusal("needs TLS") { try await RemoteShards(settings) }

@@ -12,9 +12,9 @@ import TriremeServer
     }
 
     @Test func eachCommandAndEventComesOnceThroughTheEndOfTheOnlyKnownReplica() async throws {
-        let cluster = try await ListeningCluster(members: 3).start()
+        let cluster = try await TestCluster(members: 3, durability: .memory).listen()
         let client = try RemoteClient(cluster.settings)
-        let replicas = cluster.base.replicas
+        let replicas = cluster.replicas
         let (replies, events) = try await onThread {
             try client.connect(timeout: .seconds(200))
             while client.addresses.count < 3 { client.collect(waitingAtMost: .milliseconds(10)) { _, _, _ in } }
@@ -41,15 +41,15 @@ import TriremeServer
     }
 
     @Test func aClientFollowsAClusterThatLeavesItsFirstMemberBehind() async throws {
-        let cluster = try await ListeningCluster().start()
-        let founder = cluster.base.replicas[0]!
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
+        let founder = cluster.replicas[0]!
         let client = try RemoteClient(cluster.settings)
         try await onThread { try client.connect(timeout: .seconds(200)) }
         try await eventually { (try? await founder.addMember(address: "127.0.0.1")) != nil }
         let joiner = try await Replica(
-            founder.configurationInForce, id: 1, dataDirectory: cluster.base.directory + "/1", joins: true,
+            founder.configurationInForce, id: 1, dataDirectory: cluster.directory + "/1", joins: true,
             stateMachine: Turnstile())
-        cluster.base.replicas[1] = joiner
+        cluster.replicas[1] = joiner
         let address = try joiner.listen(on: "127.0.0.1:0").address
         try await onThread {
             while !client.addresses.contains(address) {
@@ -72,14 +72,14 @@ import TriremeServer
 
     /// Keep-alives are due all the time, and the replica refuses them, as it does the command.
     @Test func aReplicaWithoutAQuorumStillAnswersLocalReads() async throws {
-        let cluster = ListeningCluster(members: 3)
-        cluster.base.configuration.refuseAfterMilliseconds = 1_000
-        var settings = try await cluster.start().settings
+        let cluster = TestCluster(members: 3, durability: .memory)
+        cluster.configuration.refuseAfterMilliseconds = 1_000
+        var settings = try await cluster.listen().settings
         (settings.sessionIdle, settings.silenceTimeout) = (.seconds(3), .milliseconds(250))
         let remote = try await RemoteCluster(settings)
         try await eventually { (try? await remote.submit([])) != nil }
-        for id in 1...2 { cluster.base.stop(id) }
-        let replica = cluster.base.replicas[0]!
+        for id in 1...2 { cluster.stop(id) }
+        let replica = cluster.replicas[0]!
         try await eventually {
             await code { _ = try await replica.submit([], timeout: .milliseconds(100)) } == .unavailable
         }
@@ -88,7 +88,7 @@ import TriremeServer
     }
 
     @Test func aSilentAddressIsLeft() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         // It accepts connections in the kernel, and says nothing.
         let (silent, port) = (try makeSocket(), TestPorts.alone(0))
         defer { close(silent) }
@@ -99,7 +99,7 @@ import TriremeServer
     }
 
     @Test func tasksShareOneClient() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         var settings = cluster.settings
         settings.outstanding = 50
         let remote = try await RemoteCluster(settings)
@@ -116,9 +116,9 @@ import TriremeServer
     }
 
     @Test func refusalsComeBackAndTheClientGoesOn() async throws {
-        let cluster = ListeningCluster()
-        cluster.base.configuration.maximumCommandBytes = 1 << 20
-        let remote = try await RemoteCluster(cluster.start().settings)
+        let cluster = TestCluster(members: 1, durability: .memory)
+        cluster.configuration.maximumCommandBytes = 1 << 20
+        let remote = try await RemoteCluster(cluster.listen().settings)
         let foreign = CommandPosition(cluster: .random(), slot: 1, index: 0)
         #expect(await code { _ = try await remote.submit([UInt8](repeating: 0, count: 2 << 20)) } == .commandTooLarge)
         #expect(await code { _ = try await remote.submit([], deadline: .after(.nanoseconds(1))) } == .expired)
@@ -130,12 +130,12 @@ import TriremeServer
     }
 
     @Test(arguments: [true, false]) func anEndedSessionIsRenewedOnlyIfTheSettingsSaySo(renews: Bool) async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         var settings = cluster.settings
         settings.renewsSession = renews
         let remote = try await RemoteCluster(settings)
         _ = try await remote.submit([])
-        let (first, replica) = (try #require(remote.session), cluster.base.replicas[0]!)
+        let (first, replica) = (try #require(remote.session), cluster.replicas[0]!)
         try await onThread {
             var client = try replica.client()
             try client.submitCloseSession(first, tag: 0)
@@ -146,16 +146,16 @@ import TriremeServer
     }
 
     @Test func closingEndsTheSession() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let remote = try await RemoteCluster(cluster.settings)
         _ = try await remote.submit([])
         let id = CommandID(session: try #require(remote.session), number: 1, oldestUnanswered: 1)
         await remote.close(timeout: .seconds(200))
-        #expect(await code { _ = try await cluster.base.replicas[0]!.submit([], id: id) } == .sessionEnded)
+        #expect(await code { _ = try await cluster.replicas[0]!.submit([], id: id) } == .sessionEnded)
     }
 
     @Test func withoutAnyReplicaRequestsEndAndTheErrorNamesTheAddress() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let (patient, address) = (try await RemoteCluster(cluster.settings), cluster.listeners[0]!.address)
         var settings = cluster.settings
         cluster.listeners[0]?.stop()
@@ -182,7 +182,7 @@ import TriremeServer
     }
 
     @Test func anotherClustersReplicaIsRefused() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         var settings = cluster.settings
         settings.cluster = .random()
         #expect(await code { _ = try await RemoteCluster(settings) } == .wrongCluster)
@@ -190,9 +190,9 @@ import TriremeServer
     }
 
     @Test func aConsumerThatFallsBehindMissesNothingAndHoldsUpNoReply() async throws {
-        let cluster = ListeningCluster()
-        cluster.base.configuration.feeds.eventBytes = 64 << 20
-        let remote = try await RemoteCluster(cluster.start().settings)
+        let cluster = TestCluster(members: 1, durability: .memory)
+        cluster.configuration.feeds.eventBytes = 64 << 20
+        let remote = try await RemoteCluster(cluster.listen().settings)
         var events = remote.events(after: nil).makeAsyncIterator()
         for _ in 0..<1_500 { _ = try await remote.submit([UInt8](repeating: 1, count: 12_000)) }
         for count in 1...1_500 as ClosedRange<UInt64> {

@@ -67,7 +67,7 @@ import TriremeServer
 
     /// The subscription is far behind when the request for a time arrives.
     @Test func aTimeMarkFollowsAllEntriesBeforeIt() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let remote = try await RemoteCluster(cluster.settings)
         for _ in 0..<40 { _ = try await remote.submit([UInt8](repeating: 0, count: 12_000)) }
         let all: [UInt64] = try await remote.events(after: nil).prefix(40).reduce(into: []) { $0.append($1.timestamp) }
@@ -121,9 +121,9 @@ import TriremeServer
     }
 
     @Test func aClusterWithoutShardsIsOneShardAndServesTheFirstVersion() async throws {
-        let cluster = try await ListeningCluster().start()
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let remote = try await RemoteShards(cluster.settings)
-        #expect(remote.map.shards.map(\.cluster) == [cluster.base.configuration.clusterID])
+        #expect(remote.map.shards.map(\.cluster) == [cluster.configuration.clusterID])
         #expect(tally(try await remote.submit([], key: "any")) == 1)
         #expect(try await Self.take(1, of: remote.events(after: nil)).map(\.shard) == [0])
 

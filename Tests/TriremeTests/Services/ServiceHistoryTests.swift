@@ -79,6 +79,21 @@ private struct Market<Command: Release, Since: Release>: TransactionalService {
         #expect(try await cluster.start(0, service: Shop<Second>()).submit(.swap([:])) == 98)
     }
 
+    /// Root reads any file, so a link stands in for the error: to a directory, which fails the read, or to nothing.
+    @Test(arguments: ["service", "transactions", "moves", "contents"], [".", "unmounted"])
+    func anUnreadableRecordStopsTheStart(name: String, target: String) async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true, service: Shop<First>()).submit(.swap([:]))
+        cluster.stop(0)
+        let path = "\(cluster.directory)/0/\(name)"
+        unlink(path)
+        try #require(symlink(target, path) == 0)
+        let error = await thrown { try await cluster.start(0, service: Shop<First>()) }
+        try #require(error?.code == .dataDirectory && error?.message.hasPrefix("\(path) cannot be read") == true)
+        unlink(path)
+        #expect(try await cluster.start(0, service: Shop<First>()).submit(.swap([:])) == 98)
+    }
+
     @Test func theVersionThatBroughtTransactionsNeverChanges() async throws {
         let cluster = TestCluster(members: 1)
         func refusal(_ service: some ReplicatedService & Sendable, format: Bool = false) async -> String {

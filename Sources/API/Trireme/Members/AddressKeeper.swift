@@ -21,7 +21,12 @@ final class AddressKeeper: @unchecked Sendable {
     init(_ reactor: Reactor, entries: [String]) {
         self.reactor = reactor
         path = reactor.options.dataDirectory + "/addresses"
-        book = AddressBook(entries: entries, text: Self.read(path))
+        var text: String?
+        // The file only helps to find members that have moved, so the replica runs without it.
+        do { text = try SmallFile(path: path).readText() } catch {
+            reactor.options.tell(.warning("member: \(error.message)"))
+        }
+        book = AddressBook(entries: entries, text: text ?? "")
         saved = book
         isNamed = entries.map { !$0.isEmpty && HostName.isNeeded($0) }
     }
@@ -68,7 +73,6 @@ final class AddressKeeper: @unchecked Sendable {
         reactor.addresses.seek(member, at: found[attempts % found.count])
     }
 
-    private static func read(_ path: String) -> String { String(decoding: SmallFile(path: path).read(), as: UTF8.self) }
     /// A failure is tried again with the next review.
     private func write(_ text: String) -> Bool { SmallFile(path: path).write(Array(text.utf8)) }
 }

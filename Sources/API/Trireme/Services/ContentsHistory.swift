@@ -10,7 +10,7 @@ struct ContentsHistory {
     /// - Throws: where the type does not fit an earlier program's.
     init<Service: ReplicatedService>(of service: Service.Type, directory: String) throws(TriremeError) {
         file = SmallFile(path: absolute(directory) + "/contents")
-        stored = (try? Wire<[Int: [UInt8]]>().decode(file.read())) ?? [:]
+        stored = try file.read().flatMap { try? Wire<[Int: [UInt8]]>().decode($0) } ?? [:]
         guard let movable = service as? any MovableService.Type else { return }
         next = stored.filter { $0.key <= Service.newestVersion }
         if let change = next.values.lazy.compactMap({ try? movable.contentsChange(since: $0) }).first {

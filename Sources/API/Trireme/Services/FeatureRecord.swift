@@ -30,9 +30,7 @@ struct FeatureRecord {
         _ name: String, _ conformance: String, _ own: Int?, _ lowest: Int, _ newestVersion: Int, _ directory: String
     ) throws(TriremeError) {
         file = SmallFile(path: absolute(directory) + "/" + name)
-        stored = Int(String(decoding: file.read().prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self)).flatMap {
-            $0 < 1 ? nil : $0
-        }
+        stored = try file.readText().flatMap { Int($0.prefix { !$0.isNewline }) }.flatMap { $0 < 1 ? nil : $0 }
         (self.name, self.conformance, self.own, self.newestVersion) = (name, conformance, own, newestVersion)
         guard let own, own < lowest || own > newestVersion else { return }
         throw TriremeError(

@@ -33,9 +33,9 @@ package struct ServiceHistory {
         features = try FeatureRecord.all(of: Service.self, directory: directory)
         contents = try ContentsHistory(of: Service.self, directory: directory)
         var change: String?
+        let bytes = try file.read()
         do {
-            let bytes = file.read()
-            if !bytes.isEmpty { content = try Wire().decode(bytes) }
+            if let bytes { content = try Wire().decode(bytes) }
             // The engine refuses this program if a later version has been in force.
             for entry in content.entries where entry.version <= own.version && change == nil {
                 change = try wires.command.change(since: entry.command) ?? wires.event.change(since: entry.event)

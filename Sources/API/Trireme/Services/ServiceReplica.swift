@@ -10,7 +10,7 @@ import Logging
 ///
 /// It runs as a ``Replica`` does, and each call throws what its namesake there throws. ``raw`` has all that needs no types: status, members,
 /// snapshots, backups and holds.
-public struct ServiceReplica<Service: ReplicatedService>: Sendable {
+public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     /// The same replica in the raw layer.
     public let raw: Replica
     let coder: ServiceCoder<Service>
@@ -93,6 +93,15 @@ public struct ServiceReplica<Service: ReplicatedService>: Sendable {
         return (try coder.reply(reply, to: bytes), position)
     }
 
+    /// The form that `ServiceEndpoint` needs: without an id, and with the default durability.
+    @_disfavoredOverload public func submitWithPosition(
+        _ command: Service.Command, deadline: Deadline?, timeout: Duration?
+    )
+        async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
+    {
+        try await submitWithPosition(command, id: nil, deadline: deadline, timeout: timeout)
+    }
+
     /// Opens a session, whose commands are executed once however often they are sent.
     public func openSession(
         idle: Duration = Session.defaultIdle, keepsAlive: Bool = false, timeout: Duration? = nil
@@ -111,13 +120,7 @@ public struct ServiceReplica<Service: ReplicatedService>: Sendable {
     // MARK: Queries
 
     /// Asks the state at this replica. Nothing is logged, and a query that throws may be repeated at any replica.
-    public func query(
-        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Service.Answer {
-        try await queryWithPosition(query, strength, timeout: timeout).answer
-    }
-
-    /// As ``query(_:_:timeout:)``, and with the position of the state that has answered. The events after it are those that the answer lacks.
+    /// It also returns the position of the state that has answered. The events after it are those that the answer lacks.
     public func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {

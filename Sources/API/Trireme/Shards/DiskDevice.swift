@@ -34,7 +34,7 @@ package struct DiskDevice: Equatable {
                     return node(at: "\(path)/\(below)/\(first)", depth: depth - 1)
                 }
             }
-            let text = String(decoding: SmallFile(path: path + "/numa_node").read(), as: UTF8.self)
+            let text = (try? SmallFile(path: path + "/numa_node").readText()) ?? ""
             if let node = Int(text.filter { !$0.isNewline }) { return node >= 0 ? node : nil }
             path = path[..<slash]
         }

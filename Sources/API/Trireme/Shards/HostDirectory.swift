@@ -45,6 +45,15 @@ package final class HostDirectory: Sendable {
         (self.path, self.lock, self.warn) = (path, lock, warn)
         self.record = Mutex(record)
     }
+    package convenience init(
+        at path: String, _ configuration: Configuration, plan: HostPlan, format: Bool,
+        warn: @escaping @Sendable (String) -> Void
+    ) throws(TriremeError) {
+        try self.init(
+            at: path, configuration, host: plan.host,
+            directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format,
+            warn: warn)
+    }
     deinit { close(lock) }
 
     /// Lists a shard that the host gets while it runs, or whose directory has changed.
@@ -147,12 +156,11 @@ package final class HostDirectory: Sendable {
 
     /// `nil` where no host with shards has started.
     package static func record(at path: String) throws(TriremeError) -> HostRecord? {
-        guard access(file(in: path), F_OK) == 0 else { return nil }
-        guard let record = HostRecord(text: String(decoding: SmallFile(path: file(in: path)).read(), as: UTF8.self))
-        else {
+        guard let text = try SmallFile(path: file(in: path)).readText() else { return nil }
+        guard let record = HostRecord(text: text) else {
             throw TriremeError(
                 .dataDirectory,
-                "\(file(in: path)) cannot be read, or is damaged: check its owner, or remove it, and start the host without --format"
+                "\(file(in: path)) is damaged: remove it, and start the host without --format"
             )
         }
         return record

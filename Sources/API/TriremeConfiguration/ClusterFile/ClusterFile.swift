@@ -14,7 +14,7 @@ package enum ClusterFile {
     /// - Throws: ``TriremeError`` with one sentence that begins with the file's path.
     package static func load(_ path: String) throws(TriremeError) -> Configuration {
         do throws(TriremeError) {
-            let bytes = try SmallFile.read(path)
+            let bytes = try contents(of: path)
             do throws(TriremeError) {
                 return try read(bytes, folder: path.lastIndex(of: "/").map { String(path[...$0]) } ?? "")
             } catch {
@@ -25,7 +25,20 @@ package enum ClusterFile {
         }
     }
 
-    /// The same for commands that found a cluster, and so index its members by id.
+    private static func contents(of path: String) throws(TriremeError) -> [UInt8] {
+        let (limit, remedy) = (1 << 20, "give the cluster's JSON file, and read access to it")
+        guard let bytes = try SmallFile(path: path).read(limit: limit, code: .invalidConfiguration, remedy: remedy)
+        else {
+            throw invalid("\(path) cannot be read (No such file or directory): \(remedy)")
+        }
+        guard bytes.count <= limit else {
+            throw invalid(
+                "\(path) has more than \(limit >> 20) MiB, so it is not a cluster file: give the cluster's JSON file")
+        }
+        return bytes
+    }
+
+    /// As ``load(_:)``, for commands that found a cluster, and so index its members by id.
     package static func loadFounding(_ path: String) throws(TriremeError) -> Configuration {
         let configuration = try load(path)
         do { try configuration.checkFounds() } catch { throw invalid("\(path.printable): \(error.message)") }

@@ -4,20 +4,9 @@ import Synchronization
 import Trireme
 import TriremeAccess
 
-/// A connection is admitted once it has authenticated, or, without users, once its TLS handshake is complete.
-package struct RespAdmissionLimits: Sendable {
-    /// Connections that are not admitted, beside `connectionsMaximum`. Beyond it, the address with the most loses its oldest.
-    package var connections: Int = 1_024
-    package var seconds: Int = 10
-    /// A connection that has sent so many bytes is not read again. A handshake and one whole TLS record fit.
-    package var bytes: Int = 32_768
-    /// Commands before authentication, or wrong secrets in a row after it.
-    package var attempts: Int = 16
-}
-
 final class RespAdmission: @unchecked Sendable {
     let access: any RespAccess
-    let limits: RespAdmissionLimits
+    let policy: AdmissionPolicy
     let hasTLS: Bool
     private let eventLoop: any EventLoop
     private let refusals: RefusalLog
@@ -33,8 +22,8 @@ final class RespAdmission: @unchecked Sendable {
         self.access = access
         self.eventLoop = eventLoop
         self.refusals = refusals
-        limits = configuration.admission
-        guards = UnknownCallers(maximum: limits.connections)
+        policy = configuration.admission
+        guards = policy.makeWaitingList()
         hasTLS = access.serverTLS != nil
     }
 

@@ -54,7 +54,7 @@ extension RespConnection {
     /// Returns false, and ends the connection, after too many.
     private func countAttempt() -> Bool {
         login.attempts += 1
-        guard let limits = loop.admission?.limits, login.attempts > limits.attempts else { return true }
+        guard loop.admission?.policy.allows(attempts: login.attempts) == false else { return true }
         endBehindReplies()
         return false
     }

@@ -8,9 +8,6 @@ final class RespGuard: ChannelDuplexHandler {
     typealias OutboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// The first byte of every TLS connection.
-    private static let handshakeRecord: UInt8 = 22
-
     private let admission: RespAdmission
     private var context: ChannelHandlerContext?
     /// Set while the connection is not admitted.
@@ -20,20 +17,21 @@ final class RespGuard: ChannelDuplexHandler {
 
     init(_ admission: RespAdmission) { self.admission = admission }
 
+    private var timeout: TimeAmount { .nanoseconds(Int64(admission.policy.timeoutNanoseconds)) }
+
     /// The bounds apply from now on. A second call does not extend them.
     func restrict() {
         guard deadline == nil, let context else { return }
         bytes = 0
-        deadline = context.eventLoop.assumeIsolated().scheduleTask(in: .seconds(Int64(admission.limits.seconds))) {
-            // A load balancer's probe says nothing, and is not worth a line.
-            self.close(because: self.hasRead ? .timeout : nil)
+        deadline = context.eventLoop.assumeIsolated().scheduleTask(in: timeout) {
+            self.close(because: self.admission.policy.noteOnTimeout(hasSent: self.hasRead))
         }
         admission.add(self, from: context.remoteAddress)
     }
 
     /// For an admitted connection that ends: a client that does not read its last replies cannot keep it.
     func closeAfterTimeout() {
-        context?.eventLoop.assumeIsolated().scheduleTask(in: .seconds(Int64(admission.limits.seconds))) { [weak self] in
+        context?.eventLoop.assumeIsolated().scheduleTask(in: timeout) { [weak self] in
             self?.close(because: nil)
         }
     }
@@ -68,18 +66,22 @@ final class RespGuard: ChannelDuplexHandler {
         bytes += buffer.readableBytes
         if !hasRead, let first = buffer.readableBytesView.first {
             hasRead = true
-            if admission.hasTLS, first != Self.handshakeRecord {
-                context.writeAndFlush(wrapOutboundOut(ByteBuffer(staticString: RespError.needsTLS)), promise: nil)
-                return close(because: .plaintext)
+            if let refusal = admission.policy.refusal(ofFirstByte: first, hasTLS: admission.hasTLS) {
+                if refusal == .plaintext {
+                    context.writeAndFlush(wrapOutboundOut(ByteBuffer(staticString: RespError.needsTLS)), promise: nil)
+                }
+                return close(because: refusal)
             }
-            if !admission.hasTLS, first == Self.handshakeRecord { return close(because: .unexpectedTLS) }
         }
         context.fireChannelRead(data)
     }
 
     /// The bound is checked here, and not as bytes arrive, because a client may send any amount after its AUTH without waiting.
     func read(context: ChannelHandlerContext) {
-        guard deadline == nil || bytes < admission.limits.bytes else { return close(because: .tooManyBytes) }
+        // The next read brings at least one more byte.
+        if deadline != nil, let refusal = admission.policy.refusal(afterBytes: bytes + 1) {
+            return close(because: refusal)
+        }
         context.read()
     }
 }

@@ -99,7 +99,7 @@ package struct AdminClient: Sendable {
             .connect(host: host, port: port) { channel in
                 channel.eventLoop.makeCompletedFuture {
                     #if Encryption
-                        if let tls { try channel.pipeline.syncOperations.addHandler(try handler(tls)) }
+                        if let tls { try addTLS(tls, to: channel.pipeline.syncOperations) }
                     #endif
                     try channel.pipeline.syncOperations.addHTTPClientHandlers()
                     return try Connection(wrappingChannelSynchronously: channel)
@@ -155,22 +155,11 @@ package struct AdminClient: Sendable {
 
 #if Encryption
     extension AdminClient {
-        private func handler(_ tls: NIOSSLContext) throws -> NIOSSLClientHandler {
+        private func addTLS(_ tls: NIOSSLContext, to pipeline: ChannelPipeline.SynchronousOperations) throws {
             let isAddress = (try? SocketAddress(ipAddress: host, port: port)) != nil
-            guard let host = isAddress ? (needsName ? name : nil) : host else {
-                return try NIOSSLClientHandler(context: tls, serverHostname: name)
-            }
-            // NIOSSL also accepts a certificate for the IP address that the name has led to. A forged DNS answer chooses that address.
-            return try ._makeSSLClientHandler(context: tls, serverHostname: host) { certificate, channel in
-                channel.eventLoop.makeCompletedFuture {
-                    guard Self.certificate(certificate, names: host.lowercased()) else { throw AdminFailure.otherName }
-                }
-            }
-        }
-
-        private static func certificate(_ certificate: NIOSSLCertificate, names host: String) -> Bool {
-            let host = host.hasSuffix(".") ? String(host.dropLast()) : host
-            return !TLSFiles.names(of: certificate).isDisjoint(with: [host, "*" + host.drop { $0 != "." }])
+            let neededName = isAddress ? (needsName ? name : nil) : host
+            try pipeline.addHandler(NIOSSLClientHandler(context: tls, serverHostname: neededName ?? name))
+            if let neededName { try pipeline.addHandler(ServerNameCheck(neededName)) }
         }
     }
 #endif

@@ -8,18 +8,20 @@ package final class AdminConnections: Sendable {
     /// A collector and some browsers need one each.
     package static let admittedMaximum: Int = 64
     private static let reservedPlaces: Int = 16
-    package static let unknownMaximum: Int = 128
 
     private struct State {
         /// Each with the caller of its last request.
         var admitted: [ObjectIdentifier: (channel: any Channel, caller: AdminCaller)] = [:]
-        var unknown: UnknownCallers<any Channel> = UnknownCallers(maximum: AdminConnections.unknownMaximum)
+        var unknown: UnknownCallers<any Channel>
         var takesMore: Bool = true
     }
     private let gate: AdminGate
-    private let state: Mutex<State> = Mutex(State())
+    private let state: Mutex<State>
 
-    init(gate: AdminGate) { self.gate = gate }
+    init(_ policy: AdmissionPolicy, gate: AdminGate) {
+        self.gate = gate
+        state = Mutex(State(unknown: policy.makeWaitingList()))
+    }
 
     /// Returns whether there is room.
     func enter(_ channel: any Channel) -> Bool {

@@ -9,6 +9,7 @@ package final class AdminServer: Sendable {
 
     /// One thread for all admin servers and clients of the process. It never ends, so an answer that comes after ``stop()`` finds it.
     static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    package static let admission: AdmissionPolicy = AdmissionPolicy(connections: 128)
 
     /// With the port that the system chose, where it was asked to.
     package let address: HostPort
@@ -17,14 +18,14 @@ package final class AdminServer: Sendable {
 
     /// - Parameters:
     ///   - idleSeconds: after so long without a byte a connection is closed.
-    ///   - admissionMilliseconds: a connection that has not passed the gate after so long is closed.
+    ///   - admission: bounds the connections that have not passed the gate.
     ///   - site: returns `nil` where there is no such page.
     /// - Throws: where nobody can listen there.
     package init(
         at address: HostPort, gate: AdminGate = AdminGate(), idleSeconds: Int64 = 60,
-        admissionMilliseconds: Int64 = 10_000, site: @escaping Site
+        admission: AdmissionPolicy = AdminServer.admission, site: @escaping Site
     ) async throws {
-        let connections = AdminConnections(gate: gate)
+        let connections = AdminConnections(admission, gate: gate)
         self.connections = connections
         listener = try await ServerBootstrap(group: Self.group)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
@@ -32,9 +33,7 @@ package final class AdminServer: Sendable {
                 guard connections.enter(channel) else { return channel.close() }
                 return channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
-                    let limits =
-                        gate.isOpen
-                        ? nil : AdmissionLimits(timeout: .milliseconds(admissionMilliseconds), gate: gate)
+                    let limits = gate.isOpen ? nil : AdmissionLimits(admission, gate: gate)
                     if let limits { try pipeline.addHandler(limits) }
                     try pipeline.addHandler(IdleStateHandler(allTimeout: .seconds(idleSeconds)))
                     let tls = try gate.addTLS(to: pipeline)

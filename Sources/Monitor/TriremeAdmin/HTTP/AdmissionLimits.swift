@@ -7,18 +7,14 @@ final class AdmissionLimits: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// Enough for a chain of certificates and a browser's headers.
-    private static let bytesMaximum: Int = 32 << 10
-    private static let handshakeRecord: UInt8 = 22
-
-    private let timeout: TimeAmount
+    private let policy: AdmissionPolicy
     private let gate: AdminGate
     private var deadline: Scheduled<Void>?
     private var bytes: Int = 0
     private var isLifted: Bool = false
 
-    init(timeout: TimeAmount, gate: AdminGate) {
-        self.timeout = timeout
+    init(_ policy: AdmissionPolicy, gate: AdminGate) {
+        self.policy = policy
         self.gate = gate
     }
 
@@ -29,14 +25,19 @@ final class AdmissionLimits: ChannelInboundHandler {
 
     func handlerAdded(context: ChannelHandlerContext) {
         let channel = context.channel
-        deadline = context.eventLoop.scheduleTask(in: timeout) { channel.abort() }
+        deadline = context.eventLoop.scheduleTask(in: .nanoseconds(Int64(policy.timeoutNanoseconds))) {
+            channel.abort()
+        }
     }
     func handlerRemoved(context: ChannelHandlerContext) { deadline?.cancel() }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard !isLifted else { return context.fireChannelRead(data) }
         let buffer = Self.unwrapInboundIn(data)
-        if gate.usesTLS, bytes == 0, buffer.readableBytesView.first != Self.handshakeRecord {
+        // The HTTP parser answers TLS at a plain address.
+        if bytes == 0, let first = buffer.readableBytesView.first,
+            policy.refusal(ofFirstByte: first, hasTLS: gate.usesTLS) == .plaintext
+        {
             let sentence = "this address uses TLS: ask with https\n"
             let answer =
                 "HTTP/1.1 400 Bad Request\r\nContent-Length: \(sentence.utf8.count)\r\nConnection: close\r\n\r\n"
@@ -44,7 +45,7 @@ final class AdmissionLimits: ChannelInboundHandler {
             return close(context, because: .plaintext)
         }
         bytes += buffer.readableBytes
-        guard bytes <= Self.bytesMaximum else { return close(context, because: .tooManyBytes) }
+        if let refusal = policy.refusal(afterBytes: bytes) { return close(context, because: refusal) }
         context.fireChannelRead(data)
     }
 

@@ -129,20 +129,24 @@ package enum ReportText {
 
     /// What `--json` adds to the counters.
     package static func json(_ report: ReplicaReport) -> [JSON.Member] {
-        let members = report.ids.map { ($0, report.members[$0]) }.map { id, member in
-            JSON.members([
+        let members = report.ids.map { (id: Int) -> JSON in
+            let member = report.members[id]
+            // Inside the literal, these conversions take the type checker 20 s.
+            let clockOffset: JSON = member.clockOffsetNanoseconds.map { .integer(Int($0)) } ?? .null
+            func integer(_ value: some BinaryInteger) -> JSON { .integer(Int(value)) }
+            return JSON.members([
                 "id": .integer(id), "role": .string("\(member.role)"), "isJoining": .bool(member.isJoining),
                 "isHeard": .bool(member.isHeard), "slotsBehind": .unsigned(member.slotsBehind),
                 "isByUnicast": .bool(member.isByUnicast), "diskNanoseconds": .unsigned(member.diskNanoseconds),
-                "level": .integer(Int(member.knows.level)), "stateMachineVersion": .integer(Int(member.knows.machine)),
+                "level": integer(member.knows.level), "stateMachineVersion": integer(member.knows.machine),
                 "offersCompression": .bool(member.knows.compresses),
                 "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
                 "isDeaf": .bool(member.isDeaf), "isVoting": .bool(member.isVoting),
-                "clockOffsetNanoseconds": member.clockOffsetNanoseconds.map { .integer(Int($0)) } ?? .null,
+                "clockOffsetNanoseconds": clockOffset,
                 "lastEqualSlot": .unsigned(member.state.lastEqualSlot),
                 "firstUnequalSlot": .unsigned(member.state.firstUnequalSlot),
-                "secret": .integer(Int(member.keys.inUse)), "oldestSecret": .integer(Int(member.keys.oldest)),
-                "newestSecret": .integer(Int(member.keys.newest)), "requiresEncryption": .bool(member.keys.isRequired),
+                "secret": integer(member.keys.inUse), "oldestSecret": integer(member.keys.oldest),
+                "newestSecret": integer(member.keys.newest), "requiresEncryption": .bool(member.keys.isRequired),
             ])
         }
         return [

@@ -9,75 +9,35 @@ import TriremeTerminal
 package struct HostsOptions: Sendable {
     /// As in the cluster's file.
     package var configuration: Configuration
-    package var tokenPath: String
-    package init(configuration: Configuration, tokenPath: String) {
-        self.configuration = configuration
-        self.tokenPath = tokenPath
+    /// Connects to the daemons of all members, given each one's page and the path of its counters.
+    let connect: Connect
+    package typealias Connect = @Sendable ([BenchPage], [String]) throws(CLIError) -> [any HostedReplica]
+
+    package init(configuration: Configuration, connect: @escaping Connect) {
+        (self.configuration, self.connect) = (configuration, connect)
     }
 }
 
+/// A replica that a daemon runs on another host.
+package protocol HostedReplica: ReplicaProcess {
+    var greeting: HostGreeting { get }
+    var logBytes: Int { get }
+    func post(_ request: HostRequest)
+    func takeAnswer() throws(CLIError) -> HostAnswer?
+    func close()
+}
+
 package final class BenchHosts {
-    private(set) var replicas: [RemoteReplica] = []
+    let replicas: [any HostedReplica]
     var facts: [HostFacts] { replicas.map(\.greeting.facts) }
 
     /// Connects to the daemons of all members.
     /// - Throws: where one is missing, has another build, or another cluster's file.
     init(_ options: HostsOptions, pages: [BenchPage], counters: [String]) throws(CLIError) {
-        let token = try BenchToken(path: options.tokenPath)
-        let clusterFile = Self.comparedText(options.configuration)
-        for member in options.configuration.members {
-            guard let address = member.benchAddress.flatMap(HostPort.init) else {
-                throw CLIError(
-                    "members.\(member.id).benchAddress is missing in the cluster file: it says where that host's bench-daemon listens"
-                )
-            }
-            let replica = try RemoteReplica(
-                member.id, at: address, token: token, page: pages[member.id],
-                countersPath: counters[member.id])
-            if let refusal = Self.refusal(replica.name, replica.greeting, member.id, clusterFile) {
-                throw CLIError(refusal)
-            }
-            replicas.append(replica)
-        }
-        for replica in replicas { try replica.open() }
+        replicas = try options.connect(pages, counters)
     }
 
     func close() { for replica in replicas { replica.close() } }
-
-    // MARK: Alike
-
-    /// The cluster file without the paths of secrets. Those depend on where a host keeps the file, and a run uses none of them.
-    static func comparedText(_ configuration: Configuration) -> String {
-        var compared = configuration
-        (compared.keyFile, compared.usersFile, compared.tls) = (nil, nil, nil)
-        BenchDevices().assign(in: &compared)
-        return ClusterFileText.json(compared).text
-    }
-
-    /// Why a host cannot take part, in one sentence.
-    package static func refusal(_ name: String, _ greeting: HostGreeting, _ id: Int, _ clusterFile: String) -> String? {
-        if greeting.build != BuildMark.own {
-            return "\(name) has another build of trireme than this one: install the same one everywhere"
-        }
-        if greeting.replica != id {
-            return
-                "\(name) was started with --replica \(greeting.replica), and the cluster file has member \(id) at its address"
-        }
-        guard greeting.clusterFile != clusterFile else { return nil }
-        let theirs = greeting.clusterFile.split(separator: "\n")
-        let mine = clusterFile.split(separator: "\n")
-        func only(_ lines: [Substring], _ others: [Substring]) -> String {
-            let known = Set(others.map(trimmed))
-            return lines.map(trimmed).first { !known.contains($0) } ?? "nothing in its place"
-        }
-        let (there, here) = (only(theirs, mine), only(mine, theirs))
-        let difference = there == here ? "its values stand in other places" : "there \(there), here \(here)"
-        return
-            "\(name) has a different cluster file (\(difference)): copy the same one to every host, and start its daemon again"
-    }
-    private static func trimmed(_ line: Substring) -> String {
-        String(line.drop(while: \.isWhitespace).reversed().drop { $0 == "," }.reversed())
-    }
 
     /// What differs between hosts, one line for each setting.
     package static func differences(_ facts: [HostFacts]) -> [String] {
@@ -98,7 +58,7 @@ extension BenchRun {
         for (index, replica) in hosts.replicas.enumerated() { replica.post(request(index)) }
         return try hosts.replicas.map { try answer(of: $0, what, seconds: seconds) }
     }
-    func answer(of replica: RemoteReplica, _ what: String, seconds: Double) throws -> HostAnswer {
+    func answer(of replica: any HostedReplica, _ what: String, seconds: Double) throws -> HostAnswer {
         let end = trm_monotonic_nanoseconds() + UInt64(seconds * 1e9)
         while true {
             if let answer = try replica.takeAnswer() { return answer }

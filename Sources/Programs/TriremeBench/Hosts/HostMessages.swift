@@ -78,7 +78,7 @@ package struct ReplicaOrder: Codable, Sendable {
     package var payload: PayloadKind = .padding
     package var tasks: Int?
 
-    func arguments(
+    package func arguments(
         clusterFile: String, data: String, page: String, counters: String, labour: Labour, namespace: String? = nil,
         replicasHere: Int? = nil
     ) -> [String] {

@@ -5,7 +5,7 @@ import TriremeCore
 import TriremeStorage
 import TriremeTerminal
 
-enum DiskLimit {
+package enum DiskLimit {
     private static let seconds = 1.5
 
     /// Bytes a second that so many logs together can write, each with the log's write size and number of writes in flight.
@@ -13,7 +13,7 @@ enum DiskLimit {
     /// - Parameters:
     ///   - directories: data directories of replicas that have ended; what their segments hold is overwritten.
     ///   - geometry: of their logs.
-    static func measure(_ directories: [String], _ geometry: LogGeometry, batchBytes: Int) throws -> Double {
+    package static func measure(_ directories: [String], _ geometry: LogGeometry, batchBytes: Int) throws -> Double {
         let rates = try Workers.run(directories.count) { index -> Result<Double, any Error> in
             Result { try write(directories[index], geometry, batchBytes: batchBytes) }
         }

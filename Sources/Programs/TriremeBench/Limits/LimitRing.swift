@@ -4,12 +4,12 @@ import Glibc
 import TriremeTerminal
 
 /// Belongs to the thread that makes it.
-struct LimitRing: ~Copyable {
-    let ring: OpaquePointer
-    let memory: UnsafeMutableRawPointer
+package struct LimitRing: ~Copyable {
+    package let ring: OpaquePointer
+    package let memory: UnsafeMutableRawPointer
     private var region: trm_region
 
-    init(bytes: Int, files: [Int32]) throws {
+    package init(bytes: Int, files: [Int32]) throws {
         var message = [CChar](repeating: 0, count: 512)
         var options = trm_ring_default_options(1_024)
         options.cq_entries = 8_192
@@ -45,11 +45,11 @@ struct LimitRing: ~Copyable {
     }
 
     /// Hands over what is queued, and sleeps until something is complete or the time has passed.
-    func wait(milliseconds: Int) {
+    package func wait(milliseconds: Int) {
         _ = trm_ring_submit_and_wait(ring, milliseconds > 0 ? 1 : 0, Int64(milliseconds) * 1_000_000)
     }
     /// Calls `body` for everything that is complete.
-    func completions(_ body: (trm_completion) -> Void) {
+    package func completions(_ body: (trm_completion) -> Void) {
         withUnsafeTemporaryAllocation(of: trm_completion.self, capacity: 256) { found in
             while true {
                 let count = Int(trm_ring_completions(ring, found.baseAddress!, 256))
@@ -59,7 +59,7 @@ struct LimitRing: ~Copyable {
         }
     }
 
-    static func text(_ message: [CChar]) -> String {
+    package static func text(_ message: [CChar]) -> String {
         String(decoding: message.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 }

@@ -16,7 +16,7 @@ package struct MachineLimits: Codable, Sendable {
     /// - Parameters:
     ///   - logs: directories of replicas that have ended; what they hold is overwritten.
     ///   - goesOn: asked between two measurements; throws where somebody wants to end.
-    static func measure(
+    package static func measure(
         batchBytes: Int, logs: [String], geometry: LogGeometry, goesOn: () throws -> Void = {}
     ) throws -> MachineLimits {
         try goesOn()

@@ -1,9 +1,12 @@
 // What all processors together copy, check and encrypt, in pieces of a batch.
 import CTrireme
 import Glibc
-import TriremeEncryption
 import TriremeTerminal
 import TriremeTransport
+
+#if Programs
+    import TriremeEncryption
+#endif
 
 enum MemoryLimit {
     private static let seconds = 0.4
@@ -33,15 +36,19 @@ enum MemoryLimit {
 
     /// Bytes a second through the cipher of a new key file, in place. Decryption takes as long.
     static func cipher(batchBytes: Int) throws -> Double {
-        // Encryption only reads the key, so the threads may share it.
-        nonisolated(unsafe) let key = KeyFile().newest.key(salt: [0], purpose: "trireme bench: limits")
-        return try measure(memoryBytes: batchBytes + Cryptography.tagBytes) { memory, done in
-            key.encrypt(
-                nonce: UInt64(done), open: UnsafeRawBufferPointer(start: nil, count: 0),
-                CipherPiece(batchBytes, from: memory, to: memory),
-                .empty, .empty, tag: memory + batchBytes)
-            return batchBytes
-        }
+        #if Programs
+            // Encryption only reads the key, so the threads may share it.
+            nonisolated(unsafe) let key = KeyFile().newest.key(salt: [0], purpose: "trireme bench: limits")
+            return try measure(memoryBytes: batchBytes + Cryptography.tagBytes) { memory, done in
+                key.encrypt(
+                    nonce: UInt64(done), open: UnsafeRawBufferPointer(start: nil, count: 0),
+                    CipherPiece(batchBytes, from: memory, to: memory),
+                    .empty, .empty, tag: memory + batchBytes)
+                return batchBytes
+            }
+        #else
+            throw CLIError.needsWholeBinary("--limits")
+        #endif
     }
 
     /// - Parameter step: does one piece, the so manieth, and returns its bytes.

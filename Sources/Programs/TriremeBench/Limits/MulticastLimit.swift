@@ -64,19 +64,19 @@ package struct MulticastPlan: Codable, Sendable {
     }
 }
 
-enum MulticastLimit {
+package enum MulticastLimit {
     private static let seconds = 1.0
     private static let patience = 5.0
 
-    struct Found {
+    package struct Found {
         /// Bytes a second that each receiver got, headers included.
-        var bytesPerSecond: Double
+        package var bytesPerSecond: Double
         /// Batches that did not arrive.
-        var lost: UInt64
+        package var lost: UInt64
     }
 
     /// Sends to receivers that run already (``MulticastReceiver``). The calling thread's.
-    static func measure(_ plan: MulticastPlan) throws -> Found {
+    package static func measure(_ plan: MulticastPlan) throws -> Found {
         let frames = plan.windowBatches * 2
         let ring = try LimitRing(
             bytes: frames * plan.batchBytes, files: [Int32](repeating: -1, count: Int(UDPNetwork.files)))

@@ -9,7 +9,7 @@ package enum MulticastReceiver {
     private static let buffers = 128
 
     /// Starts a process that receives until it is ended.
-    static func start(_ plan: MulticastPlan, member: Int) throws(CLIError) -> ChildProcess {
+    package static func start(_ plan: MulticastPlan, member: Int) throws(CLIError) -> ChildProcess {
         var arguments = [
             "bench-receiver", "--member", "\(member)", "--interface", plan.interface, "--group", "\(plan.group)",
             "--port", "\(plan.port)", "--batch-bytes", "\(plan.batchBytes)", "--window", "\(plan.windowBatches)",

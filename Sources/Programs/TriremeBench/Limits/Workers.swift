@@ -5,13 +5,14 @@ import Synchronization
 import TriremeTerminal
 
 /// Something that one thread says, and others ask for.
-final class Flag: Sendable {
+package final class WorkerFlag: Sendable {
     private let value = Atomic(false)
-    var isSet: Bool { value.load(ordering: .acquiring) }
-    func set() { value.store(true, ordering: .releasing) }
+    package init() {}
+    package var isSet: Bool { value.load(ordering: .acquiring) }
+    package func set() { value.store(true, ordering: .releasing) }
 }
 
-enum Workers {
+package enum Workers {
     /// Runs `body(0)` … `body(count - 1)` on a thread each, from about the same moment, and returns what they found.
     static func run<Found: Sendable>(_ count: Int, _ body: @escaping @Sendable (Int) -> Found) throws -> [Found] {
         var workers: [Worker<Found>] = []
@@ -29,24 +30,24 @@ enum Workers {
         return found
     }
 
-    class Job {
+    package class Job {
         fileprivate func run() {}
     }
     /// One thread. What it finds is read after ``join()`` alone.
-    final class Worker<Found: Sendable>: Job, @unchecked Sendable {
+    package final class Worker<Found: Sendable>: Job, @unchecked Sendable {
         private let body: @Sendable () -> Found
         private var found: Found?
         private var thread = trm_thread()
 
         private let name: String
 
-        init(_ name: String = "trireme-limit", _ body: @escaping @Sendable () -> Found) {
+        package init(_ name: String = "trireme-limit", _ body: @escaping @Sendable () -> Found) {
             self.name = name
             self.body = body
         }
         override fileprivate func run() { found = body() }
 
-        func start() -> Int32 {
+        package func start() -> Int32 {
             let me = Unmanaged<Job>.passRetained(self)
             let result = trm_thread_start(
                 &thread, { Unmanaged<Job>.fromOpaque($0!).takeRetainedValue().run() }, me.toOpaque(), -1,
@@ -55,7 +56,7 @@ enum Workers {
             return result
         }
         /// The end of the thread is what makes `found` visible here.
-        func join() -> Found {
+        package func join() -> Found {
             _ = trm_thread_join(thread)
             return found!
         }

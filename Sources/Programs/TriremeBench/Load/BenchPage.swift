@@ -19,14 +19,14 @@ package final class BenchPage: @unchecked Sendable {
     private let words: UnsafeMutablePointer<UInt64>
     private static let histogramWord = 64
     private static let readHistogramWord = histogramWord + LatencyBuckets.count
-    static let wordCount = readHistogramWord + LatencyBuckets.count
+    package static let wordCount = readHistogramWord + LatencyBuckets.count
     private static let bytes = wordCount * 8
 
     // What a copy on another machine needs to know: who writes which words, and which are moments of the monotonic clock.
-    static let controlWords = 0..<16
-    static let replicaWords = 16..<wordCount
-    static let startWord = 1
-    static let progressWord = 24
+    package static let controlWords = 0..<16
+    package static let replicaWords = 16..<wordCount
+    package static let startWord = 1
+    package static let progressWord = 24
 
     /// - Parameter path: best in /dev/shm: pages of a file on a disk are written back now and then, and whoever touches one just
     ///   then waits for the disk.
@@ -38,7 +38,7 @@ package final class BenchPage: @unchecked Sendable {
         words = page.assumingMemoryBound(to: UInt64.self)
     }
     /// A page in memory alone; whoever has the descriptor can map it.
-    init(memoryFile: inout Int32) throws(CLIError) {
+    package init(memoryFile: inout Int32) throws(CLIError) {
         guard let memory = trm_memory_file(Self.bytes, &memoryFile) else {
             throw CLIError("there is no memory for a page (\(String(cString: strerror(-memoryFile))))")
         }
@@ -46,7 +46,7 @@ package final class BenchPage: @unchecked Sendable {
     }
     deinit { trm_shared_page_unmap(words, Self.bytes) }
 
-    subscript(word word: Int) -> UInt64 {
+    package subscript(word word: Int) -> UInt64 {
         get { trm_load_acquire_u64(words + word) }
         set { trm_store_release_u64(words + word, newValue) }
     }

@@ -2,7 +2,10 @@
 import CTrireme
 import Glibc
 import Trireme
-import TriremeClient
+
+#if Programs
+    import TriremeClient
+#endif
 
 /// Where the clients of a measured replica are.
 package enum BenchClients: String, Codable, Sendable, CaseIterable {
@@ -22,16 +25,18 @@ private protocol CommandSink: ~Copyable {
     mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError)
 }
 extension Client: CommandSink {}
-extension RemoteClient: CommandSink {
-    fileprivate func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError)
-        -> Int
-    {
-        try submit(commands, each: length, deadline: nil, tag: tag)
+#if Programs
+    extension RemoteClient: CommandSink {
+        fileprivate func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError)
+            -> Int
+        {
+            try submit(commands, each: length, deadline: nil, tag: tag)
+        }
+        fileprivate func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
+            try submit(command, deadline: nil, tag: tag)
+        }
     }
-    fileprivate func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
-        try submit(command, deadline: nil, tag: tag)
-    }
-}
+#endif
 
 /// Submits generated commands as fast as they are taken, or at even intended times, and measures how long each takes to be answered.
 final class ClientLoad: @unchecked Sendable {
@@ -89,28 +94,31 @@ final class ClientLoad: @unchecked Sendable {
         }
     }
 
-    /// The same loop for a client over TCP.
-    func run(_ host: ReplicaHost, through address: String) throws(TriremeError) {
-        _ = trm_set_timer_slack(1)
-        // The client would pass over its own replica while that is not ready.
-        while page.phase != .stop, host.board.report.readiness != .ready { usleep(1_000) }
-        var client = try RemoteClient(RemoteSettings(addresses: [address]))
-        while page.phase != .stop, !host.hasEnded {
-            follow(client.outstanding)
-            let now = trm_monotonic_nanoseconds()
-            let isSending = isSending(at: now)
-            var hasMore = isSending
-            // Each collect costs system calls, so all that is due goes before it.
-            while hasMore {
-                hasMore = try submit(at: now) { (count, tag) throws(TriremeError) in
-                    try submit(count, to: &client, tag: tag)
+    #if Programs
+        /// The same loop for a client over TCP.
+        func run(_ host: ReplicaHost, through address: String) throws(TriremeError) {
+            _ = trm_set_timer_slack(1)
+            // The client would pass over its own replica while that is not ready.
+            while page.phase != .stop, host.board.report.readiness != .ready { usleep(1_000) }
+            var client = try RemoteClient(RemoteSettings(addresses: [address]))
+            while page.phase != .stop, !host.hasEnded {
+                follow(client.outstanding)
+                let now = trm_monotonic_nanoseconds()
+                let isSending = isSending(at: now)
+                var hasMore = isSending
+                // Each collect costs system calls, so all that is due goes before it.
+                while hasMore {
+                    hasMore = try submit(at: now) { (count, tag) throws(TriremeError) in
+                        try submit(count, to: &client, tag: tag)
+                    }
+                }
+                if client.outstanding == 0, page.phase == .drain { page.drained = load &+ 1 }
+                let pause = Duration.nanoseconds(isSending ? nanosecondsToNext() : 1_000_000)
+                _ = takeReplies { body in client.collect(waitingAtMost: pause) { tag, outcome, _ in body(tag, outcome) }
                 }
             }
-            if client.outstanding == 0, page.phase == .drain { page.drained = load &+ 1 }
-            let pause = Duration.nanoseconds(isSending ? nanosecondsToNext() : 1_000_000)
-            _ = takeReplies { body in client.collect(waitingAtMost: pause) { tag, outcome, _ in body(tag, outcome) } }
         }
-    }
+    #endif
 
     private func isSending(at now: UInt64) -> Bool {
         (page.phase == .warmUp || page.phase == .measure) && plan.isActive && now >= page.startNanoseconds

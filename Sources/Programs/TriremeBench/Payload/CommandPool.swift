@@ -7,7 +7,7 @@ import TriremeTerminal
 /// Commands one after another, each with the header that it has in a batch.
 package struct CommandPool: Sendable, Equatable {
     /// No file within the limits of ``CommandFile`` makes a larger pool.
-    static let bytesMaximum: Int = 2 * CommandFile.bytesMaximum
+    package static let bytesMaximum: Int = 2 * CommandFile.bytesMaximum
 
     package private(set) var bytes: [UInt8] = []
     /// Where each command's header starts, and where the last command ends.
@@ -49,7 +49,7 @@ package struct CommandPool: Sendable, Equatable {
     }
 
     package func write(to path: String) throws(CLIError) { try Self.write(Data(bytes), to: path) }
-    static func write(_ stored: Data, to path: String) throws(CLIError) {
+    package static func write(_ stored: Data, to path: String) throws(CLIError) {
         do { try stored.write(to: URL(filePath: path)) } catch {
             throw CLIError("the run's commands cannot be written to \(path): is its disk full?")
         }

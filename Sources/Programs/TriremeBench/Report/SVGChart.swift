@@ -2,8 +2,8 @@
 import Glibc
 import TriremeTerminal
 
-struct SVGChart {
-    enum Scale {
+package struct SVGChart {
+    package enum Scale {
         /// From 0 to a whole step.
         case linear
         /// From 0 to the last value.
@@ -12,23 +12,36 @@ struct SVGChart {
         /// Percentiles 0 ≤ p < 1 by their distance from 1: 90 %, 99 %, 99.9 % are equally far apart.
         case nines
     }
-    struct Line {
+    package struct Line {
         var name: String
         /// One of the style sheet's classes `a` to `e`.
         var style: String
         var points: [(x: Double, y: Double)]
-        var hasMarks = true
+        var hasMarks: Bool
+
+        package init(name: String, style: String, points: [(x: Double, y: Double)], hasMarks: Bool = true) {
+            (self.name, self.style, self.points, self.hasMarks) = (name, style, points, hasMarks)
+        }
     }
 
     var title: String
     var xName: String
     var yName: String
-    var xScale = Scale.span
-    var yScale = Scale.linear
+    var xScale: Scale
+    var yScale: Scale
     var lines: [Line]
     /// How values are written at the axes and in the marks' titles.
-    var xText: (Double) -> String = { Format.significant($0) }
-    var yText: (Double) -> String = { Format.significant($0) }
+    package var xText: (Double) -> String
+    package var yText: (Double) -> String
+
+    package init(
+        title: String, xName: String, yName: String, xScale: Scale = .span, yScale: Scale = .linear, lines: [Line],
+        xText: @escaping (Double) -> String = { Format.significant($0) },
+        yText: @escaping (Double) -> String = { Format.significant($0) }
+    ) {
+        (self.title, self.xName, self.yName, self.lines) = (title, xName, yName, lines)
+        (self.xScale, self.yScale, self.xText, self.yText) = (xScale, yScale, xText, yText)
+    }
 
     /// Narrow, so that its letters can be read where the page is as wide as a phone.
     private static let width = 400.0
@@ -98,7 +111,7 @@ struct SVGChart {
         }
     }
 
-    var text: String {
+    package var text: String {
         let points = lines.flatMap(\.points)
         let x = Axis(xScale, points.map(\.x))
         let y = Axis(yScale, points.map(\.y))
@@ -143,9 +156,9 @@ struct SVGChart {
     }
 }
 
-enum HTML {
+package enum HTML {
     /// A whole page, which needs no file beside it.
-    static func page(title: String, body: String) -> String {
+    package static func page(title: String, body: String) -> String {
         """
         <!DOCTYPE html>
         <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
@@ -155,7 +168,7 @@ enum HTML {
         """
     }
 
-    static func escaped(_ text: String) -> String {
+    package static func escaped(_ text: String) -> String {
         var out = ""
         for character in text {
             switch character {
@@ -170,7 +183,7 @@ enum HTML {
     }
 
     /// The first row is the head; its first column are names, or all columns figures.
-    static func table(_ rows: [[String]], names: Bool = true) -> String {
+    package static func table(_ rows: [[String]], names: Bool = true) -> String {
         guard let head = rows.first else { return "" }
         var out = "<div class=\"scroll\"><table\(names ? " class=\"names\"" : "")><thead><tr>"
         for cell in head { out += "<th>\(escaped(cell))</th>" }

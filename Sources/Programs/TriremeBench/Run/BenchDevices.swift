@@ -13,7 +13,7 @@ package struct BenchDevices: Sendable {
         self.polls = polls
     }
 
-    func validate(replicas: Int, isDurable: Bool) throws(CLIError) {
+    package func validate(replicas: Int, isDurable: Bool) throws(CLIError) {
         guard !paths.isEmpty else {
             guard polls else { return }
             throw CLIError("--poll-log-device polls a raw device: name one with --log-device")
@@ -27,7 +27,7 @@ package struct BenchDevices: Sendable {
     }
 
     /// Gives the members from `first` on these devices, and takes away all others.
-    func assign(in configuration: inout Configuration, first: Int = 0) {
+    package func assign(in configuration: inout Configuration, first: Int = 0) {
         for id in configuration.members.indices {
             let isNamed = configuration.durability == .disk && paths.indices.contains(id - first)
             configuration.members[id].logDevice = isNamed ? paths[id - first] : nil
@@ -36,7 +36,7 @@ package struct BenchDevices: Sendable {
     }
 
     /// Makes the device of a replica that has ended blank, if it has one.
-    static func erase(of directory: String) {
+    package static func erase(of directory: String) {
         do { try LogDevice.erase(of: directory) } catch { Terminal.complain("trireme bench: \(error)") }
     }
 }

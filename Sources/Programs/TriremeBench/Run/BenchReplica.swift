@@ -4,8 +4,11 @@ import Glibc
 import Logging
 import Trireme
 import TriremeRuntime
-import TriremeServer
 import TriremeTerminal
+
+#if Programs
+    import TriremeServer
+#endif
 
 package struct BenchReplica {
     package var configuration: Configuration
@@ -143,11 +146,15 @@ package struct BenchReplica {
     private func startRemoteClient(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource, _ logger: Logger)
         throws -> Workers.Worker<Void>
     {
-        let address = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger).listen(
-            on: "\(IPv4.description(host.board.report.members[replica].address)):0"
-        ).address
-        let load = ClientLoad(page: page, source: source, plan: plan, reads: nil)
-        return try startThread { try load.run(host, through: address) }
+        #if Programs
+            let address = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger).listen(
+                on: "\(IPv4.description(host.board.report.members[replica].address)):0"
+            ).address
+            let load = ClientLoad(page: page, source: source, plan: plan, reads: nil)
+            return try startThread { try load.run(host, through: address) }
+        #else
+            throw CLIError.needsWholeBinary("--clients remote")
+        #endif
     }
     private func startThread(_ body: @escaping @Sendable () throws -> Void) throws -> Workers.Worker<Void> {
         let worker = Workers.Worker("trireme-client") { [self] in

@@ -4,10 +4,13 @@ import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeCLISupport
-import TriremeEncryption
 import TriremeReports
 import TriremeRuntime
 import TriremeTerminal
+
+#if Programs
+    import TriremeEncryption
+#endif
 
 package final class BenchRun {
     /// Ctrl-C or the like.
@@ -195,7 +198,9 @@ package final class BenchRun {
             workspace.directory, configuration, replicas: options.replicas, stateBytes: service.stateBytes)
         try ClusterFileText.write(configuration, to: workspace.clusterFile)
         try options.payload.file?.write(to: BenchWorkspace.commands(beside: workspace.clusterFile))
-        if options.encrypts { try KeyFile().create(at: "\(workspace.directory)/\(BenchWorkspace.keyName)") }
+        #if Programs
+            if options.encrypts { try KeyFile().create(at: "\(workspace.directory)/\(BenchWorkspace.keyName)") }
+        #endif
         say(
             introduction
                 + (options.durability == .disk ? ", files in \(workspace.directory)" : "")
@@ -230,9 +235,11 @@ package final class BenchRun {
             let piece = Data(commands[start...].prefix(HostRequest.pieceBytes))
             _ = try askHosts("take the commands", seconds: 30) { _ in .commands(piece) }
         }
-        let file = ClusterFileText.json(configuration).text
-        let key = options.encrypts ? KeyFile().text : nil
-        _ = try askHosts("start its replica", seconds: 30) { .start(order($0), clusterFile: file, keyFile: key) }
+        #if Programs
+            let file = ClusterFileText.json(configuration).text
+            let key = options.encrypts ? KeyFile().text : nil
+            _ = try askHosts("start its replica", seconds: 30) { .start(order($0), clusterFile: file, keyFile: key) }
+        #endif
     }
 
     private var introduction: String {

@@ -73,7 +73,7 @@ package struct BenchWorkspace {
     package func counters(_ id: Int) -> String { "\(pages)/counters-\(id)" }
     package var clusterFile: String { "\(directory)/cluster.json" }
     /// Beside the cluster file.
-    static let keyName: String = "cluster.key"
+    package static let keyName: String = "cluster.key"
     /// Where the commands of `--commands` are stored for the replicas.
     package static func commands(beside clusterFile: String) -> String { clusterFile + ".commands" }
 
@@ -99,5 +99,5 @@ package struct BenchWorkspace {
 
 extension Configuration {
     /// Of the log of each replica.
-    var logGeometry: LogGeometry { LogGeometry(segmentBytes: segmentMebibytes << 20, segments: segments) }
+    package var logGeometry: LogGeometry { LogGeometry(segmentBytes: segmentMebibytes << 20, segments: segments) }
 }

@@ -5,7 +5,7 @@ import Glibc
 import Trireme
 import TriremeTerminal
 
-struct LogProgress {
+package struct LogProgress {
     private let bytes: Int
     private var toldAt = trm_monotonic_nanoseconds()
     private static let interval: UInt64 = 1_000_000_000
@@ -26,7 +26,7 @@ struct LogProgress {
     }
 
     /// Of the logs in these replicas' directories.
-    static func size(of replicas: [String]) -> Int {
+    package static func size(of replicas: [String]) -> Int {
         replicas.reduce(0) { sum, replica in
             let names = (try? FileManager.default.contentsOfDirectory(atPath: replica + "/log")) ?? []
             return names.reduce(sum) { sum, name in

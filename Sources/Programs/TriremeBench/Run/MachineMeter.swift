@@ -20,11 +20,13 @@ package struct MachineUse: Codable, Sendable {
 }
 
 /// From its making until ``end()``.
-final class MachineMeter {
+package final class MachineMeter {
     private let processors = ProcessorTimes()
     private let standstill = StandstillMeter()
 
-    func end() -> MachineUse {
+    package init() {}
+
+    package func end() -> MachineUse {
         MachineUse(
             processors: ProcessorTimes().use(since: processors),
             standstill: standstill?.end() ?? MachineStandstill())

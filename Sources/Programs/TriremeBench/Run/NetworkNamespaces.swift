@@ -20,7 +20,7 @@ package struct NetworkNamespaces: Sendable, Equatable {
     }
 
     /// The address that each replica's interface has in its namespace.
-    func addresses(of interface: String, replicas: Int) throws(CLIError) -> [String] {
+    package func addresses(of interface: String, replicas: Int) throws(CLIError) -> [String] {
         let home = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC)
         guard home >= 0 else {
             throw CLIError("/proc/self/ns/net cannot be opened (\(String(cString: strerror(errno)))): mount /proc")

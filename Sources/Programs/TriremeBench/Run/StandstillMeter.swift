@@ -42,7 +42,7 @@ final class StandstillMeter: Sendable {
     /// Shorter delays are what a busy processor makes.
     static let leastNanoseconds: UInt64 = 3_000_000
 
-    private let isOver = Flag()
+    private let isOver = WorkerFlag()
     private let worker: Workers.Worker<MachineStandstill>
     private let throttledBefore = throttledNanoseconds()
 

@@ -2,6 +2,7 @@
 import ArgumentParser
 import Trireme
 import TriremeBench
+import TriremeBenchSuite
 import TriremeCLISupport
 import TriremeRuntime
 import TriremeTerminal

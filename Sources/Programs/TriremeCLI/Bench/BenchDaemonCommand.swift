@@ -2,6 +2,8 @@
 import ArgumentParser
 import Trireme
 import TriremeBench
+import TriremeBenchCommand
+import TriremeBenchSuite
 import TriremeCLISupport
 import TriremeTerminal
 

@@ -4,6 +4,7 @@ import CTrireme
 import Glibc
 import Trireme
 import TriremeBench
+import TriremeBenchSuite
 import TriremeCLISupport
 import TriremeCommands
 import TriremeTerminal

@@ -2,6 +2,7 @@
 import ArgumentParser
 import Foundation
 import TriremeBench
+import TriremeBenchSuite
 import TriremeCLISupport
 import TriremeConfiguration
 import TriremeTerminal

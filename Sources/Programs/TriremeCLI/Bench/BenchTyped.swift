@@ -2,6 +2,7 @@
 import ArgumentParser
 import CAllocations
 import TriremeBench
+import TriremeBenchSuite
 import TriremeCLISupport
 import TriremeCommands
 import TriremeTerminal

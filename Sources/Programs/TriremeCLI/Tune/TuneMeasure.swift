@@ -1,6 +1,7 @@
 // `trireme tune measure`: what one setting does on this machine, by runs of `trireme bench` under both values in turn.
 import ArgumentParser
 import Glibc
+import TriremeBenchCommand
 import TriremeCLISupport
 import TriremeTerminal
 import TriremeTuning

@@ -1,6 +1,7 @@
 // Tells the terminal and the service manager which shards of a host serve. The main thread uses it.
 import Glibc
 import Trireme
+import TriremeShards
 
 struct HostWatch {
     /// Once one shard serves, the host is ready after so long at the latest. Otherwise a manager would end it for one stuck shard.
@@ -14,10 +15,10 @@ struct HostWatch {
 
     init(host: Int, _ announcer: Announcer) { (self.host, self.announcer) = (host, announcer) }
 
-    mutating func review(_ shards: [ServedShard]) {
-        let serving = shards.filter { $0.phase == .serving }.map(\.id)
+    mutating func review(_ shards: [ShardSupervisor.Status]) {
+        let serving = shards.filter(\.isServing).map(\.id)
         guard !serving.isEmpty else { return }
-        let starting = shards.filter { $0.phase == .starting }.map(\.id)
+        let starting = shards.filter(\.isStarting).map(\.id)
         let since = firstServedAt ?? .now
         firstServedAt = since
         guard told != nil || starting.isEmpty || .now - since >= Self.startTimeout else { return }

@@ -1,4 +1,4 @@
-// The shards of one host in `trireme serve`: it starts each, starts one again on request, and ends them.
+// A host with shards in `trireme serve`: it gives each shard a page and a thread, and takes the operator's requests to the supervisor.
 import Dispatch
 import Glibc
 import Logging
@@ -24,12 +24,12 @@ final class ServedHost: Sendable {
     private let format: Bool
     private let directory: HostDirectory
     private let access: Access
-    private let announcer: Announcer
+    let announcer: Announcer
     private let redis: RespClusterHost
     private let baseLogger: Logger
     private let readFile: @Sendable () throws -> Configuration
-    private let running: Mutex<[Int: ServedShard]> = Mutex([:])
-    private let isEnding: Atomic<Bool> = Atomic(false)
+    private let keysByShard: Mutex<[Int: KeyReload]> = Mutex([:])
+    private let ending: Atomic<Bool> = Atomic(false)
     private let recordedRevision: Atomic<Int> = Atomic(0)
     private let hasComplained: Atomic<Bool> = Atomic(false)
     private let recording: DispatchQueue = DispatchQueue(label: "trireme-ranges")
@@ -45,20 +45,25 @@ final class ServedHost: Sendable {
         (id, source, self.path, self.format) = (member.id, member.source, path, format)
         (self.access, self.announcer, self.readFile) = (access, announcer, readFile)
         (self.logger, baseLogger) = (listening, logger)
-        directory = try HostDirectory(
-            at: path, member.configuration, host: member.id,
-            directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format
-        ) { listening.warning("\($0)") }
+        directory = try HostDirectory(at: path, member.configuration, plan: plan, format: format) {
+            listening.warning("\($0)")
+        }
         redis = try RespClusterHost(member.configuration, host: member.id)
-        links = try ServedLinks(member.configuration, host: member.id, user: user, redis: redis, logger: listening)
+        links = try ServedLinks(
+            member.configuration, host: member.id, directory: directory, user: user, redis: redis, logger: listening)
         site = HostSite(
             member.configuration, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") },
             owners: { [atlas = links.atlas] in atlas.presentShards })
     }
 
-    /// By rising number.
-    var shards: [ServedShard] { running.withLock { $0.values.sorted { $0.id < $1.id } } }
+    var supervisor: ShardSupervisor { links.supervisor }
+    var shards: [ShardSupervisor.Status] { supervisor.shards }
+    var isEnding: Bool { ending.load(ordering: .relaxed) }
+    /// Of the shards that have not failed.
+    var keys: [KeyReload] {
+        shards.filter { $0.failure == nil }.compactMap { shard in keysByShard.withLock { $0[shard.id] } }
+    }
 
     /// Keeps the shards' ranges in the directory's record, for the status of a host that does not run.
     func recordRanges() {
@@ -74,24 +79,24 @@ final class ServedHost: Sendable {
     /// It returns at once.
     ///
     /// - Parameter founds: the shard was added, and has never run.
-    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool, founds: Bool = false) {
+    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool, founds: Bool = false) throws {
+        let incarnation = try supervisor.begin(part, founds ? .found : .start(format: format, joins: joins))
         let log = RecentLogLines()
         let logger = part.logger(log.listening(to: baseLogger))
         let page = AdminSite(
             file.withAdminAddresses(part.configuration, ofShard: part.shard), replica: part.member,
             directory: part.directory, log: log, wording: .command, gate: site.gate, shard: part.shard)
         let shard = ServedShard(
-            part, site: page, of: site, keys: KeyReload(logger: logger), directory: directory, announcer: announcer,
-            logger: self.logger)
+            incarnation: incarnation, host: self, site: page, keys: KeyReload(logger: logger),
+            adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init),
+            watch: StartWatch(subject: "shard \(part.shard)", announcer))
         site.add(page, asShard: part.shard, of: file)
-        running.withLock { $0[part.shard] = shard }
-        shard.start(part, adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init)) { [self] in
+        keysByShard.withLock { $0[part.shard] = shard.keys }
+        shard.start { [self] mode in
             ServedReplica(
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
-                mode: try founds
-                    ? directory.mode(ofAdded: part) : directory.mode(of: part, format: format, joins: joins),
-                placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(id: part.shard, redis: redis, directory: directory, links: links) { [site] in
+                mode: mode, placement: part.placement, access: access, logger: logger, site: page,
+                shard: ServedReplica.Shard(incarnation: incarnation, redis: redis, signals: links.signals) { [site] in
                     site.configurationInForce
                 })
         }
@@ -99,8 +104,8 @@ final class ServedHost: Sendable {
 
     /// Starts a shard that does not run, as the cluster file describes it now. Calls come one at a time.
     func start(shard: Int, joins: Bool) throws {
-        guard !isEnding.load(ordering: .relaxed) else { throw CLIError("host \(id) is ending") }
-        if let former = running.withLock({ $0[shard] }), !former.isFinished {
+        guard !isEnding else { throw CLIError("host \(id) is ending") }
+        if let former = supervisor[shard], former.isClaimed {
             throw CLIError(
                 former.failure == nil
                     ? "shard \(shard) runs here already"
@@ -113,8 +118,8 @@ final class ServedHost: Sendable {
                 "\(source) does not give host \(id) a shard \(shard): run trireme member add, and write the result of trireme member file there"
             )
         }
-        directory.list(shard, at: part.directory, file)
-        start(part, of: file, joins: joins)
+        try supervisor.list([part], of: file)
+        try start(part, of: file, joins: joins)
     }
 
     private func adoptFile(founding: Int? = nil) throws -> Configuration {
@@ -132,31 +137,28 @@ final class ServedHost: Sendable {
     ///
     /// - Returns: the shards that the file gives this host, and that have not started here.
     func reload(founding: Int?) throws -> [Int] {
-        guard !isEnding.load(ordering: .relaxed) else { throw CLIError("host \(id) is ending") }
+        guard !isEnding else { throw CLIError("host \(id) is ending") }
         let file = try adoptFile(founding: founding)
         let parts = try HostPlan(file, host: id, dataDirectory: path).parts
-        if let part = parts.first(where: { $0.shard == founding }),
-            running.withLock({ $0[part.shard] })?.isFinished != false
-        {
-            directory.list(part.shard, at: part.directory, file)
-            start(part, of: file, joins: false, founds: true)
+        if let part = parts.first(where: { $0.shard == founding }), supervisor[part.shard]?.isClaimed != true {
+            try supervisor.list([part], of: file)
+            try start(part, of: file, joins: false, founds: true)
         }
-        return parts.map(\.shard).filter { shard in running.withLock { $0[shard] == nil } }
+        return parts.map(\.shard).filter { supervisor[$0] == nil }
     }
 
     /// Ends all shards side by side. Returns those that are stuck.
     func end() -> [Int] {
-        isEnding.store(true, ordering: .relaxed)
+        ending.store(true, ordering: .relaxed)
         let deadline = ContinuousClock.now + Self.endTimeout
         while true {
-            let left = shards.filter { !$0.isFinished }
+            let left = shards.filter(\.isClaimed)
             // A shard that is stuck may still use its event loop.
             if left.isEmpty {
                 links.stop()
                 blocking { [redis] in await redis.stop() }
             }
             guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
-            for shard in left { shard.end() }
             usleep(10_000)
         }
     }

@@ -10,7 +10,7 @@ final class ServedLinks: Sendable {
     private static let transactionTimeout: Duration = .seconds(5)
 
     let signals: ShardSignals
-    private let replicas: Replicas
+    let supervisor: ShardSupervisor
     private let links: HostLinks
     private let coordinator: Coordinator
     private let redis: RespClusterHost
@@ -20,21 +20,25 @@ final class ServedLinks: Sendable {
     /// Why this host takes no transactions, and whether that holds for all hosts.
     private let obstacle: Mutex<(reason: String, isEverywhere: Bool)?> = Mutex(nil)
 
-    init(_ file: Configuration, host: Int, user: ShardHost.User?, redis: RespClusterHost, logger: Logger)
+    init(
+        _ file: Configuration, host: Int, directory: HostDirectory, user: ShardHost.User?, redis: RespClusterHost,
+        logger: Logger
+    )
         throws(TriremeError)
     {
         // The port takes the state machine's own commands, FLUSHALL among them ◆.
         let listens = file.member(host)?.clientPort != nil && file.partitions == 1
-        replicas = Replicas(
-            listens ? try HostListeners(file, host: host, onlyAdministrators: true) { logger.warning("\($0)") } : nil)
-        links = try HostLinks(file, host: host, user: user, local: replicas)
+        let listeners =
+            listens ? try HostListeners(file, host: host, onlyAdministrators: true) { logger.warning("\($0)") } : nil
+        supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: true)
+        links = try HostLinks(file, host: host, user: user, local: supervisor)
         coordinator = Coordinator(links.router, .init())
         signals = ShardSignals { [weak redis] in redis?.note($1, of: $0) }
         (self.redis, self.host, hasUser, self.logger) = (redis, host, user != nil, logger)
         redis.usage = links.usage
         if file.partitions == 1 {
-            redis.catchUp = { [replicas] shard in
-                (try? await replicas.replica(of: shard)?.read(
+            redis.catchUp = { [supervisor] shard in
+                (try? await supervisor.replica(of: shard)?.read(
                     TransactionCoding.Encoder().encode(.probe), timeout: Self.transactionTimeout)) != nil
             }
         }
@@ -77,42 +81,19 @@ final class ServedLinks: Sendable {
     /// Takes a file with added shards.
     func adopt(_ file: Configuration) throws(TriremeError) {
         try links.adopt(file)
-        try replicas.listeners?.adopt(file)
+        try supervisor.listeners?.adopt(file)
         try redis.adopt(file)
         reviewReach(file)
     }
 
-    func add(_ replica: Replica, asShard shard: Int) throws(TriremeError) {
-        try replicas.listeners?.serve(shard: shard, replica)
-        replicas.running.withLock { $0?[shard] = replica }
-    }
-    func remove(shard: Int) { replicas.running.withLock { $0?[shard] = nil } }
-
     func reloadAccess() {
         // The host's own reload has reported the same errors.
-        try? replicas.listeners?.reloadAccess()
+        try? supervisor.listeners?.reloadAccess()
     }
 
     func stop() {
-        replicas.running.withLock { $0 = nil }
-        replicas.listeners?.stop()
+        supervisor.retire()
+        supervisor.listeners?.stop()
         blocking { [links] in await links.router.close(timeout: .milliseconds(200)) }
-    }
-
-    private final class Replicas: LocalReplicas {
-        let listeners: HostListeners?
-        /// `nil` once the host has stopped.
-        let running: Mutex<[Int: Replica]?> = Mutex([:])
-
-        init(_ listeners: HostListeners?) { self.listeners = listeners }
-
-        var hasStopped: Bool { running.withLock { $0 == nil } }
-        func replica(of shard: Int) throws(TriremeError) -> Replica? {
-            guard !hasStopped else { throw TriremeError(.stopped, "this host is ending: ask another one") }
-            return running.withLock { $0?[shard] }.flatMap { $0.hasEnded ? nil : $0 }
-        }
-        func failure(of shard: Int) -> TriremeError? {
-            TriremeError(.stopped, "shard \(shard) does not run on this host at present: ask another one")
-        }
     }
 }

@@ -19,7 +19,10 @@ struct ServedMember: Sendable {
 
     static func keptFile(in directory: String) -> String { directory + "/cluster.json" }
     private static func keptNumber(in directory: String) -> SmallFile { SmallFile(path: directory + "/member") }
-    static func isKept(in directory: String) -> Bool { access(keptFile(in: directory), F_OK) == 0 }
+    static func isKept(in directory: String) -> Bool {
+        // Whoever loads a file that cannot be read gets the reason.
+        do { return try SmallFile(path: keptFile(in: directory)).read(limit: 0) != nil } catch { return true }
+    }
 
     private init(_ configuration: Configuration, id: Int, source: String) throws {
         guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
@@ -44,7 +47,7 @@ struct ServedMember: Sendable {
         }
         let source = path ?? Self.keptFile(in: directory)
         var configuration = try ClusterFile.load(source)
-        let kept = Int(String(decoding: Self.keptNumber(in: directory).read(), as: UTF8.self).filter { !$0.isNewline })
+        let kept = try Self.keptNumber(in: directory).readText().flatMap { Int($0.filter { !$0.isNewline }) }
         let id = try id ?? kept ?? Self.ownNumber(configuration, source: source)
         if id == kept { Self.restoreOwnSettings(of: id, in: &configuration, directory: directory) }
         try self.init(configuration, id: id, source: source)

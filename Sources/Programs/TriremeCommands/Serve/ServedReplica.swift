@@ -24,12 +24,13 @@ protocol ReplicaSupervisor {
 
 struct ServedReplica: Sendable {
     struct Shard: Sendable {
-        let id: Int
+        let incarnation: ShardSupervisor.Incarnation
         let redis: RespClusterHost
-        let directory: HostDirectory
-        let links: ServedLinks
+        let signals: ShardSignals
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
+
+        var id: Int { incarnation.part.shard }
     }
 
     var configuration: Configuration
@@ -54,10 +55,10 @@ struct ServedReplica: Sendable {
         do {
             host = try ReplicaHost.start(
                 configuration, replica: id, dataDirectory: directory, format: mode == .format, joins: mode == .join,
-                machine: .keyValue(configuration, figures, signal: shard.map { $0.links.signals[$0.id] }), load: nil,
+                machine: .keyValue(configuration, figures, signal: shard.map { $0.signals[$0.id] }), load: nil,
                 countersPath: directory + "/counters",
                 placement: placement, logger: logger,
-                beforeVoting: { [shard] in shard.flatMap { $0.directory.endFounding(of: $0.id) } },
+                beforeVoting: { [shard] in shard?.incarnation.beforeVoting() },
                 goesOn: {
                     isEnded = isEnded || !supervisor.goesOn(starting: $0)
                     return !isEnded
@@ -69,10 +70,9 @@ struct ServedReplica: Sendable {
         defer { host.stop() }
         supervisor.started(host)
         if let shard, !host.isWitness, configuration.partitions == 1 {
-            try shard.links.add(
-                Replica(host, configuration, dataDirectory: directory, logger: logger), asShard: shard.id)
+            try shard.incarnation.route(to: Replica(host, configuration, dataDirectory: directory, logger: logger))
         }
-        defer { shard.map { $0.links.remove(shard: $0.id) } }
+        defer { shard?.incarnation.stopRouting() }
         let address = IPv4.description(host.board.report.members[id].address)
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort

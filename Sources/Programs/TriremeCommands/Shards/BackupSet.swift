@@ -61,12 +61,12 @@ package struct BackupSet: Codable, Sendable {
     /// Reads the list, and refuses one that lacks a shard.
     package init(in directory: String) throws {
         let path = Self.list(in: directory)
-        guard access(path, F_OK) == 0 else {
+        guard let bytes = try SmallFile(path: path).read() else {
             throw CLIError(
                 "\(directory) has no set.json, so it is not a whole backup of a cluster with shards: name another directory, or run trireme "
                     + "backup collect on files that you have made one by one")
         }
-        guard let set = try? JSONDecoder().decode(Self.self, from: Data(SmallFile(path: path).read())),
+        guard let set = try? JSONDecoder().decode(Self.self, from: Data(bytes)),
             set.format == Self.presentFormat, let cluster = ClusterID(set.clusterID)
         else { throw CLIError("\(path) is damaged, or of a newer release: name another backup") }
         do {

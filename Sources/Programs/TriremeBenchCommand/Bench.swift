@@ -1,0 +1,373 @@
+// `trireme bench`: options by the contract; what they mean is in TriremeBench.
+import ArgumentParser
+import Trireme
+import TriremeBench
+import TriremeCLISupport
+import TriremeTerminal
+
+#if Programs
+    import TriremeBenchSuite
+#endif
+
+package struct Bench: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        abstract: "Measure a cluster of real processes on this machine.",
+        discussion: """
+            Starts the replicas as processes of their own, which multicast, order, store and execute commands that each \
+            generates for itself; prints a line each second and a table at the end; and compares the state of all replicas. \
+            The exit code is 0 when they agree, 1 when they do not, and 2 when nothing could be measured.
+
+            Examples:
+              trireme bench
+              trireme bench --durability memory --replicas 5
+              trireme bench --rate 1000 --seconds 30 --json result.json
+              trireme bench --service kv --reads 90
+              trireme bench --payload orders
+              trireme bench --limits
+              trireme bench --sweep --seconds 5 --report curve.html
+              trireme bench --cluster cluster.json
+            """, subcommands: [BenchDiff.self])
+
+    @Option(
+        help: ArgumentHelp(
+            "Measure the hosts of this cluster file instead, where trireme bench-daemon runs. What no option names is as the file says.",
+            valueName: "file"))
+    var cluster: String?
+    @Option(
+        help: ArgumentHelp(
+            "With --cluster: what trireme keygen has written (default: bench.token beside the cluster file).",
+            valueName: "file"))
+    var token: String?
+
+    @Option(help: ArgumentHelp("Replicas, 1 to 15 (default: 3, or as many as the quorums name).", valueName: "n"))
+    var replicas: Int?
+    @Option(
+        help: ArgumentHelp(
+            "What an acknowledged command is stored on: disk or memory (default: disk).", valueName: "where"))
+    var durability: Configuration.Durability?
+    @Option(help: ArgumentHelp("Bytes of a command (default: 64).", valueName: "bytes"))
+    var commandBytes: Int?
+    @Option(
+        help: ArgumentHelp(
+            "What a command holds: padding (default), which repeats; orders of an exchange; or random bytes.",
+            valueName: "kind"))
+    var payload: Payload?
+    @Option(
+        help: ArgumentHelp(
+            "Send your own commands, one on each line of this file. In a file named *.hex the lines are hexadecimal.",
+            valueName: "file"))
+    var commands: String?
+    @Option(help: ArgumentHelp("Bytes of a batch at most: whole pages of 4096 (default: 61440).", valueName: "bytes"))
+    var batchBytes: Int?
+    @Option(help: ArgumentHelp("Maximum batches in flight for each replica (default: 16).", valueName: "batches"))
+    var window: Int?
+    @Option(
+        help: ArgumentHelp(
+            "State machine: counter, or kv, the key-value service with SET and GET interleaved.", valueName: "name"))
+    var service = "counter"
+    @Option(
+        help: ArgumentHelp("Parts of the state that can execute side by side, 1 to 64 (default: 1).", valueName: "n"))
+    var partitions: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Which threads execute: automatic (default), fused (the reactor's), split (one of its own) or partitions (several).",
+            valueName: "threads"))
+    var execution: Configuration.Execution?
+    @Option(
+        help: ArgumentHelp("Computing that the counter service adds to each command.", valueName: "microseconds"))
+    var commandCost = 0.0
+    @Option(
+        help: ArgumentHelp(
+            "Where the clients are: inprocess (default), in the replica's own thread; threads, which use the library's Client; tasks, which await submit; or remote, threads with a RemoteClient over TCP.",
+            valueName: "where"))
+    var clients: BenchClients?
+    @Option(
+        help: ArgumentHelp(
+            "Tasks of each replica with clients; with --rate, the most at a time (default: 1024). Implies --clients tasks.",
+            valueName: "n"))
+    var tasks: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Send the commands in so many sessions, in turn; each replica with clients has one at least. Implies --clients threads.",
+            valueName: "n"))
+    var sessions: Int?
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Share of the operations that are linearizable reads, 0 to 100. For kv a read is a GET of a key that exists.",
+            valueName: "percent"))
+    var reads = "0"
+    @Flag(help: "With --reads 100: send the same reads through the log, as commands, to compare their cost.")
+    var loggedReads = false
+    @Option(
+        help: ArgumentHelp(
+            "max, or operations a second of the whole cluster at even intended times (open loop).", valueName: "max|N"))
+    var rate = "max"
+    @Option(help: ArgumentHelp("Which replicas have clients: all, or one.", valueName: "which"))
+    var lanes: Lanes = .all
+    @OptionGroup var quorums: QuorumOptions
+    @Option(help: ArgumentHelp("How long to measure.", valueName: "seconds"))
+    var seconds = 10.0
+    @Option(help: ArgumentHelp("How long to load the cluster before measuring.", valueName: "seconds"))
+    var warmup = 2.0
+    @Option(
+        help: ArgumentHelp("A directory in which to make the temporary one for the replicas' files.", valueName: "dir"))
+    var data: String?
+    @Option(
+        help: ArgumentHelp(
+            "A blank block device for a replica's log, once for each replica. The bench overwrites it.",
+            valueName: "path"))
+    var logDevice: [String] = []
+    @Flag(help: "Poll the completions of those devices.")
+    var pollLogDevice: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            "Size of a replica's log on disk; a small one is made sooner (default: 1024).", valueName: "MiB"))
+    var log: Int?
+    @Option(help: ArgumentHelp("Network interface for multicast (default: lo).", valueName: "name"))
+    var interface: String?
+    @Option(
+        help: ArgumentHelp(
+            "multicast (default); where there is none, ring: from member to member, or unicast: to each.",
+            valueName: "way"))
+    var dissemination: Configuration.Way?
+    @Option(
+        help: ArgumentHelp(
+            "automatic (default), uring, or threads: what containers have that forbid io_uring.", valueName: "means"))
+    var io: Configuration.IO?
+    @Option(
+        help: ArgumentHelp(
+            "Whether votes go to the sequencer first (default: with many members).", valueName: "off|on"))
+    var gatherVotes: Switch?
+    @Option(
+        help: ArgumentHelp(
+            "Whether datagrams are encrypted, with a key that is made for the run (default: off).", valueName: "off|on")
+    )
+    var encryption: Switch?
+    @Option(
+        help: ArgumentHelp(
+            "Whether batches are compressed: off (default), on, or automatic: while a disk or a link is the bottleneck.",
+            valueName: "when"))
+    var compression: Configuration.Compression?
+    @Option(
+        help: ArgumentHelp(
+            "How long a replica polls before it sleeps; 0: never (default: by the number of CPUs).",
+            valueName: "microseconds"))
+    var poll: Int?
+    @Option(help: ArgumentHelp("Who proposes the order: classic (default), fast or adaptive.", valueName: "kind"))
+    var ordering: Configuration.Ordering?
+    @Option(
+        help: ArgumentHelp(
+            "Members that a sequencer names to decide in its round; 0 (default): any Q2 decides.", valueName: "n"))
+    var announce: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Run replica i in the network namespace PREFIXi, with the --interface that it has there.",
+            valueName: "prefix"))
+    var networkNamespaces: String?
+    @Option(
+        help: ArgumentHelp(
+            "What each replica's link carries in either direction, such as 1gbit: adds the network's limit to the report.",
+            valueName: "rate"))
+    var linkRate: String?
+    @Option(help: ArgumentHelp("Multicast group (default: a free one).", valueName: "address:port"))
+    var group: String?
+    @Option(
+        help: ArgumentHelp(
+            "Kill a replica this long after the measurement has begun.", valueName: "sequencer|follower@seconds"))
+    var kill: String?
+    @Option(
+        help: ArgumentHelp(
+            "End a replica in good order instead, as SIGTERM does.", valueName: "sequencer|follower@seconds"))
+    var stop: String?
+    @Option(help: ArgumentHelp("Stop a replica for 40 ms of every 50.", valueName: "sequencer|follower[@seconds]"))
+    var slow: String?
+    @Option(help: ArgumentHelp("Make a replica's disk ten times slower.", valueName: "sequencer|follower[@seconds]"))
+    var slowDisk: String?
+    @Option(
+        help: ArgumentHelp(
+            "Where the sequencer should be: anywhere (default), follow, or a site; here a replica's number is its site.",
+            valueName: "where"))
+    var sequencer: String?
+    @Option(help: ArgumentHelp("Whether datagrams are sealed: off.", valueName: "off|on"))
+    var seal = "off"
+    @Option(help: ArgumentHelp("Write the result as JSON; - is standard output.", valueName: "file"))
+    var json: String?
+    @Flag(help: "Measure afterwards what the machine could do, and print how much of it the run used.")
+    var limits = false
+    @Flag(help: "Then measure latency at rising parts of what the closed loop reached (open loop); --seconds for each.")
+    var sweep = false
+    @Option(help: ArgumentHelp("Write a page with the curves, for a browser.", valueName: "file.html"))
+    var report: String?
+    @Option(
+        help: ArgumentHelp(
+            "Write the percentiles as HdrHistogram's plotters read them, in microseconds; - is standard output.",
+            valueName: "file"))
+    var hgrm: String?
+
+    enum Switch: String, ExpressibleByArgument, CaseIterable { case off, on }
+    enum Payload: String, ExpressibleByArgument, CaseIterable { case padding, orders, random }
+    enum Lanes: String, ExpressibleByArgument, CaseIterable { case all, one }
+
+    package func validate() throws {
+        #if !Programs
+            for (option, isGiven) in [
+                ("--service kv", service == "kv"), ("--clients remote", clients == .remote),
+                ("--encryption on", encryption == .on), ("--limits", limits),
+            ] where isGiven {
+                throw CLIError.needsWholeBinary(option)
+            }
+        #endif
+        guard seal == "off" else {
+            throw ValidationError("--seal \(seal) is not part of this version yet: leave it out")
+        }
+        guard commands == nil || payload == nil && commandBytes == nil else {
+            throw ValidationError(
+                "--commands has the commands themselves: leave \(payload == nil ? "--command-bytes" : "--payload") out")
+        }
+        _ = try options()
+        _ = try chosenService()
+    }
+
+    package init() {}
+
+    package func run() throws {
+        var options = try options()
+        do {
+            if let commands { try options.readCommands(from: commands) }
+        } catch {
+            Terminal.complain("trireme bench: \(error)")
+            throw ExitCode(2)
+        }
+        let signals = SignalWatch()
+        throw ExitCode(BenchRun(options, service: try chosenService(), signals: signals).run())
+    }
+
+    /// The hosts to measure, if they are not this machine.
+    private func hosts() throws -> HostsOptions? {
+        guard let cluster else {
+            guard token == nil else { throw ValidationError("--token goes with --cluster, which names the hosts") }
+            return nil
+        }
+        for (name, isGiven) in [
+            ("--data", data != nil), ("--log-device", !logDevice.isEmpty), ("--poll-log-device", pollLogDevice),
+            ("--interface", interface != nil),
+            ("--network-namespaces", networkNamespaces != nil),
+        ] where isGiven {
+            throw ValidationError("\(name) is of a run on this machine: leave it out, or --cluster")
+        }
+        #if Programs
+            do {
+                return HostsOptions(
+                    configuration: try ClusterFile.loadFounding(cluster).resolved(),
+                    tokenPath: token ?? BenchToken.path(beside: cluster))
+            } catch {
+                throw ValidationError("\(error)")
+            }
+        #else
+            throw CLIError.needsWholeBinary("--cluster \(cluster)")
+        #endif
+    }
+
+    private func chosenService() throws -> BenchService {
+        guard let service = BenchServices.named(service) else {
+            throw ValidationError("--service is \"\(service)\"; it must be one of \(BenchServices.names)")
+        }
+        return service
+    }
+
+    private func fault() throws -> BenchFault? {
+        let given = zip(BenchFault.Kind.allCases, [kill, stop, slow, slowDisk]).compactMap { kind, text in
+            text.map { (kind, $0) }
+        }
+        guard given.count <= 1 else {
+            throw ValidationError(
+                "--\(given[0].0.rawValue) and --\(given[1].0.rawValue) are both given; a run has one fault: leave one out"
+            )
+        }
+        do {
+            return try given.first.map { try BenchFault($0, $1) }
+        } catch {
+            throw ValidationError("\(error)")
+        }
+    }
+
+    /// What the options say, in the terms of TriremeBench.
+    func options() throws -> BenchOptions {
+        var options = BenchOptions()
+        let hosts = try hosts()
+        let file = hosts?.configuration
+        options.hosts = hosts
+        options.quorums = try quorums.system() ?? file?.quorums
+        options.replicas = replicas ?? file?.members.count ?? options.quorums?.namedMembers ?? 3
+        if let file, file.members.count != options.replicas {
+            throw ValidationError(
+                "--replicas is \(options.replicas), and \(cluster ?? "") has \(file.members.count) members: leave it out"
+            )
+        }
+        options.durability = durability ?? file?.durability ?? options.durability
+        options.commandBytes = commandBytes ?? options.commandBytes
+        options.payload = payload == .orders ? .orders : payload == .random ? .random : .padding
+        options.batchBytes = batchBytes ?? file?.batchBytes ?? options.batchBytes
+        options.windowBatches = window ?? file?.windowBatches
+        options.service = service
+        options.partitions = partitions ?? file?.partitions ?? options.partitions
+        options.execution = execution ?? file?.execution ?? options.execution
+        options.commandMicroseconds = commandCost
+        options.clients = clients ?? (tasks != nil ? .tasks : sessions == nil ? .inprocess : .threads)
+        options.tasks = tasks
+        options.sessions = sessions
+        guard let readPercent = Int(reads) else {
+            throw ValidationError("--reads is \"\(reads)\"; it must be a whole number from 0 to 100")
+        }
+        options.readPercent = readPercent
+        options.readPath = loggedReads ? .log : .rounds
+        options.oneLane = lanes == .one
+        options.seconds = seconds
+        options.warmUpSeconds = warmup
+        options.data = data
+        options.devices = BenchDevices(paths: logDevice, polls: pollLogDevice)
+        options.logMebibytes = log ?? (file == nil ? options.logMebibytes : nil)
+        options.interface = interface ?? file?.interface ?? options.interface
+        options.limits = limits
+        options.sweep = sweep
+        options.jsonPath = json
+        options.reportPath = report
+        options.hgrmPath = hgrm
+        options.dissemination = dissemination ?? file?.way ?? options.dissemination
+        options.encrypts = encryption.map { $0 == .on } ?? (file?.keyFile != nil && file?.encryption != .off)
+        options.compression = compression ?? file?.compression ?? options.compression
+        options.io = io ?? file?.io ?? options.io
+        options.ordering = ordering ?? file?.ordering ?? options.ordering
+        options.gathersVotes = gatherVotes.map { $0 == .on } ?? file?.gathersVotes
+        options.pollMicroseconds = poll ?? file?.pollMicroseconds
+        options.announcedMembers = announce ?? file?.announcedMembers ?? options.announcedMembers
+        options.networkNamespaces = networkNamespaces.map(NetworkNamespaces.init(prefix:))
+        if let linkRate {
+            guard let rate = LinkRate(linkRate) else {
+                throw ValidationError("--link-rate is \"\(linkRate)\"; a rate such as 100mbit or 1gbit is needed")
+            }
+            options.linkRate = rate
+        }
+        if rate != "max" {
+            guard let number = Double(rate), number > 0, number.isFinite else {
+                throw ValidationError("--rate is \"\(rate)\"; it must be max, or commands a second above 0")
+            }
+            options.commandsPerSecond = number
+        }
+        if let group {
+            let parts = group.split(separator: ":", omittingEmptySubsequences: false)
+            guard parts.count == 2, let port = UInt16(parts[1]) else {
+                throw ValidationError("--group is \"\(group)\"; ADDRESS:PORT is needed, such as 239.77.1.1:7400")
+            }
+            options.group = .init(address: String(parts[0]), port: port)
+        }
+        options.sequencer = sequencer.map(Configuration.Sequencer.init(word:)) ?? file?.sequencer ?? options.sequencer
+        options.fault = try fault()
+        return options
+    }
+}
+
+extension BenchClients: ExpressibleByArgument {}
+extension PayloadKind: ExpressibleByArgument {}
+extension BenchReadPath: ExpressibleByArgument {}

@@ -1,0 +1,60 @@
+// `trireme bench-replica`: what `trireme bench` starts; nobody types it.
+import ArgumentParser
+import CAllocations
+import Trireme
+import TriremeBench
+import TriremeCLISupport
+
+package struct BenchReplicaCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(commandName: "bench-replica", shouldDisplay: false)
+
+    @Option var config: String
+    @Option var replica: Int
+    @Option var data: String
+    @Option var page: String
+    @Option var counters: String
+    @Option var commandBytes: Int
+    @Option var service: String
+    @Option var parent: Int32
+    @Option var offset = 0.0
+    @Option var clients: BenchClients = .inprocess
+    @Option var sessions = 0
+    @Option var tasks: Int = BenchOptions.defaultTasks
+    @Option var payload: PayloadKind = .padding
+    @Option var readPath: BenchReadPath?
+    @Option var lanes = 1
+    @Option var labour = 0
+    @Flag var idle = false
+    @Flag var quiet = false
+    @Option var networkNamespace: String?
+    @Option var replicasHere: Int?
+
+    package init() {}
+
+    package func run() throws {
+        guard let service = BenchServices.named(service, Labour(steps: labour)) else { throw ExitCode(2) }
+        trm_count_allocations()
+        do {
+            var replica = BenchReplica(
+                configuration: try ClusterFile.loadFounding(config), replica: replica, dataDirectory: data,
+                pagePath: page,
+                countersPath: counters, commandBytes: commandBytes,
+                plan: LoadPlan(offset: offset, isActive: !idle, wantsReplies: service.wantsReplies),
+                service: service, parent: parent, allocations: { trm_allocations() })
+            replica.networkNamespace = networkNamespace
+            replica.clients = clients
+            replica.sessions = sessions
+            replica.tasks = tasks
+            replica.payload = try BenchPayload(payload, commandsPath: BenchWorkspace.commands(beside: config))
+            replica.readPath = readPath
+            replica.lanes = lanes
+            replica.isQuiet = quiet
+            replica.replicasHere = replicasHere
+            throw ExitCode(replica.run())
+        } catch let code as ExitCode {
+            throw code
+        } catch {
+            throw fail("bench: replica \(replica)", error)
+        }
+    }
+}
