@@ -1,35 +1,17 @@
-# What ./run calls, the script with the README's two commands, once it has installed make.
+# What ./run calls, the script with the README's commands, once it has installed make.
 #   make bench [ARGS="…"]   three replica processes on this machine, measured
-#   make test               everything that is checked, in release
+#   make test, test-long    the regular checks, and the slow ones; ARGS=--list names their stages
 #   make example            three replicas of a service that embeds Trireme (Examples/Ledger)
 #   make install [PREFIX=…] the command for hosts without a Swift toolchain (docs/INSTALLING.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BINARY := .build/release/trireme
+# Of each mix.
 SEEDS ?= 200
-# Of the wide mix, which take about twice as long each.
-WIDE_SEEDS ?= 60
-# Of rounds that are fast as well as classic: short stories, most of them.
-MIXED_SEEDS ?= 100
-# Of rounds that name who decides in them.
-ANNOUNCED_SEEDS ?= 150
-# Of partitions that execute side by side.
-PARTITIONED_SEEDS ?= 100
-RETURNING_SEEDS ?= 60
-# Of all mechanisms at once.
-COMBINED_SEEDS ?= 100
-DISTANT_SEEDS ?= 100
-DISCORDANT_SEEDS ?= 100
-RETRYING_SEEDS ?= 100
-ENCRYPTED_SEEDS ?= 100
-COMPRESSED_SEEDS ?= 100
-CHANGING_SEEDS ?= 100
-SHARDED_SEEDS ?= 100
-TRANSFER_SEEDS ?= 1000
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/redis-moves.py
-TYPED_PYTHON += Tests/EndToEnd/shards-page.py
+TYPED_PYTHON += Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
@@ -43,7 +25,7 @@ CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 -include Benchmarks/benchmarks.mk
 -include Tuning/install.mk
 
-.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-of-processes test-beside-them chaos upgrade-test fuzz docs docs-check tables fresh-machine-test numa-test mutants mutants-check clean
+.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-long chaos upgrade-test fuzz docs docs-check tables fresh-machine-test numa-test mutants mutants-check clean
 
 help:
 	@sed -n '2,5s/^# *//p' Makefile
@@ -56,32 +38,19 @@ test-setup:
 	@./run install test
 
 build: setup
-	Tools/swift build -c release --product trireme
+	@Tools/build trireme --product trireme
 
 # `trireme simulate` and `trireme explore` exec a second executable beside trireme.
 simulator: build
-	Tools/swift build -c release --product trireme-simulator
+	@Tools/build trireme-simulator --product trireme-simulator
 
-bench: build
-	$(BINARY) bench $(ARGS)
+bench: setup
+	@Tools/bench $(ARGS)
 
 # The first seeds of each mix are among the unit tests.
 simulate: simulator
-	$(BINARY) simulate --seed 61 --seeds $(SEEDS)
-	$(BINARY) simulate --seed 61 --seeds $(WIDE_SEEDS) --mix wide
-	$(BINARY) simulate --seed 151 --seeds $(MIXED_SEEDS) --mix mixed
-	$(BINARY) simulate --seeds $(ANNOUNCED_SEEDS) --mix announced
-	$(BINARY) simulate --seed 201 --seeds $(PARTITIONED_SEEDS) --mix partitioned
-	$(BINARY) simulate --seed 101 --seeds $(RETURNING_SEEDS) --mix returning
-	$(BINARY) simulate --seed 31 --seeds $(COMBINED_SEEDS) --mix combined
-	$(BINARY) simulate --seed 41 --seeds $(DISTANT_SEEDS) --mix distant
-	$(BINARY) simulate --seed 13 --seeds $(DISCORDANT_SEEDS) --mix discordant
-	$(BINARY) simulate --seeds $(RETRYING_SEEDS) --mix retrying
-	$(BINARY) simulate --seed 21 --seeds $(ENCRYPTED_SEEDS) --mix encrypted
-	$(BINARY) simulate --seed 13 --seeds $(COMPRESSED_SEEDS) --mix compressed
-	$(BINARY) simulate --seed 41 --seeds $(CHANGING_SEEDS) --mix changing
-	$(BINARY) simulate --seed 21 --seeds $(SHARDED_SEEDS) --mix sharded
-	$(BINARY) simulate --seed 1 --seeds $(TRANSFER_SEEDS) --mix transfers
+	$(BINARY) simulate --mix all --seed 201 --seeds $(SEEDS)
+	$(BINARY) simulate --mix transfers --seeds $(or $(TRANSFER_SEEDS),1000)
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
 search: simulator
@@ -127,11 +96,11 @@ quick: test-setup
 
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 race-test: test-setup
-	TRIREME_RACES=1 Tools/swift build -c release --build-tests --scratch-path .build_thread
+	TRIREME_RACES=1 Tools/build "the suites" --build-tests --scratch-path .build_thread
 	TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
 	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce'
 memory-test: test-setup
-	Tools/swift build -c release --build-tests --sanitize address --scratch-path .build_address
+	Tools/build "the suites" --build-tests --sanitize address --scratch-path .build_address
 	ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 .build_address/release/triremePackageTests.xctest --testing-library swift-testing \
 	  $(if $(FILTER),--filter '$(FILTER)',--skip 'everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
 
@@ -149,39 +118,36 @@ numa-test: build
 $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-address: | test-setup
 
 test-build: test-setup
-	@said=$$(Tools/swift build -c release --build-tests --explicit-target-dependency-import-check error 2>&1) || { echo "$$said"; exit 1; }
+	@Tools/build "the suites" --build-tests
 
-# The tests of real replicas run by themselves. Behind suites that compute for minutes, their tasks would wait until their time limits are over.
-unit-test: test-build
-	$(SUITES) --filter '^TriremeTests\.'
-	$(SUITES) --skip '^TriremeTests\.'
+unit-test: test-setup
+	@Tests/run suites sweeps
 
-# The suites that do I/O, with epoll and threads instead of io_uring.
-threads-test: test-build
-	TRIREME_IO=threads $(SUITES) --filter 'RingDeviceTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests'
+threads-test: test-setup
+	@Tests/run threads
 
 # Real replicas and clients in namespaces, under faults that a seed draws: make chaos ARGS="--seconds 60 --seed S". Root only.
 chaos: test-setup
-	Tools/swift build -c release --product trireme
-	Tools/swift build -c release --product acknowledged-writes
+	@Tools/build trireme --product trireme
+	@Tools/build acknowledged-writes --product acknowledged-writes
 	Tests/Chaos/run $(ARGS)
 
 # Replicas of an earlier program are replaced by today's, one by one, under load: make upgrade-test [OLDER=COMMIT, or a program's path].
 upgrade-test: test-setup
-	Tools/swift build -c release --product trireme
-	Tools/swift build -c release --product acknowledged-writes
+	@Tools/build trireme --product trireme
+	@Tools/build acknowledged-writes --product acknowledged-writes
 	Tests/EndToEnd/upgrade.sh $(OLDER)
 
 # Real processes: the bench, and a cluster under redis-benchmark and kill -9.
 end-to-end-test: test-setup
-	Tests/EndToEnd/run
+	@Tests/run processes networks
 
 example: setup
 	Examples/Ledger/run
 
 # docs/EMBEDDING.md, followed in an empty folder.
 embedding-test: test-setup
-	Tests/Embedding/run
+	Tests/Embedding/run --examples
 
 # The files of Tuning under the tools that read them; sets nothing.
 tuning-test: simulator library test-setup
@@ -204,7 +170,7 @@ lint: test-setup
 	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings/CTriremeAPI Examples/C Tests/CInterface Benchmarks/c \
-	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeTLS Benchmarks/compare/tcp-round-trip.c
+	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c
 
 # The API reference, in .build/reference. It says how to view it.
 docs: test-setup
@@ -223,19 +189,12 @@ tables: simulator
 mutants-check: test-setup
 	Tests/Mutants/run --check
 
-# Two at a time where one waits more than it computes: lint and the shim's tests while the suites are compiled; then replicas on loopback beside
-# replicas in namespaces, which wait most of the time, and beside what computes and yields to them.
+# Tests/Runner/stages.py has the stages: make test ARGS=--list, make test-long ARGS="fuzz mutants".
 test: test-setup
-	$(MAKE) --jobs=2 --output-sync=target test-build lint mutants-check shim-test
-	$(MAKE) unit-test threads-test docs-check
-	$(MAKE) --jobs=2 --output-sync=target test-of-processes test-beside-them
+	@Tests/run $(ARGS)
 
-test-of-processes: test-setup
-	Tests/EndToEnd/run processes
-	$(MAKE) tuning-test
-test-beside-them: test-setup
-	Tests/EndToEnd/run networks
-	nice -n 19 $(MAKE) embedding-test simulate SEEDS=30 WIDE_SEEDS=10 MIXED_SEEDS=20 ANNOUNCED_SEEDS=30 PARTITIONED_SEEDS=20 RETURNING_SEEDS=6 COMBINED_SEEDS=10 DISTANT_SEEDS=10 DISCORDANT_SEEDS=10 RETRYING_SEEDS=10 ENCRYPTED_SEEDS=10 COMPRESSED_SEEDS=10 CHANGING_SEEDS=10 SHARDED_SEEDS=10 TRANSFER_SEEDS=50
+test-long:
+	@./run test-long $(ARGS)
 
 # The README's two commands, or COMMAND, on a machine with nothing but a Swift toolchain: its head names the variables.
 fresh-machine-test:

@@ -38,7 +38,8 @@ def faults() -> Iterator[str]:
             yield f"ReplicaCore.{name} is public and changes the core: make it an Event or a Fact"
     hidden = {name for _, name in members} - listed
     for path in sorted((ROOT / "Sources").rglob("*.swift")):
-        if CORE in path.parents:
+        # The simulator's checkers look into the core.
+        if CORE in path.parents or "TriremeSimulator" in path.parts:
             continue
         for number, line in enumerate(path.read_text().splitlines(), 1):
             for name in USE.findall(line.split("//")[0]):

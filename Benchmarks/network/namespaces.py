@@ -32,16 +32,17 @@ class Network:
         self.switch: subprocess.Popen[str] | None = None
         self.hosts: dict[int, subprocess.Popen[bytes]] = {}
 
-    def build(self, ports: int, delays: str) -> None:
+    def build(self, ports: int, delays: str, seed: int = 1) -> None:
         subprocess.run(["cc", "-O2", "-o", self.folder / "switch", ROOT / "Benchmarks/network/delay-switch.c"], check=True)
         devices = [f"{self.prefix}v{port}" for port in range(ports)]
-        self.switch = subprocess.Popen([self.folder / "switch", delays, *devices], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.switch = subprocess.Popen([self.folder / "switch", "-s", str(seed), delays, *devices], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         if self.switch.stdout is None or self.switch.stdout.readline() != "ready\n":
             raise RuntimeError("the switch did not start")
         for port, device in enumerate(devices):
             namespace = f"{self.prefix}n{port}"
             subprocess.run(["ip", "netns", "add", namespace], check=True)
             self.namespaces.append(namespace)
+            # A burst of batches is longer than a TAP device's usual queue.
             subprocess.run(["ip", "link", "set", device, "txqueuelen", "20000", "netns", namespace], check=True)
             for change in (f"link set {device} name eth0", "link set lo up", "link set eth0 up",
                            f"addr add {address(port)}/24 dev eth0", "route add 239.0.0.0/8 dev eth0"):
@@ -81,8 +82,11 @@ class Network:
                 raise RuntimeError("a namespace cannot be entered")
 
     def set_path(self, source: int, target: int, loss: int, delay: float) -> None:
+        self.tell_switch(f"path {source} {target} {loss} 0 0 {delay}")
+
+    def tell_switch(self, line: str) -> None:
         if self.switch and self.switch.stdin:
-            self.switch.stdin.write(f"path {source} {target} {loss} 0 0 {delay}\n")
+            self.switch.stdin.write(line + "\n")
             self.switch.stdin.flush()
 
     def show_logs(self) -> None:

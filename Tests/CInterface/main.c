@@ -31,7 +31,8 @@ int main(int argc, char **argv) {
     CHECK(argc == 2 || argc == 3);
     signal(SIGPIPE, SIG_DFL);
     work_directory = argv[1];
-    next_port = 20000 + (unsigned)getpid() % 24 * 500;
+    const char *first_port = getenv("BASE_PORT");
+    next_port = first_port ? (unsigned)atoi(first_port) : 20000;
     int ran = 0;
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         if (argc == 3 && strcmp(argv[2], tests[i].name)) continue;

@@ -207,6 +207,7 @@ static const size_t life_count = sizeof lives / sizeof *lives;
 static void arm(trm_fault fault) { trm_faults_arm(faults, &fault); }
 
 TEST(faults, every_site_is_visited_and_may_fail) {
+    if (harness_lacks_uring()) return;
     faults = trm_faults_create();
     REQUIRE(faults != NULL);
     trm_faults_adopt(faults);
@@ -298,6 +299,7 @@ static int32_t result_of(uint32_t io, uint32_t kind, uint64_t value, bool write,
 }
 
 TEST(faults, an_operation_fails_ends_short_or_comes_late) {
+    if (harness_lacks_uring()) return;
     uint64_t took;
     for (uint32_t io = TRM_IO_URING; io <= TRM_IO_THREADS; io++) {
         CHECK_EQUAL(result_of(io, TRM_FAULT_NONE, 0, false, &took), 8192);
@@ -329,6 +331,7 @@ TEST(faults, nobody_else_notices) {
 }
 
 TEST(faults, a_restricted_ring_refuses_what_it_does_not_use) {
+    if (harness_lacks_uring()) return;
     char message[512] = "";
     trm_ring *ring = NULL;
     trm_ring_options options = trm_ring_default_options(8);

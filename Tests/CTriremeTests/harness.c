@@ -2,8 +2,10 @@
 #define _GNU_SOURCE
 #include "harness.h"
 
+#include <errno.h>
 #include <ftw.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,7 +21,8 @@ static const char *skipped;  // why the running test does not apply here
 static char directory[256];
 
 void harness_add(const char *suite, const char *name, void (*body)(void)) {
-    if (test_count < 256) tests[test_count++] = (test){suite, name, body};
+    if (test_count == sizeof tests / sizeof *tests) abort();
+    tests[test_count++] = (test){suite, name, body};
 }
 
 void harness_fail(const char *file, int line, const char *what) {
@@ -28,6 +31,12 @@ void harness_fail(const char *file, int line, const char *what) {
 }
 
 void harness_skip(const char *why) { skipped = why; }
+
+bool harness_lacks_uring(void) {
+    if (syscall(SYS_io_uring_setup, 0, NULL) >= 0 || (errno != EPERM && errno != ENOSYS)) return false;
+    harness_skip("it needs io_uring");
+    return true;
+}
 
 const char *harness_path(const char *name) {
     static char path[512];

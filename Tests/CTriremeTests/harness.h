@@ -12,6 +12,9 @@ void harness_add(const char *suite, const char *name, void (*body)(void));
 void harness_fail(const char *file, int line, const char *what);
 void harness_skip(const char *why);
 
+/// Asks the kernel, and not the shim. Where io_uring is refused, it skips the running test and returns true.
+bool harness_lacks_uring(void);
+
 /// A directory for this run's files, on a real disk; removed at the end.
 const char *harness_path(const char *name);
 

@@ -115,6 +115,7 @@ static void write_and_read(trm_ring_options options, bool with_region, const cha
 }
 
 TEST(uring, a_durable_write_asks_for_dsync_and_only_that) {
+    if (harness_lacks_uring()) return;
     trm_ring_options options = trm_ring_default_options(8);
     options.io = TRM_IO_URING;
     trm_ring *ring = harness_ring(options);

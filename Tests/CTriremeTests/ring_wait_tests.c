@@ -60,6 +60,7 @@ TEST(ring, waiting_ends_by_time_and_by_completion) {
 }
 
 TEST(uring, an_idle_turn_makes_no_system_call) {
+    if (harness_lacks_uring()) return;
     trm_ring_options options = trm_ring_default_options(8);
     options.io = TRM_IO_URING;
     trm_ring *ring = harness_ring(options);
@@ -124,6 +125,7 @@ TEST(ring, what_an_entry_names_may_change_until_the_kernel_takes_it) {
 }
 
 TEST(uring, when_the_kernel_takes_nothing_it_is_busy) {
+    if (harness_lacks_uring()) return;
     trm_ring_options options = trm_ring_default_options(4);
     options.io = TRM_IO_URING;
     trm_ring *ring = harness_ring(options);

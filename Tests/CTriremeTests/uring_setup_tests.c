@@ -70,6 +70,7 @@ TEST(uring, a_seccomp_filter_is_named) {
 }
 
 TEST(uring, creation_uses_what_there_is_and_falls_back) {
+    if (harness_lacks_uring()) return;
     trm_ring_options all = trm_ring_default_options(16);
     all.io = TRM_IO_URING;
     trm_ring *best = harness_ring(all);
@@ -98,6 +99,7 @@ static void submit_to_foreign_ring(void *unused) {
 }
 
 TEST(uring, another_thread_is_refused) {
+    if (harness_lacks_uring()) return;
     trm_ring_options options = trm_ring_default_options(8);
     options.io = TRM_IO_URING;
     ring_of_another = harness_ring(options);
@@ -126,6 +128,7 @@ static int register_with_little_locked_memory(void) {
 }
 
 TEST(uring, too_little_locked_memory_is_named) {
+    if (harness_lacks_uring()) return;
     if (geteuid() != 0) {
         harness_skip("needs root to drop privileges");
         return;

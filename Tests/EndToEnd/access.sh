@@ -2,7 +2,7 @@
 # TLS and users at the RESP port, with redis-cli and redis-py: who gets in, files that cannot be used, and SIGHUP.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-PORT=${BASE_PORT:-6591}
+PORT=$BASE_PORT
 HERE=$(cd "$(dirname "$0")" && pwd)
 cd "$WORK"
 umask 077
@@ -24,9 +24,8 @@ tls() { echo ", \"tls\": {\"certificate\": \"$1\", \"privateKey\": \"$2\"${3:-}}
 SERVE=("$TRIREME" serve --config "$WORK/cluster.json" --replica 0 --data "$WORK/data")
 start() {
     : >serve.log
-    "${SERVE[@]}" "$@" >serve.log 2>&1 &
-    PID=$!
-    CHILDREN+=("$PID")
+    launch 0 serve.log "${SERVE[@]}" "$@"
+    PID=${PIDS[0]}
     logs '^replica 0 pid'
 }
 logs() { eventually 30 grep -q "$1" serve.log || die "the log does not say: $1"; }
@@ -81,12 +80,8 @@ REDISCLI_AUTH="a chosen secret" says NOPERM "${CLI[@]}" set a 2
 head -c 3000000 /dev/urandom >large
 REDISCLI_AUTH=$APP "${CLI[@]}" --user app -x set large <large >/dev/null
 cmp -s -n 3000000 large <(REDISCLI_AUTH=$APP "${CLI[@]}" --user app get large) || die "a large value has changed"
-# resp.sh installs the library.
-PYTHON=$ROOT/.build/resp-clients/bin/python
-if "$PYTHON" -c 'import redis' 2>/dev/null; then
-    APP=$APP timeout 60 "$PYTHON" "$HERE/access-library.py" "$PORT" || die "redis-py"
-else
-    say "access: redis-py is not tried, since resp.sh has not installed it"
+if has_resp_libraries; then
+    APP=$APP timeout 60 "$VENV/bin/python" "$HERE/access-library.py" "$PORT" || die "redis-py"
 fi
 
 # A key that does not fit changes nothing. Then the certificate follows.

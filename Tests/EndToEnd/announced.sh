@@ -3,7 +3,6 @@
 # other, and the three that are left go on, which without the names they could not.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6541}
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 
@@ -22,16 +21,12 @@ alive() { for i in 0 1 2 3 4; do [ -n "${PIDS[$i]:-}" ] && echo "$i"; done; }
 all_answer() { for i in $(alive); do answers "$i" "$1" || return 1; done; }
 
 cat >"$DIR/cluster.json" <<END
-{"clusterID": "$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')", "interface": "lo", "durability": "disk",
- "group": {"address": "239.77.10.1", "port": $((20000 + RANDOM % 20000))}, "quorums": [4, 2, 4], "announcedMembers": 2,
+{"clusterID": "$ID", "interface": "lo", "durability": "disk",
+ "group": {"address": "239.77.10.1", "port": $GROUP}, "quorums": [4, 2, 4], "announcedMembers": 2,
  "log": {"segmentMebibytes": 4, "segments": 8},
  "members": [$(for i in 0 1 2 3 4; do echo "{\"id\": $i, \"address\": \"127.0.0.1\", \"respPort\": $((BASE_PORT + i))}"; done | paste -sd,)]}
 END
-for i in 0 1 2 3 4; do
-    "$TRIREME" serve --config "$DIR/cluster.json" --replica "$i" --data "$DIR/$i" --quiet --format >>"$WORK/replica-$i.log" 2>&1 &
-    PIDS[$i]=$!
-    CHILDREN+=($!)
-done
+for i in 0 1 2 3 4; do start "$i" cluster --quiet --format; done
 eventually 60 all_answer begin || die "the cluster does not answer"
 
 for round in first second; do

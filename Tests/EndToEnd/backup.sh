@@ -2,11 +2,8 @@
 # An encrypted backup under load becomes a new, larger cluster; and the order is handed over by command.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-DIR=$WORK/old BASE_PORT=$((20000 + RANDOM % 10000))
-"$TRIREME" cluster --data "$DIR" --resp-port $BASE_PORT >"$WORK/old.log" 2>&1 &
-CHILDREN+=($!)
-old=$!
-eventually 60 grep -qs 'replica 2 pid' "$WORK/old.log" || die "the cluster did not start"
+DIR=$WORK/old
+start_cluster
 redis-cli -p $BASE_PORT set before backup >/dev/null
 redis-benchmark -p $((BASE_PORT + 1)) -t set -c 8 -P 16 -r 100000 -n 100000000 -q >/dev/null 2>&1 &
 CHILDREN+=($!)
@@ -27,8 +24,8 @@ heir=$(((sequencer + 1) % 3))
 ! "$TRIREME" member hand-over --data "$DIR/$sequencer" >"$WORK/member.log" 2>&1 || die "a replica that does not order hands the order over"
 grep -q "does not order" "$WORK/member.log" || die "a refused hand-over does not say why: $(cat "$WORK/member.log")"
 grep -q 'Any one replica may fail' <("$TRIREME" member list --data "$DIR/0") || die "member list does not say what the quorums survive"
-kill -TERM $old
-wait $old || true
+kill -TERM "$CLUSTER_PID"
+wait "$CLUSTER_PID" || true
 
 # Five members begin with it.
 list=$(for id in 0 1 2 3 4; do echo "{\"id\": $id, \"address\": \"127.0.0.1\", \"respPort\": $((BASE_PORT + 10 + id))}"; done | paste -sd,)

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # The C library as a user gets it: installed under a prefix, and tested by Tests/CInterface, which is built outside the checkout.
-#   [BUILD=debug] c-library.sh [NAME]     NAME: one test of Tests/CInterface/main.c
+#   c-library.sh [NAME]     NAME: one test of Tests/CInterface/main.c
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 PREFIX=$WORK/prefix
 LIBRARY=$PREFIX/lib/libtrireme.so
-make -C "$ROOT" install-library PREFIX="$PREFIX" DESTDIR= BUILD="${BUILD:-release}" >"$WORK/install.log" 2>&1 || die "the C library cannot be installed"
+make -C "$ROOT" --old-file=library install-library PREFIX="$PREFIX" DESTDIR= >"$WORK/install.log" 2>&1 || die "the C library cannot be installed"
 rm "$WORK/install.log"
 export PKG_CONFIG_PATH=$PREFIX/lib/pkgconfig
 
@@ -25,7 +25,7 @@ cd "$WORK/source"
 clang -x c++ -std=c++11 -Wall -Wextra -Wpedantic -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C++"
 gcc -std=c99 -Wall -Wextra -Wpedantic -Wpadded -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C99"
 gcc -std=gnu11 -g -Wall -Wextra -Werror -pthread ./*.c "${flags[@]}" -o tests || die "the tests of trireme.h do not build"
-LD_LIBRARY_PATH=$PREFIX/lib timeout 300 ./tests "$WORK" "$@" >"$WORK/tests.log" 2>"$WORK/stderr.log" || die "a test of trireme.h has failed, or took 300 s"
+BASE_PORT=$BASE_PORT LD_LIBRARY_PATH=$PREFIX/lib timeout 300 ./tests "$WORK" "$@" >"$WORK/tests.log" 2>"$WORK/stderr.log" || die "a test of trireme.h has failed, or took 300 s"
 [ ! -s "$WORK/stderr.log" ] || die "the C library wrote to stderr, although it had a log callback"
 
 make -C "$ROOT" uninstall PREFIX="$PREFIX" DESTDIR= >/dev/null

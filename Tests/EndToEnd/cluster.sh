@@ -4,7 +4,6 @@
 # linearizable, and all states must agree.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6501}
 PORTS=("$BASE_PORT" $((BASE_PORT + 1)) $((BASE_PORT + 2)))
 DIR=$WORK/cluster
 
@@ -16,8 +15,6 @@ sequencer() {
         | awk -v but="${1:-none}" '$1 == 1 && $2 != "ended" && NR - 1 != but { print NR - 1; exit }'
 }
 has_another_sequencer() { [ -n "$(sequencer "$1")" ]; }
-none_ended() { ! grep -q ended <(status_row process); }
-states_agree() { none_ended && all_equal executedSlot && all_equal commitIndex && all_equal stateHash; }
 answers() { [ "$(timeout 5 redis-cli -p "$1" ping 2>/dev/null)" = PONG ] && [ "$(timeout 5 redis-cli -p "$1" set probe 1 2>/dev/null)" = OK ]; }
 
 redis_load() {
@@ -112,13 +109,7 @@ once_under_load() {
     [ "$is_fast" = yes ]
 }
 
-for port in "${PORTS[@]}"; do
-    ! (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null || die "port $port is in use; set BASE_PORT"
-done
-"$TRIREME" cluster --replicas 3 --resp-port "$BASE_PORT" --data "$DIR" >"$WORK/cluster.log" 2>&1 &
-CLUSTER=$!
-CHILDREN+=("$CLUSTER")
-eventually 120 grep -q '^replica 2 pid' "$WORK/cluster.log" || die "the cluster did not start"
+start_cluster
 eventually 20 answers "${PORTS[0]}" || die "the cluster does not answer"
 
 for port in "${PORTS[@]}"; do redis_load "$port" 50000; done
@@ -174,6 +165,6 @@ eventually 30 stay_equal || {
 }
 say "all three state hashes agree:$(status_row stateHash)"
 
-kill -TERM "$CLUSTER"
-wait "$CLUSTER" || die "the cluster ended with code $?"
+kill -TERM "$CLUSTER_PID"
+wait "$CLUSTER_PID" || die "the cluster ended with code $?"
 [ ! -e "$DIR/control" ] || die "the control socket was left behind"

@@ -5,7 +5,6 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 FAKETIME_LIBRARY=$(find /usr/lib -name libfaketimeMT.so.1 -print -quit)
 [ -n "$FAKETIME_LIBRARY" ] || die "libfaketime is missing: install Debian's faketime"
-BASE_PORT=$((20000 + RANDOM % 10000))
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 1, "segments": 8}'
@@ -15,9 +14,8 @@ start() { # start REPLICA CLOCK [OPTION]
     local clock=()
     # The library changes the environment of the first process that loads it, and a Swift program would lose its arguments by that.
     [ "$2" = right ] || clock=("LD_PRELOAD=$FAKETIME_LIBRARY" "FAKETIME=$2" DONT_FAKE_MONOTONIC=1 env)
-    env "${clock[@]}" "$TRIREME" serve --config "$DIR/cluster.json" --replica "$1" --data "$DIR/$1" "${@:3}" >"$WORK/replica-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
+    : >"$WORK/replica-$1.log"
+    launch "$1" "$WORK/replica-$1.log" env "${clock[@]}" "$TRIREME" serve --config "$DIR/cluster.json" --replica "$1" --data "$DIR/$1" "${@:3}"
 }
 # Only a process that ends by itself removes the library's shared memory.
 unmount() { for pid in "${CHILDREN[@]}"; do rm -f "/dev/shm/faketime_shm_$pid" "/dev/shm/sem.faketime_sem_$pid"; done; }

@@ -2,18 +2,12 @@
 # Compression is switched on member by member. The log shrinks, and a restart, a new disk, log inspect, a backup and recover all read it.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6871}
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 4, "segments": 12}'
 file cluster "$LOG"
 file on "$LOG"', "compression": "on"'
 
-start() { # start REPLICA FILE [OPTION]
-    "$TRIREME" serve --config "$DIR/$2.json" --replica "$1" --data "$DIR/$1" --quiet ${3:-} >>"$WORK/replica-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
-}
 says() { grep -q "$2" <<<"$("$TRIREME" status "$DIR/$1")"; }
 put() { [ "$(timeout 5 redis-cli -p $((BASE_PORT + $1)) -x set "$2" <"$WORK/value" 2>/dev/null)" = OK ]; }
 holds() { [ "$(timeout 5 redis-cli -p $((BASE_PORT + $1)) get "$2" 2>/dev/null)" = "$(cat "$WORK/value")" ]; }

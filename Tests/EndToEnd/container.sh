@@ -2,7 +2,6 @@
 # A container's defaults: io_uring is refused, 64 KiB of memory may be locked, and the user is an ordinary one without capabilities.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6561}
 
 as_user=()
 if [ "$(id -u)" = 0 ]; then
@@ -42,11 +41,10 @@ status=0
 # One replica under the service that answers clients.
 cat >"$WORK/home/cluster.json" <<END
 {"clusterID": "$(tr -d - </proc/sys/kernel/random/uuid)", "interface": "lo", "allowSingleCopy": true,
- "group": {"address": "239.77.12.1", "port": $((20000 + RANDOM % 20000))}, "log": {"segmentMebibytes": 4, "segments": 4},
+ "group": {"address": "239.77.12.1", "port": $GROUP}, "log": {"segmentMebibytes": 4, "segments": 4},
  "members": [{"id": 0, "address": "127.0.0.1", "respPort": $BASE_PORT}]}
 END
 contained serve --config cluster.json --replica 0 --data data --format >"$WORK/serve.log" 2>&1 &
 CHILDREN+=($!)
-answers() { [ "$(timeout 5 redis-cli -p "$BASE_PORT" set probe 1 2>/dev/null)" = OK ]; }
-eventually 30 answers || die "a replica without io_uring does not answer"
+eventually 30 takes_writes 0 || die "a replica without io_uring does not answer"
 say "a replica without io_uring serves"

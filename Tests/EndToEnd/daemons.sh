@@ -2,10 +2,7 @@
 # `trireme bench --cluster` over daemons in namespaces: a sequencer that is killed, limits, a second controller, a controller that vanishes.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-if [ "$(id -u)" != 0 ] || ! command -v tc >/dev/null; then
-    say "daemons: left out, they need root and iproute2"
-    exit 0
-fi
+has_namespaces || skip_all "root, iproute2 and network namespaces"
 
 "$ROOT/Benchmarks/network/run" --daemons --seconds 3 --warmup 1 --log 128 --kill sequencer@1 --limits --data "$WORK" \
     --json "$WORK/result.json" --report "$WORK/report.html" >"$WORK/daemons.log" 2>&1 || die "daemons: exit code $?"
@@ -16,7 +13,7 @@ grep -q '<h2>Hosts</h2>' "$WORK/report.html" || die "daemons: the page has no ho
 say "daemons: $(grep -m 1 'MB/s' "$WORK/daemons.log")"
 
 # On loopback, where this test holds the daemons itself.
-DIR=$WORK BASE_PORT=$((20000 + RANDOM % 10000))
+DIR=$WORK
 "$TRIREME" keygen "$WORK/token"
 sed 's/"respPort": \([0-9]*\)/"benchAddress": "127.0.0.1:\1"/' <<<"$(file cluster ', "durability": "memory"'; cat "$WORK/cluster.json")" >"$WORK/hosts.json"
 for id in 0 1 2; do

@@ -7,11 +7,8 @@ set -euo pipefail
     || OWN_MOUNTS=yes exec unshare --mount --propagation private "$0" "$@"
 source "$(dirname "$0")/lib.sh"
 source "$(dirname "$0")/loop.sh"
-if [ -z "${OWN_MOUNTS:-}" ] || ! has_loops; then
-    say "log devices: left out, they need root and loop devices"
-    exit 0
-fi
-DIR=$WORK BASE_PORT=$((20000 + RANDOM % 10000))
+has_loops || skip_all "root and loop devices"
+DIR=$WORK
 cd "$WORK"
 for sector in 512 4096 512; do new_loop 80 $sector; done
 
@@ -21,15 +18,7 @@ devices() {
     sed -i -e "s|\"id\": 0,|& \"logDevice\": \"$2\", \"pollLogDevice\": true,|" -e "s|\"id\": 1,|& \"logDevice\": \"$3\",|" \
         -e "s|\"id\": 2,|& \"logDevice\": \"$4\",|" "$1.json"
 }
-start() {
-    local id=$1 io=${TRIREME_IO:-automatic}
-    shift
-    [ "$id" != 2 ] || io=threads
-    TRIREME_IO=$io "$TRIREME" serve --config cluster.json --replica "$id" --data "$id" "$@" >>"replica-$id.log" 2>&1 &
-    PIDS[id]=$!
-    CHILDREN+=($!)
-}
-stop() { kill -TERM "${PIDS[$1]}" && wait "${PIDS[$1]}"; }
+start_on_device() { if [ "$1" = 2 ]; then TRIREME_IO=threads start "$1" cluster "${@:2}"; else start "$1" cluster "${@:2}"; fi; }
 # refused WORDS ARGUMENT...: trireme fails with these words.
 refused() {
     local words=$1
@@ -67,7 +56,7 @@ if addpart "$spare" 1 63 24000 && addpart "$spare" 2 32768 24000 && [ -b "${spar
     kill -KILL $! && { wait $! 2>/dev/null || true; }
 fi
 
-for id in 0 1 2; do start $id --format; done
+for id in 0 1 2; do start_on_device $id --format; done
 for id in 0 1 2; do eventually 60 ready $id || die "replica $id does not start"; done
 grep -q 'Completions arrive by interrupt' replica-0.log || die "nobody says that a loop device cannot be polled"
 add
@@ -84,7 +73,7 @@ dd if=latest of="${LOOPS[1]}" bs=1M conv=fsync status=none
 devices swapped "${LOOPS[1]}" "${LOOPS[0]}" "${LOOPS[2]}"
 refused "holds a log of replica 1" serve --config swapped.json --replica 0 --data 0
 refused "holds a log of replica 1" log verify 0 --log-device "${LOOPS[1]}"
-for id in 0 1 2; do start $id; done
+for id in 0 1 2; do start_on_device $id; done
 for id in 0 1 2; do eventually 60 counts_to $id 3200 || die "replica $id has lost writes"; done
 
 # A member loses its directory.
@@ -92,7 +81,7 @@ stop 1
 rm -r 1
 refused "needs --join, never --format" serve --config cluster.json --replica 1 --data 1 --join
 erase "${LOOPS[1]}"
-start 1 --join
+start_on_device 1 --join
 eventually 60 counts_to 1 3200 || die "the member that joined has not caught up"
 for id in 0 1 2; do stop $id; done
 
@@ -106,7 +95,7 @@ refused "holds a log of replica 0" restore --config cluster.json --replica 0 --d
 for id in 0 1 2; do
     erase "${LOOPS[id]}"
     "$TRIREME" restore --config cluster.json --replica $id --data $id rescue >restore.log 2>&1 || die "restore failed"
-    start $id
+    start_on_device $id
 done
 eventually 60 counts_to 2 3200 || die "the restored cluster has lost writes"
 # Somebody erases a label during a run.

@@ -3,10 +3,7 @@
 # command is answered, the replicas agree, and something was sent again.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-if [ "$(id -u)" != 0 ] || ! command -v ip >/dev/null || ! [ -c /dev/net/tun ]; then
-    say "faults: left out, they need root, iproute2 and /dev/net/tun"
-    exit 0
-fi
+has_namespaces && [ -c /dev/net/tun ] || skip_all "root, network namespaces and /dev/net/tun"
 SEED=${SEED:-$RANDOM}
 
 # under LOSS SECONDS: a batch is one frame here. Were it fifteen fragments, at half loss one in 30,000 would arrive.

@@ -7,8 +7,8 @@ DIR=$WORK/data
 mkdir "$DIR"
 
 write_configuration() { # segments, and more settings
-    echo '{"clusterID":"cd1503e4363a5c729840eddf723e36c8","members":[{"id":0,"address":"127.0.0.1","respPort":6441}],
-        "interface":"lo","group":{"port":7640},"allowSingleCopy":true,"log":{"segmentMebibytes":1,"segments":'"$1"'}}' >"$WORK/cluster.json"
+    echo '{"clusterID":"cd1503e4363a5c729840eddf723e36c8","members":[{"id":0,"address":"127.0.0.1","respPort":'"$BASE_PORT"'}],
+        "interface":"lo","group":{"port":'"$GROUP"'},"allowSingleCopy":true,"log":{"segmentMebibytes":1,"segments":'"$1"'}}' >"$WORK/cluster.json"
 }
 # Starts the replica in a directory, with more arguments if there are any, and waits until it answers. Returns 1 if it ends instead.
 begin() {
@@ -26,10 +26,10 @@ end() {
     kill "-${1:-TERM}" "$pid"
     wait "$pid" 2>/dev/null || true
 }
-ask() { redis-cli -p 6441 "$@"; }
+ask() { redis-cli -p "$BASE_PORT" "$@"; }
 # So much that the log goes round several times.
 fill() {
-    redis-benchmark -p 6441 -n 4000 -c 4 -d 3000 -r 500 -t set -q >/dev/null
+    redis-benchmark -p "$BASE_PORT" -n 4000 -c 4 -d 3000 -r 500 -t set -q >/dev/null
     ask set last "$1" >/dev/null
 }
 code() { local status=0; "$@" >"$WORK/code.log" 2>&1 || status=$?; echo "$status"; }
@@ -81,7 +81,7 @@ done
 rm -rf "$DIR/1"
 
 # A full disk, and no counters page on it.
-if [ "$(id -u)" = 0 ] && command -v mkfs.ext4 >/dev/null; then
+if has_loops && command -v mkfs.ext4 >/dev/null; then
     cat >"$WORK/full.sh" <<'END'
 set -e
 truncate -s 64M "$1/disk"
@@ -104,6 +104,6 @@ END
     [ "$status" = 124 ] || die "files: on a full disk a replica ends with code $status instead of running"
     grep -q 'the disk is full' "$WORK/full.log" || die "files: does not say that there is no room for the counters page"
 else
-    say "files: the full disk is left out, it needs root and mkfs.ext4"
+    skip "a full disk" "root, loop devices and mkfs.ext4"
 fi
 say "files: a first start finished, 16 and 15 segments, missing files, a full disk"

@@ -4,14 +4,10 @@
 # no acknowledged write is missing, and no process dies of a signal that nobody sent.
 #   FILE_SYSTEMS="ext4 xfs btrfs overlayfs tmpfs" Tests/EndToEnd/filesystems.sh
 set -euo pipefail
-if [ "$(id -u)" != 0 ] || ! [ -e /dev/loop-control ]; then
-    echo "end-to-end: file systems: left out, they need root and loop devices"
-    exit 0
-fi
 # Mounts end with this test.
-[ -n "${OWN_MOUNTS:-}" ] || OWN_MOUNTS=yes exec unshare --mount --propagation private "$0" "$@"
+[ -n "${OWN_MOUNTS:-}" ] || ! unshare --mount true 2>/dev/null || OWN_MOUNTS=yes exec unshare --mount --propagation private "$0" "$@"
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6561}
+has_loops || skip_all "root and loop devices"
 PORTS=("$BASE_PORT" $((BASE_PORT + 1)) $((BASE_PORT + 2)))
 DISK=$WORK/disk
 DIR=$DISK/cluster
@@ -46,11 +42,6 @@ make_file_system() {
     esac
 }
 
-start() {
-    "$TRIREME" serve --config "$DIR/cluster.json" --replica "$1" --data "$DIR/$1" --quiet ${2:-} >>"$WORK/replica-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
-}
 runs() { kill -0 "${PIDS[$1]}" 2>/dev/null; }
 # What a replica answers to a write: OK, full, nothing, or something else. It answers nothing while its log has room and the others' have
 # none: it took the write, and nobody can decide it.
@@ -86,20 +77,20 @@ try_file_system() {
     local kind=$1 allow=false seen=() loads restarted since i answers
     if ! make_file_system "$kind"; then
         unmount
-        say "$kind: left out, this machine cannot make or mount it (packages e2fsprogs, xfsprogs, btrfs-progs)"
+        skip "$kind" "a kernel that mounts it, and its mkfs (e2fsprogs, xfsprogs, btrfs-progs)"
         return
     fi
     mkdir "$DIR"
     if [ "$kind" = tmpfs ]; then
         write_configuration false
-        start 0 --format
+        start 0 cluster --format
         end 0
         [ "$CODE" = 1 ] && grep -q 'tmpfs.*memory.*allowMemoryFileSystem' "$WORK/replica-0.log" && [ ! -e "$DIR/0" ] \
             || die "tmpfs: a durable replica was not refused in a sentence"
         allow=true
     fi
     write_configuration "$allow"
-    for i in 0 1 2; do start "$i" --format; done
+    for i in 0 1 2; do start "$i" cluster --format; done
     eventually 60 all_ok || die "$kind: the replicas do not answer"
     if [ "$kind" = btrfs ]; then
         lsattr "$DIR/0/log/00000000.segment" "$DIR/0/superblock" | awk '$1 !~ /C/ { exit 1 }' \
@@ -132,7 +123,7 @@ try_file_system() {
     kill -KILL "${PIDS[2]}"
     end 2
     rm -f "$DIR/2/counters"
-    start 2
+    start 2 cluster
     eventually 30 answers_or_ended 2 || die "$kind, full: the replica that was started again answers $(answer 2)"
     restarted="starts again"
     if ! runs 2; then
@@ -144,7 +135,7 @@ try_file_system() {
     rm "$WORK/full"
     wait "$filler" || true
     since=$SECONDS
-    runs 2 || start 2
+    runs 2 || start 2 cluster
     eventually 60 all_ok || die "$kind, freed: the replicas answer $(answer 0), $(answer 1), $(answer 2)"
     say "$kind: full: the replicas answer ${seen[*]}, one that was killed $restarted; freed: all go on after $((SECONDS - since)) s"
     # bash forgets its end of the pipe when the client ends.
@@ -163,8 +154,8 @@ try_file_system() {
 
 write_configuration() {
     cat >"$DIR/cluster.json" <<J
-{"clusterID": "$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')", "interface": "lo", "durability": "disk", "allowMemoryFileSystem": $1,
- "group": {"address": "239.77.11.1", "port": $((20000 + RANDOM % 20000))}, "log": {"segmentMebibytes": 1, "segments": 8},
+{"clusterID": "$ID", "interface": "lo", "durability": "disk", "allowMemoryFileSystem": $1,
+ "group": {"address": "239.77.11.1", "port": $GROUP}, "log": {"segmentMebibytes": 1, "segments": 8},
  "members": [$(for i in 0 1 2; do echo "{\"id\": $i, \"address\": \"127.0.0.1\", \"respPort\": ${PORTS[$i]}}"; done | paste -sd,)]}
 J
 }

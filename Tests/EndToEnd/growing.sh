@@ -4,7 +4,6 @@
 # At the default of 500 writes/s a writer rests for 40 ms, so no shorter pause shows. RATE=5000 shows pauses from 4 ms on.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=$((20000 + RANDOM % 10000))
 ADMIN_PORT=$((BASE_PORT + 20))
 
 # found DIRECTORY MEMBERS SETTINGS: writes founding.json there.
@@ -20,9 +19,7 @@ found() {
 }
 log_of() { echo "$WORK/${DIR##*/}-$1.log"; }
 start() { # start REPLICA OPTION...
-    "$TRIREME" serve --data "$DIR/$1" "${@:2}" >>"$(log_of "$1")" 2>&1 &
-    PIDS[${1#new-}]=$!
-    CHILDREN+=($!)
+    launch "${1#new-}" "$(log_of "$1")" "$TRIREME" serve --data "$DIR/$1" "${@:2}"
 }
 ask() { "$TRIREME" member "${@:2}" --data "$DIR/$1" >"$WORK/member.log" 2>&1; } # ask REPLICA COMMAND...
 # A busy machine makes a member look absent for a moment, and every change may be repeated.

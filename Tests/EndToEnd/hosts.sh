@@ -1,10 +1,8 @@
 # Hosts on one bridge for tests with real processes: each replica has a network namespace of its own. Sourced after lib.sh; nothing of it is
 # left at the end. Root only.
-if [ "$(id -u)" != 0 ] || ! command -v ip >/dev/null; then
-    say "$(basename "$0" .sh): left out, it needs root and iproute2"
-    exit 0
-fi
+has_namespaces || skip_all "root, iproute2 and network namespaces"
 PREFIX=trs$$
+SUBNET=10.77.0
 HOSTS=0
 # The names go first; the namespaces follow when the last process in them has ended.
 end_network() {
@@ -17,12 +15,12 @@ end_network() {
 }
 trap end_network EXIT
 
-# plug HOST [MTU]: its interface eth0, with 10.77.0.HOST, at the port pHOST of the bridge.
+# plug HOST [MTU]: its interface eth0, with SUBNET.HOST, at the port pHOST of the bridge.
 plug() {
     local host=$1 name=${PREFIX}n$1 mtu=${2:-1500}
     ip -n "${PREFIX}s" link add "p$host" mtu "$mtu" type veth peer name eth0 mtu "$mtu" netns "$name"
     ip -n "${PREFIX}s" link set "p$host" master br0 up
-    ip -n "$name" addr add "10.77.0.$host/24" dev eth0
+    ip -n "$name" addr add "$SUBNET.$host/24" dev eth0
     ip -n "$name" link set eth0 up
 }
 # hosts COUNT [MTU]: the bridge lies in a namespace, too.
@@ -61,9 +59,7 @@ serve() {
     local host=$1 replica=$2 file=$3
     shift 3
     # Not through a function: then the process that is ended would be a shell around this one.
-    ip netns exec "${PREFIX}n$host" "$TRIREME" serve --config "$WORK/$file" --replica "$replica" --data "$WORK/$host" "$@" >>"$WORK/host-$host.log" 2>&1 &
-    PIDS[$host]=$!
-    CHILDREN+=($!)
+    launch "$host" "$WORK/host-$host.log" ip netns exec "${PREFIX}n$host" "$TRIREME" serve --config "$WORK/$file" --replica "$replica" --data "$WORK/$host" "$@"
 }
 stop() {
     kill -TERM "${PIDS[$1]}"

@@ -6,12 +6,11 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 HERE=$(cd "$(dirname "$0")" && pwd)
 [ $# != 0 ] || set -- c rust sanitizer clients access switched-off
-BASE_PORT=$((20000 + RANDOM % 10000))
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
 cd "$WORK"
 
 LIBRARY=${INSTALLED:-$WORK/prefix}
-[ -n "${INSTALLED:-}" ] || make -C "$ROOT" install-library PREFIX="$LIBRARY" >install.log 2>&1 || die "languages: the library was not installed"
+[ -n "${INSTALLED:-}" ] || make -C "$ROOT" --old-file=library install-library PREFIX="$LIBRARY" >install.log 2>&1 || die "languages: the library was not installed"
 export PKG_CONFIG_PATH=$LIBRARY/lib/pkgconfig LD_LIBRARY_PATH=$LIBRARY/lib PYTHONDONTWRITEBYTECODE=1
 cp -r "$ROOT/Examples/C" "$ROOT/Examples/Rust" .
 read -ra FLAGS < <(pkg-config --cflags --libs trireme)
@@ -51,9 +50,7 @@ start() {
     local log=${DIR%.cluster}-$2.log on
     read -ra on <<<"${ON[$2]:-}"
     : >"$log"
-    "${on[@]}" "$WORK/$1" "$DIR/cluster.json" "$2" "$DIR/$2" "${ADDRESSES[$2]}" "${@:3}" >"$log" 2>&1 &
-    PIDS[$2]=$!
-    CHILDREN+=($!)
+    launch "$2" "$log" "${on[@]}" "$WORK/$1" "$DIR/cluster.json" "$2" "$DIR/$2" "${ADDRESSES[$2]}" "${@:3}"
     eventually 60 has_begun "$log" $! && grep -q '^replica . listens' "$log" || die "languages: replica $2 of $1 does not listen"
 }
 start_all() {
@@ -119,7 +116,7 @@ unplugged() { echo "ip -n ${PREFIX}s link set p$(($1 + 1)) down"; }
 frozen() { echo "kill -STOP ${PIDS[$1]}"; }
 switched_off() {
     local id client fault=frozen
-    if [ "$(id -u)" = 0 ] && command -v ip >/dev/null && [ -z "${NO_NAMESPACES:-}" ]; then
+    if has_namespaces && [ -z "${NO_NAMESPACES:-}" ]; then
         fault=unplugged
         source "$HERE/hosts.sh"
         hosts 4
@@ -127,6 +124,7 @@ switched_off() {
         ON_CLIENT=(ip netns exec "${PREFIX}n4")
         cluster switched-off eth0 "" 10.77.0.1 10.77.0.2 10.77.0.3
     else
+        skip "an unplugged host (a frozen one stands in)" "root and network namespaces"
         cluster switched-off lo "" 127.0.0.1 127.0.0.1 127.0.0.1
     fi
     start_all rust

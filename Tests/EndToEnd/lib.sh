@@ -16,6 +16,21 @@ die() {
     echo "$SUITE: FAILED: $*" >&2
     exit 1
 }
+# skip WHAT NEED: a check that this machine cannot run. Tests/run lists these lines.
+skip() { echo "SKIPPED: $1: it needs $2"; }
+# skip_all NEED
+skip_all() {
+    skip "all of it" "$1"
+    exit 0
+}
+# Root in a container may lack these rights, so both are tried.
+has_namespaces() { command -v tc >/dev/null && unshare --net --mount true 2>/dev/null; }
+has_loops() {
+    local probe
+    truncate -s 1M "$WORK/probe.image"
+    unshare --mount true 2>/dev/null && probe=$(losetup --find --show "$WORK/probe.image" 2>/dev/null) && losetup --detach "$probe"
+}
+has_browser() { command -v chromium-headless-shell >/dev/null || command -v chromium >/dev/null; }
 
 # The ends of all logs. Progress that was written over itself counts as lines.
 show_logs() {
@@ -60,51 +75,23 @@ eventually() {
     done
 }
 
-# Whether VENV has the usual Redis libraries. It is made once, where PyPI can be reached, and later runs use it again.
+# Whether VENV has the usual Redis libraries. It is made once, where PyPI can be reached, and later runs use it again. It reports the skip.
 VENV=$ROOT/.build/resp-clients
 has_resp_libraries() {
     local imports='import cachelib, django_redis, flask_caching, redis, valkey'
-    "$VENV/bin/python" -c "$imports" 2>/dev/null || {
-        python3 -m venv "$VENV" \
-            && timeout 120 "$VENV/bin/pip" install -q --retries 1 redis valkey Flask-Caching django-redis cachelib \
-            && "$VENV/bin/python" -c "$imports"
-    } >"$WORK/venv.log" 2>&1
+    {
+        flock 9
+        "$VENV/bin/python" -c "$imports" 2>/dev/null || {
+            python3 -m venv --without-pip "$VENV" \
+                && timeout 300 python3 -m pip --python "$VENV/bin/python" install -q --no-compile --retries 2 redis valkey Flask-Caching django-redis cachelib \
+                && "$VENV/bin/python" -c "$imports"
+        }
+    } 9>"$VENV.lock" >"$WORK/venv.log" 2>&1 && return
+    skip "the Redis client libraries" "PyPI"
+    return 1
 }
 
-# One counter of all replicas of the cluster in DIR, as `trireme status` has it, in the order of their numbers.
-status_row() { "$TRIREME" status "$DIR" | awk -v name="$1" '$1 == name { $1 = ""; gsub(",", ""); print }'; }
-
-# Whether all replicas have executed the same and have the same state, and still do a moment later.
-all_equal() { status_row "$1" | awk '{ for (i = 2; i <= NF; i++) if ($i != $1) exit 1 }'; }
-states_agree() { all_equal executedSlot && all_equal commitIndex && all_equal stateHash; }
-stay_equal() { states_agree && sleep 0.3 && states_agree; }
-
-# The processes of a test's replicas, by the replica's number, or by its host's.
-PIDS=()
-# For replicas of PIDS whose directories in DIR have their numbers.
-kill_it() {
-    kill -KILL "${PIDS[$1]}"
-    wait "${PIDS[$1]}" 2>/dev/null || true
-    # Its last writes hold the ports until they are over.
-    eventually 60 flock -n "$DIR/$1/lock" true || die "replica $1 still writes a minute after it was killed"
-}
-ready() { "$TRIREME" status --ready "$DIR/$1" >/dev/null 2>&1; }
-counter() { "$TRIREME" status "$DIR/$1" | awk -v name="$2" '$1 == name { gsub(",", ""); print $2 }'; }
-counts() { ready "$1" && [ "$(counter "$1" isForgetful)" = 0 ]; }
-
-# For tests that write a cluster's file themselves: its identity and port.
-ID=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
-GROUP=$((20000 + RANDOM % 20000))
-
-# file NAME SETTINGS: three members in $DIR/NAME.json, from $BASE_PORT on, with more settings, which begin with a comma.
-file() {
-    cat >"$DIR/$1.json" <<END
-{"clusterID": "${CLUSTER:-$ID}", "interface": "lo", "group": {"address": "239.77.11.1", "port": $GROUP},
- "members": [{"id": 0, "address": "127.0.0.1", "respPort": $BASE_PORT},
-             {"id": 1, "address": "127.0.0.1", "respPort": $((BASE_PORT + 1))},
-             {"id": 2, "address": "127.0.0.1", "respPort": $((BASE_PORT + 2))}${MORE_MEMBERS:-}]$2}
-END
-}
+source "$ROOT/Tests/EndToEnd/replicas.sh"
 
 # These write into the working directory.
 # certificate NAME OPTIONS...

@@ -1,10 +1,5 @@
 # Loop devices that a script makes for itself. Source it after lib.sh. They are removed when the script ends.
 LOOPS=()
-has_loops() {
-    local probe
-    truncate -s 1M "$WORK/probe.image"
-    probe=$(losetup --find --show "$WORK/probe.image" 2>/dev/null) && losetup --detach "$probe"
-}
 # new_loop MIB SECTOR_BYTES [IMAGE]: appends a blank one to LOOPS. The kernel removes it with this script's descriptor, also after kill -9.
 new_loop() {
     local image=${3:-$WORK/loop-${#LOOPS[@]}.image} loop descriptor

@@ -6,15 +6,9 @@ source "$(dirname "$0")/lib.sh"
 HERE=$(cd "$(dirname "$0")" && pwd)
 DIR=$WORK
 cd "$WORK"
-BASE=$((10000 + RANDOM % 900 * 10))
-port() { echo $((BASE + 20 * $1 + $2)); }
+port() { echo $((BASE_PORT + 20 * $1 + $2)); }
 ask() { timeout 20 redis-cli -c -p "$@" 2>&1; }
 member() { echo "{\"id\": $1, \"address\": \"127.0.0.1\", \"respPort\": $(port "$1" 0), \"clientPort\": $(port "$1" 10)}"; }
-start() {
-    "$TRIREME" serve --config cluster.json --replica "$1" --data "$DIR/$1" "${@:2}" >>"host-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=("$!")
-}
 has_keys() { [ "$(ask "$1" mget key:{1..300} | xargs)" = "$(seq 300 | xargs)" ]; }
 is_set() { [ "$(ask "$@")" = OK ]; }
 counts() { "$TRIREME" shard list --data 0 | awk '{ for (i = 1; i < NF; i++) if ($i == "has") print $(i + 1) }' | xargs; }
@@ -24,7 +18,7 @@ cat >cluster.json <<END
  "members": [$(member 0), $(member 1), $(member 2)],
  "shards": [{"id": 0, "members": [0, 1], "ranges": [0, 8191]}, {"id": 1, "members": [0, 1], "ranges": [8192, 16383]}]}
 END
-for host in 0 1; do start $host --format; done
+for host in 0 1; do start $host cluster --format; done
 read -ra PAIRS <<<"$(seq 300 | sed 's/.*/key:& &/' | xargs)"
 eventually 60 is_set "$(port 0 0)" mset "${PAIRS[@]}" || die "MSET over two shards fails"
 has_keys "$(port 1 1)" || die "MGET over two shards does not find the keys"
@@ -36,10 +30,10 @@ says 'has the new shard 2' "$TRIREME" shard add --config cluster.json --hosts 0,
 mv next.json cluster.json
 refuses 'is not a new one' "$TRIREME" shard reload --found 1 --data 0
 says 'knows shards 0, 1, 2' "$TRIREME" shard reload --found 2 --data 0
-start 2 --found 2
+start 2 cluster --found 2
 eventually 60 ready 2 || die "the new host is not ready"
 eventually 20 "$TRIREME" shard move --ranges 0 --to 2 --data 0 >/dev/null || die "no range moves to the new shard"
-eventually 20 grep -q 'cluster file lacks' host-1.log || die "a host that lacks the new shard does not say so"
+eventually 20 grep -q 'cluster file lacks' replica-1.log || die "a host that lacks the new shard does not say so"
 says cluster_state:fail redis-cli -p "$(port 1 0)" cluster info
 refuses 'cluster file lacks' "$TRIREME" backup half --allow-stale --data 1
 says 'knows shards 0, 1, 2' "$TRIREME" shard reload --data 1
@@ -54,7 +48,7 @@ BALANCE=$!
 eventually 20 grep -q 'from shard 0' balance.log
 kill -KILL "${PIDS[1]}"
 wait "$BALANCE" "${PIDS[1]}" 2>/dev/null || true
-start 1
+start 1 cluster
 eventually 60 "$TRIREME" shard balance --data 2 >/dev/null 2>&1 || die "the balance does not go on"
 [ "$(counts)" = '5,461 5,462 5,461' ] || [ "$(counts)" = '5,462 5,461 5,461' ] || die "the shards have $(counts) ranges"
 has_keys "$(port 2 2)" || die "keys are lost after the balance"
@@ -82,7 +76,7 @@ rm -r 0 1 2
 NEW=$({ "$TRIREME" restore copy --config cluster.json --replica 0 --data 0 2>&1 || true; } | grep -oE '[0-9a-f]{32}')
 sed -i "s/$ID/$NEW/" cluster.json
 for host in 0 1 2; do "$TRIREME" restore copy --config cluster.json --replica $host --data $host >/dev/null; done
-for host in 0 1 2; do start $host; done
+for host in 0 1 2; do start $host cluster; done
 eventually 60 has_keys "$(port 1 0)" || die "the restored cluster lacks keys"
 sum_is_kept() { ask "$(port 0 0)" mget foo bar | xargs | awk '{ exit !($1 ~ /^[1-9]/ && $1 + $2 == 0) }'; }
 eventually 20 sum_is_kept || die "the backup has half of a transfer"

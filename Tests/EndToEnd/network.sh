@@ -2,10 +2,7 @@
 # The shaped network, short: replicas in namespaces, all ways of dissemination; nothing of it is left, after Ctrl-C neither.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-if [ "$(id -u)" != 0 ] || ! command -v tc >/dev/null; then
-    say "network: left out, it needs root and iproute2"
-    exit 0
-fi
+has_namespaces || skip_all "root, iproute2 and network namespaces"
 left() { (ip netns list; ip -o link show) | grep -oE "tri$1(n|v|br)[0-9]*" || true; }
 
 run() {
@@ -35,6 +32,3 @@ wait $pid || status=$?
 [ $status = 143 ] || die "an interrupted run ended with code $status instead of 143"
 [ -z "$(left $pid)" ] || die "an interrupted run left $(left $pid)"
 say "network, interrupted: ended, nothing left"
-
-"$(dirname "$0")/strangers.sh"
-"$(dirname "$0")/paths.sh"

@@ -3,23 +3,17 @@
 # connection has sent READONLY.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=$((20000 + RANDOM % 10000))
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 
 # ask REPLICA [COMMAND]: without a command, one connection sends those of standard input one by one.
 ask() { timeout 60 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>&1; }
 holds() { [ "$(ask "$1" get "$2")" = "$3" ]; }
-takes_writes() { [ "$(ask "$1" set probe 1)" = OK ]; }
 # Before cluster version 8 reads go through the log.
 reads_without_the_log() { holds "$1" probe 1 && [ "$(counter "$1" readsAnswered)" -gt 0 ]; }
 
 file cluster ', "log": {"segmentMebibytes": 4, "segments": 8}, "refuseAfterMilliseconds": 1000'
-for i in 0 1 2; do
-    "$TRIREME" serve --config "$DIR/cluster.json" --replica "$i" --data "$DIR/$i" --quiet --format >"$WORK/replica-$i.log" 2>&1 &
-    PIDS[i]=$!
-    CHILDREN+=($!)
-done
+for i in 0 1 2; do start "$i" cluster --quiet --format; done
 for i in 0 1 2; do
     eventually 60 takes_writes "$i" || die "reads: replica $i takes no writes"
     eventually 20 reads_without_the_log "$i" || die "reads: replica $i answers no read without the log"
@@ -31,7 +25,7 @@ for value in $(seq 30); do
 done
 say "reads: 30 writes were each read at another replica"
 
-eventually 20 stay_equal "$DIR" || die "reads: the replicas do not come to rest"
+eventually 20 stay_equal || die "reads: the replicas do not come to rest"
 # Two things may still reach the log. The service sends a tick of its own, at most once a second. A round that a busy machine delays falls back
 # on an empty batch.
 begun=$SECONDS commands=$(counter 1 ownCommands) empty=$(counter 1 emptyBatches) slots=$(counter 1 commitIndex)

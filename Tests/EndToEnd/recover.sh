@@ -3,13 +3,12 @@
 # recover prints: it has every write that this member had acknowledged, and refuses an old member.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-DIR=$WORK BASE_PORT=$((20000 + RANDOM % 10000))
+DIR=$WORK
 cd "$WORK"
 file old ', "partitions": 3, "log": {"segmentMebibytes": 4, "segments": 8}'
 for id in 0 1 2; do
-    "$TRIREME" serve --config old.json --replica $id --data old/$id --format >"old-$id.log" 2>&1 &
-    PIDS[id]=$!
-    CHILDREN+=($!)
+    : >"old-$id.log"
+    launch "$id" "old-$id.log" "$TRIREME" serve --config old.json --replica $id --data old/$id --format
 done
 answers() { [ "$(redis-cli -p "$1" set probe 1 2>&1)" = OK ]; }
 for id in 0 1 2; do eventually 60 answers $((BASE_PORT + id)) || die "the old cluster does not answer"; done

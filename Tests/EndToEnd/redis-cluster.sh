@@ -6,13 +6,6 @@ source "$(dirname "$0")/lib.sh"
 DIR=$WORK/cluster
 HERE=$(dirname "$0")
 
-start_cluster() {
-    : >"$WORK/cluster.log"
-    "$TRIREME" cluster --data "$DIR" "$@" >"$WORK/cluster.log" 2>&1 &
-    CLUSTER=$!
-    CHILDREN+=("$CLUSTER")
-    eventually 120 grep -q 'redis-cli -c -p' "$WORK/cluster.log" || die "the cluster did not start"
-}
 # Of a host, from the last line that the cluster has printed about it.
 pid_of() { awk -v host="$1" '$1 == "host" && $2 == host { pid = $4 } END { print pid }' "$WORK/cluster.log"; }
 port_of() { awk -F '[ :-]' -v host="$1" '$1 == "host" && $2 == host { print $7; exit }' "$WORK/cluster.log"; }
@@ -31,6 +24,7 @@ benchmark() {
 }
 
 start_cluster --shards 4
+eventually 10 grep -q 'redis-cli -c -p' "$WORK/cluster.log" || die "the cluster does not say how to reach it"
 FIRST=$(port_of 0) SECOND=$(port_of 1)
 SPREAD="$FIRST $((FIRST + 5)) $((FIRST + 10)) $((FIRST + 3))"
 eventually 30 takes_writes "$FIRST" || die "the shards take no writes"
@@ -56,7 +50,6 @@ if has_resp_libraries; then
     say "redis-cluster: $libraries"
 else
     kill -KILL "$(pid_of 0)"
-    say "redis-cluster: no library is tried, since PyPI cannot be reached or python3-venv is missing"
 fi
 eventually 20 grep -q 'host 0 (pid' "$WORK/cluster.log" || die "the cluster does not say that host 0 has ended"
 eventually 30 takes_writes "$SECOND" || die "the shards take no writes without host 0"
@@ -67,8 +60,8 @@ benchmark "$SECOND"
 eventually 60 names "$SECOND" "$SPREAD" || die "host 0 is back, and the primaries are $(primaries "$SECOND")"
 say "redis-cluster: the clients go on without a host, and return to it"
 
-kill -TERM "$CLUSTER"
-wait "$CLUSTER" || die "the cluster ended with exit code $?"
+kill -TERM "$CLUSTER_PID"
+wait "$CLUSTER_PID" || die "the cluster ended with exit code $?"
 grep -q 'shards is 2, but .* says 4' <("$TRIREME" cluster --data "$DIR" --shards 2 2>&1) || die "another number of shards was not refused"
 start_cluster
 eventually 30 has_keys "$FIRST" || die "the keys are not there after a restart of the cluster"

@@ -2,7 +2,7 @@
 # A cluster with TLS, client certificates and users, through its admin addresses alone: curl, status, member and backup.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-DIR=$WORK BASE_PORT=$((20000 + RANDOM % 10000))
+DIR=$WORK
 cd "$WORK"
 umask 077
 
@@ -19,8 +19,8 @@ start() {
         \"tls\": {\"certificate\": \"server.pem\", \"privateKey\": \"server.key\", \"authority\": \"ca.pem\", \"clientAuthority\": \"ca.pem\"}"
     for id in 0 1 2; do sed -i "s/\"id\": $id,/& \"adminAddress\": \"$(at $id)\",/" cluster.json; done
     for id in 0 1 2; do
-        "$TRIREME" serve --config cluster.json --replica $id --data "$1-$id" --format --quiet >"$id.log" 2>&1 &
-        CHILDREN+=($!) PIDS[id]=$!
+        : >"$id.log"
+        launch "$id" "$id.log" "$TRIREME" serve --config cluster.json --replica $id --data "$1-$id" --format --quiet
     done
     for id in 0 1 2; do eventually 60 get $id /readyz -f -o /dev/null || die "replica $id is not ready"; done
     head -c 50000 /dev/zero | set_key

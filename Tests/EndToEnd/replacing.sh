@@ -2,7 +2,6 @@
 # Of five members one is down and another one's machine is gone for good. A machine at another address takes its place, and the old one is refused.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=$((20000 + RANDOM % 10000))
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 4, "segments": 8}'
@@ -12,21 +11,16 @@ file cluster "$LOG"
 MORE_MEMBERS=$(member 3 127.0.0.9)$(member 4 127.0.0.1)
 file moved "$LOG"
 
-start() { # start REPLICA FILE DIRECTORY [OPTION]
-    "$TRIREME" serve --config "$DIR/$2.json" --replica "$1" --data "$DIR/$3" "${@:4}" >>"$WORK/replica-$3.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
-}
 sets() { [ "$(timeout 5 redis-cli -h "${2:-127.0.0.1}" -p $((BASE_PORT + $1)) set "$3" "$3" 2>/dev/null)" = OK ]; }
 
-for i in 0 1 2 3 4; do start "$i" cluster "$i" --format; done
+for i in 0 1 2 3 4; do start "$i" cluster --format; done
 for i in 0 1 2 3 4; do eventually 60 ready "$i" || die "replica $i does not serve"; done
 eventually 20 sets 0 127.0.0.1 before || die "five members take no write"
 kill_it 3
 kill_it 4
 "$TRIREME" member replace 3 --address 127.0.0.9 --data "$DIR/1" >"$WORK/member.log" || die "member replace: $(cat "$WORK/member.log")"
 grep -q -- '--replica 3 .*--join' "$WORK/member.log" || die "the answer names no command for the new machine: $(cat "$WORK/member.log")"
-start 3 moved new-3 --join
+DATA=new-3 start 3 moved --join
 eventually 30 counts new-3 || die "the new machine does not count: $("$TRIREME" status --ready "$DIR/new-3")"
 grep -q 'Member 3 is reached at 127.0.0.9' <("$TRIREME" member list --data "$DIR/0") || die "member list does not say where member 3 is"
 "$TRIREME" member replace 3 --address 127.0.0.9 --data "$DIR/1" >"$WORK/member.log" || die "a repeated member replace fails"
@@ -48,7 +42,7 @@ grep -q 'member 3 was replaced' "$WORK/refused.log" || die "the old machine is n
 kill_it 0
 eventually 20 sets 3 127.0.0.9 after || die "the new machine's vote does not count"
 # Who was away while the members changed follows them.
-start 4 cluster 4
+start 4 cluster
 eventually 30 counts 4 || die "replica 4 does not return"
 kill_it 1
 eventually 20 sets 4 127.0.0.1 later || die "replica 4 does not take part in the new epoch"

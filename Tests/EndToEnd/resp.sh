@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
 # The key-value service as clients see it: replies beside redis-server's, the usual libraries with their defaults, and redis-cli's tools.
-# redis-server (Debian's package of that name) and PyPI are used where they can be had.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6531}
 REDIS_PORT=$((BASE_PORT + 9))
 DIR=$WORK/cluster
 SEED=${SEED:-$RANDOM}
@@ -14,21 +12,17 @@ answers() { [ "$(redis-cli -p "$1" ping 2>/dev/null)" = PONG ]; }
 # Commands of version 2 wait until every member is known to have it.
 takes_new_commands() { [ "$(ask setex probe 10 1)" = OK ]; }
 
-: >"$WORK/cluster.log"
-"$TRIREME" cluster --replicas 3 --resp-port "$BASE_PORT" --data "$DIR" >"$WORK/cluster.log" 2>&1 &
-CHILDREN+=($!)
-eventually 120 grep -q '^replica 2 pid' "$WORK/cluster.log" || die "the cluster did not start"
+start_cluster
 eventually 20 takes_new_commands || die "the cluster takes no SETEX: $(ask setex probe 10 1)"
 
-if command -v redis-server >/dev/null; then
-    redis-server --port "$REDIS_PORT" --bind 127.0.0.1 --save "" --appendonly no >"$WORK/redis.log" 2>&1 &
-    CHILDREN+=($!)
-    eventually 20 answers "$REDIS_PORT" || die "redis-server did not start"
-    answer=$(python3 "$HERE/resp-replies.py" "$BASE_PORT" "$REDIS_PORT" "$SEED" "${COMMANDS:-10000}") || die "$answer"
-    say "resp, seed $SEED: $answer"
-else
-    say "resp: replies are not compared with redis-server's, since that is not installed"
-fi
+# Debian's redis-tools has the server under another name. The package redis-server would also start one as a service.
+server=$(command -v redis-server || command -v redis-check-rdb) || die "redis-server is missing: install Debian's redis-tools"
+ln -s "$server" "$WORK/redis-server"
+"$WORK/redis-server" --port "$REDIS_PORT" --bind 127.0.0.1 --save "" --appendonly no >"$WORK/redis.log" 2>&1 &
+CHILDREN+=($!)
+eventually 20 answers "$REDIS_PORT" || die "redis-server did not start"
+answer=$(python3 "$HERE/resp-replies.py" "$BASE_PORT" "$REDIS_PORT" "$SEED" "${COMMANDS:-10000}") || die "$answer"
+say "resp, seed $SEED: $answer"
 
 ask flushall >/dev/null
 grep -q 'errors: 0, replies: 3000' <(python3 -c 'for i in range(3000): print(f"SET pipe:{i} {i}\r")' | ask --pipe) || die "redis-cli --pipe"
@@ -60,6 +54,4 @@ if has_resp_libraries; then
     libraries=$(timeout 100 "$VENV/bin/python" "$HERE/resp-libraries.py" "$BASE_PORT" 2>"$WORK/libraries.log") \
         || die "resp: a library fails behind: $libraries"
     say "resp: $libraries"
-else
-    say "resp: no library is tried, since PyPI cannot be reached or python3-venv is missing"
 fi

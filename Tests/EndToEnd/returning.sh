@@ -3,18 +3,12 @@
 # acknowledged write may be missing, and afterwards any one of them may fail.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=$((20000 + RANDOM % 10000))
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 4, "segments": 8}'
 file cluster "$LOG"
 file manual "$LOG, \"readmit\": \"manual\""
 
-start() { # start REPLICA FILE [OPTION]
-    "$TRIREME" serve --config "$DIR/$2.json" --replica "$1" --data "$DIR/$1" "${@:3}" >>"$WORK/replica-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
-}
 ask() {
     echo "$1" >&"${WRITES[1]}"
     read -r ANSWER <&"${WRITES[0]}"

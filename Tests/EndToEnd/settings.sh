@@ -3,7 +3,6 @@
 # Each change works, or the start is refused with a reason and leaves the data as it was.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=${BASE_PORT:-6531}
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 4, "segments": 12}'
@@ -17,17 +16,11 @@ file high "$LOG"', "batchBytes": 61440, "windowBatches": 64, "catchUpPercent": 1
  "sealAfterMicroseconds": 100000, "ordering": "adaptive", "announcedMembers": 2'
 file back "$LOG"
 
-answers() { [ "$(timeout 5 redis-cli -p $((BASE_PORT + $1)) set probe 1 2>/dev/null)" = OK ]; }
-start() { # start REPLICA FILE [OPTION]
-    "$TRIREME" serve --config "$DIR/$2.json" --replica "$1" --data "$DIR/$1" --quiet ${3:-} >>"$WORK/replica-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
-}
 restart() { # restart REPLICA FILE
     kill "${PIDS[$1]}"
     wait "${PIDS[$1]}" 2>/dev/null || true
     start "$1" "$2"
-    eventually 30 answers "$1" || die "replica $1 does not answer with the settings $2"
+    eventually 30 takes_writes "$1" || die "replica $1 does not answer with the settings $2"
 }
 # Large commands fill large batches, also where the replica that receives them sends small ones.
 load() { # load REPLICA BYTES
@@ -36,7 +29,7 @@ load() { # load REPLICA BYTES
 }
 
 for i in 0 1 2; do start "$i" first --format; done
-eventually 60 answers 2 || die "the cluster does not answer"
+eventually 60 takes_writes 2 || die "the cluster does not answer"
 load 0 40000
 for settings in low high back; do
     for i in 2 0 1; do
@@ -71,7 +64,7 @@ refused "one more member" "members"
 file refused "$LOG"', "durability": "memory"'
 refused "durability memory over a log" "memory"
 start 1 back
-eventually 30 answers 1 || die "it does not start any more with its own settings"
+eventually 30 takes_writes 1 || die "it does not start any more with its own settings"
 eventually 60 stay_equal || die "the states differ after the refused starts"
 NEWEST=$(awk '/newestLevel: UInt8 =/ { print $NF }' "$ROOT/Sources/Engine/TriremeCore/Versions.swift")
 [ "$(status_row level | xargs)" = "$NEWEST $NEWEST $NEWEST" ] || die "the level has not risen, though no file holds it back any more"

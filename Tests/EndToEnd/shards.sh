@@ -5,7 +5,6 @@ set -euo pipefail
 # Mounts end with this test.
 if [ -z "${OWN_MOUNTS:-}" ] && unshare --mount true 2>/dev/null; then OWN_MOUNTS=yes exec unshare --mount --propagation private "$0" "$@"; fi
 source "$(dirname "$0")/lib.sh"
-BASE_PORT=$((20000 + RANDOM % 10000))
 cd "$WORK"
 umask 077
 unmount() { ! mountpoint -q "$WORK/small" || umount -l "$WORK/small"; }
@@ -35,10 +34,9 @@ END
 }
 # start CLUSTER HOST FLAGS...
 start() {
-    "$TRIREME" serve --config "$1.json" --replica "$2" --data "$1-$2" "${@:3}" >"host-$2.log" 2>&1 &
-    CHILDREN+=($!) PIDS[$2]=$!
+    : >"host-$2.log"
+    launch "$2" "host-$2.log" "$TRIREME" serve --config "$1.json" --replica "$2" --data "$1-$2" "${@:3}"
 }
-stop() { kill -TERM "${PIDS[$1]}" && wait "${PIDS[$1]}" || die "host $1 did not end well"; }
 is_ready() { "$TRIREME" status --ready "$@" >ready.log 2>&1; }
 await() { eventually 90 is_ready "$@" || die "$* is not ready: $(cat ready.log)"; }
 get() { curl -s --noproxy '*' --cacert ca.pem "https://$(at "$1")$2" "${@:3}" -K - <<<"user = alice:$(<alice.secret)"; }
@@ -95,6 +93,8 @@ if [ -n "${OWN_MOUNTS:-}" ]; then
     rm small/filler
     for host in 0 1 2; do await old-$host; done
     say "shards: one shard's disk was full, and the others served"
+else
+    skip "a full disk" "the right to mount"
 fi
 
 soon 'go on without' "$TRIREME" member ok-to-stop 0 --data old-0
@@ -156,5 +156,6 @@ mv second/new-0 second/unmounted
 start new 0
 await new-0 --shard 0
 # PICTURES=DIR keeps pictures of what the browser saw.
+has_browser || { skip "the page" Chromium; exit 0; }
 python3 -B "$ROOT/Tests/EndToEnd/shards-page.py" "http://$(at 0)" "${PICTURES:-}" || die "the page shows something else"
 say "shards: the page has a line for each shard, and leads to theirs"

@@ -14,6 +14,7 @@ expect() {
 
 expect 0 '"complete": true' "$TRIREME" explore --replicas 1 --json
 expect 0 "--crash-points" "$TRIREME" help simulate
+expect 0 "mix resting" "$TRIREME" simulate --mix all --seeds 1
 expect 64 "Usage: trireme simulate" "$TRIREME" simulate --seeds 0
 
 mkdir "$WORK/linked" "$WORK/alone"

@@ -2,10 +2,10 @@
 # Three replicas of an older program are replaced one by one by today's, under load: one of them goes back and comes again, one was away for
 # a while. No acknowledged write may be missing, and the throughput may not stay below 80 % of what it was for longer than a second.
 # Sessions and large values are refused until all members have them, and work afterwards.
-#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (91547c5, the last release; the first is 7623ed7)
+#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (f616a8f3, the last release; 91547c5 and 7623ed7 came before)
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-OLDER=${1:-91547c5}
+OLDER=${1:-f616a8f3}
 if [ ! -x "$OLDER" ]; then
     SOURCE=$ROOT/.build_older/$OLDER
     if [ ! -d "$SOURCE" ]; then
@@ -13,10 +13,9 @@ if [ ! -x "$OLDER" ]; then
         git -C "$ROOT" archive "$OLDER" | tar -x -C "$SOURCE" || die "commit $OLDER is not here: git fetch --unshallow"
     fi
     say "builds $OLDER: some minutes the first time"
-    (cd "$SOURCE" && swift build -c release --product trireme) >"$WORK/build.log" 2>&1 || die "commit $OLDER does not build"
+    (cd "$SOURCE" && "$ROOT/Tools/swift" build -c release --product trireme) >"$WORK/build.log" 2>&1 || die "commit $OLDER does not build"
     OLDER=$SOURCE/.build/release/trireme
 fi
-BASE_PORT=${BASE_PORT:-6541}
 # Writes a second: few beside what a cluster can take, since all replicas share this machine's disk.
 RATE=${RATE:-2000}
 DIR=$WORK/cluster
@@ -25,21 +24,12 @@ LOG=', "log": {"segmentMebibytes": 16, "segments": 16}'
 file cluster "$LOG"
 
 # The first release does not tell whether it is ready: it answers a write.
-ready() { [ "$(timeout 5 redis-cli -p $((BASE_PORT + $1)) set probe 1 2>/dev/null)" = OK ]; }
-start() { # start REPLICA PROGRAM FILE [OPTION]
-    "$2" serve --config "$DIR/$3.json" --replica "$1" --data "$DIR/$1" --quiet "${@:4}" >>"$WORK/replica-$1.log" 2>&1 &
-    PIDS[$1]=$!
-    CHILDREN+=($!)
-}
-stop() {
-    kill "${PIDS[$1]}"
-    wait "${PIDS[$1]}" || die "replica $1 did not end in order"
-}
+ready() { takes_writes "$1"; }
 replace() { # replace REPLICA PROGRAM FILE [SECONDS that it is away]
     EVENTS+="; after $(elapsed) s replica $1 was stopped"
     stop "$1"
     sleep "${4:-0}"
-    start "$1" "$2" "$3"
+    TRIREME=$2 start "$1" "$3"
     eventually 60 ready "$1" || die "replica $1 is not ready with $2: $("$TRIREME" status --ready "$DIR/$1")"
     EVENTS+=" and served again after $(elapsed)"
     # As an operator would: the next one when this one has settled.
@@ -65,7 +55,7 @@ ask() {
     read -r ANSWER <&"${WRITES[0]}"
 }
 
-for i in 0 1 2; do start "$i" "$OLDER" cluster --format; done
+for i in 0 1 2; do TRIREME=$OLDER start "$i" cluster --format; done
 for i in 0 1 2; do eventually 60 ready "$i" || die "the older cluster does not serve"; done
 # The first release tells of no level.
 BASE=$(level)
@@ -123,7 +113,7 @@ before=$(content)
 "$OLDER" serve --config "$DIR/cluster.json" --replica 1 --data "$DIR/1" >"$WORK/refused.log" 2>&1 && die "the older program starts on newer data"
 [ "$(content)" = "$before" ] || die "the older program has changed the data that it refused"
 say "the older program refuses: $(grep -v '^ *$' "$WORK/refused.log" | tail -n 1)"
-start 1 "$TRIREME" cluster
+start 1 cluster
 eventually 60 ready 1 || die "replica 1 does not start again"
 expect "number 0 of the session after a restart" 1 "$(cli 1 session.run "$SESSION" 0 0 incr once)"
 expect "STRLEN of the large value after a restart" 2000002 "$(cli 1 strlen large)"

@@ -23,10 +23,15 @@ fails() {
     ! said=$("$@" 2>&1) || [ -n "$said" ] || die "a file with a mistake passed: $*"
 }
 
+# unpack PACKAGE: into a folder of that name. It reports the skip.
+unpack() {
+    (cd "$WORK" && apt-get download -qq "$1" >/dev/null 2>&1) || { skip "the files for $1" "Debian's archive (apt-get update)"; return 1; }
+    dpkg-deb -x "$WORK/$1"_*.deb "$WORK/$1" || die "the package $1 cannot be unpacked"
+}
+
 # tuned itself is only unpacked: installed, its daemon would start and change this machine.
 tuned() {
-    (cd "$WORK" && apt-get download -qq tuned >/dev/null 2>&1) || die "Debian's package tuned cannot be downloaded (apt-get update first)"
-    dpkg-deb -x "$WORK"/tuned_*.deb "$WORK/tuned"
+    unpack tuned || return 0
     # Debian's own Python, which has the packages.
     /usr/bin/python3 "$ROOT/Tests/Tuning/tuned_profiles.py" "$TUNING/tuned" "$WORK/tuned/usr/lib/tuned" \
         "$WORK/tuned/usr/lib/python3/dist-packages" || die "tuned does not take the profiles"
@@ -38,6 +43,7 @@ sysctl_d() {
     /usr/sbin/sysctl --dry-run --load="$file" >"$WORK/sysctl" 2>"$WORK/sysctl.err" || die "sysctl: $(cat "$WORK/sysctl.err")"
     local wanted
     wanted=$(grep -c '^[^#]' "$file")
+    [ "$(id -u)" = 0 ] || skip "the number of settings that sysctl takes" root
     [ "$(grep -c ' = ' "$WORK/sysctl")" = "$wanted" ] || [ "$(id -u)" != 0 ] \
         || die "sysctl would set $(grep -c ' = ' "$WORK/sysctl") of $wanted settings: $(cat "$WORK/sysctl.err")"
     # The commented ones too.
@@ -142,7 +148,7 @@ replica() {
         chown nobody "$own" "$own/data"
         plain=(setpriv --reuid nobody --regid nogroup --clear-groups)
     fi
-    local port=$((20000 + RANDOM % 20000)) group=$((20000 + RANDOM % 20000))
+    local port=$((BASE_PORT + 20)) group=$((GROUP + 20))
     cat >"$WORK/cluster.json" <<J
 {"clusterID": "5f0d7c3e9a1b4d2f8c6e0a9b7d5f3e11", "interface": "lo", "group": {"address": "239.77.9.1", "port": $group},
  "members": [{"id": 0, "address": "127.0.0.1", "respPort": $port}], "log": {"segmentMebibytes": 16, "segments": 4},
@@ -194,9 +200,8 @@ P
 
 # The alert rules, and what a replica tells at /metrics, under promtool; the rest of its package is a server that nobody needs here.
 prometheus() {
-    local promtool=$WORK/prometheus/usr/bin/promtool port=$((20000 + RANDOM % 10000))
-    (cd "$WORK" && apt-get download -qq prometheus >/dev/null 2>&1) || die "Debian's package prometheus cannot be downloaded (apt-get update first)"
-    dpkg-deb -x "$WORK"/prometheus_*.deb "$WORK/prometheus"
+    local promtool=$WORK/prometheus/usr/bin/promtool port=$BASE_PORT
+    unpack prometheus || return 0
     cp "$TUNING/prometheus/trireme.rules.yml" "$ROOT/Tests/Tuning/alerts.yml" "$WORK/"
     "$promtool" check rules "$WORK/trireme.rules.yml" >"$WORK/rules.log" 2>&1 || die "promtool check rules: $(cat "$WORK/rules.log")"
     "$promtool" test rules "$WORK/alerts.yml" >"$WORK/rules.log" 2>&1 || die "promtool test rules: $(cat "$WORK/rules.log")"

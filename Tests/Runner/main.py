@@ -1,0 +1,82 @@
+"""Runs the tests. It prints each stage's duration, any failure, the skips and the counts, and keeps the rest in logs."""
+
+import argparse
+import contextlib
+import os
+import signal
+import sys
+import time
+from pathlib import Path
+
+import scheduler
+from stage import Outcome, Stage, excerpt
+from stages import LONG, REGULAR
+
+LOGS = Path(".build/test-logs")
+
+
+def select(names: list[str], stages: list[Stage]) -> list[Stage]:
+    """The stages and groups with these names, and all that they need. A stage stands after those that it needs."""
+    wanted = set(names)
+    if unknown := wanted - {name for stage in stages for name in (stage.name, stage.group) if name}:
+        raise ValueError(f"there is no stage {min(unknown)!r}: --list names the stages, and --long --list the slow ones")
+    for stage in reversed(stages):
+        if stage.name in wanted or stage.group in wanted:
+            wanted |= {stage.name, *stage.needs}
+    return [stage for stage in stages if stage.name in wanted]
+
+
+def report(stages: list[Stage], logs: Path, allows_skips: bool) -> int:
+    """Returns the exit code."""
+    begin, total = time.monotonic(), Outcome()
+    failed: list[str] = []
+    with contextlib.closing(scheduler.run(stages, logs)) as results:
+        for result in results:
+            name, outcome = result.stage.name, result.outcome
+            print(f"{'FAILED' if outcome.failed else 'ok' if outcome.passed else 'skipped':8}{result.seconds:5.0f} s  {name}", flush=True)
+            if outcome.failed:
+                failed.append(name)
+                print(*(f"    {line}" for line in [*excerpt(result.output), f"all of it is in {logs}/{name}.log"]), sep="\n", flush=True)
+            total.passed += outcome.passed
+            total.failed += outcome.failed
+            total.skips += [f"{name}: {skip}" for skip in outcome.skips]
+    print(f"{time.monotonic() - begin:13.0f} s  in all")
+    for skip in total.skips:
+        print(f"skipped in {skip}")
+    if failed:
+        print(f"to repeat what failed: ./run test {' '.join(failed)}")
+    elif total.skips and not allows_skips:
+        print("--no-skips makes that a failure: give this machine what those checks need")
+        total.failed += 1
+    print(f"{total.passed} passed, {total.failed} failed, {len(total.skips)} skipped")
+    return int(total.failed > 0)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="./run test", description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="STAGE", help="a stage or a group, regular or slow (default: all regular ones)")
+    parser.add_argument("--long", action="store_true", help="take the slow stages by default")
+    parser.add_argument("--list", action="store_true", help="show the stages with their groups and commands, and run none")
+    parser.add_argument("--no-skips", action="store_true", help="fail if this machine cannot run a check")
+    options = parser.parse_intermixed_args()
+    try:
+        stages = select(options.names or [stage.name for stage in (LONG if options.long else REGULAR)], REGULAR + LONG)
+    except ValueError as error:
+        parser.error(str(error))
+    if options.list:
+        print(*(f"{stage.name:16}{stage.group:11}{stage.command}" for stage in stages), sep="\n")
+        return 0
+    os.chdir(Path(__file__).resolve().parents[2])
+    # make would hand its ARGS on to the stages that call make.
+    for name in ("MAKEFLAGS", "MAKELEVEL", "ARGS"):
+        os.environ.pop(name, None)
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda received, _: sys.exit(128 + received))
+    LOGS.mkdir(parents=True, exist_ok=True)
+    print(f"each stage writes to {LOGS}/STAGE.log; a first build takes some minutes", flush=True)
+    return report(stages, LOGS, not options.no_skips)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,60 @@
+"""What `./run test` and `make test-long` run. Among stages of one load, long ones come first."""
+
+from stage import Load, Stage
+
+HOUR = 3600
+SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-testing"
+MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
+# Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
+SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest"
+WITH_IO = "RingDeviceTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
+
+
+def scripts(names: str, group: str, load: Load = Load.WAITS) -> list[Stage]:
+    return [Stage(name, f"Tests/EndToEnd/{name}.sh", load, ("build",), group) for name in names.split()]
+
+
+def slow(name: str, command: str, *needs: str) -> Stage:
+    return Stage(name, command, Load.ALONE, needs, timeout_seconds=3 * HOUR)
+
+
+REGULAR: list[Stage] = [
+    Stage("build", "Tools/build 'the products'; Tools/link-library .build/release .build/release/libtrireme.so", timeout_seconds=HOUR),
+    Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
+          ("build",), timeout_seconds=HOUR),
+    Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
+    *scripts("cluster reads", "processes", Load.TIMED),
+    *scripts("switched-off paths encryption", "networks", Load.TIMED),
+    # These have a process of their own. After suites that compute, their tasks would wait until their time limits are over.
+    Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", needs=("build-suites",), group="suites"),
+    Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", needs=("build-suites",), group="suites"),
+    Stage("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", needs=("build-suites",)),
+    Stage("shim", "make shim-test"),
+    *scripts("chaos network daemons faults strangers ending", "networks"),
+    *scripts("bench languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
+             "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
+    Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
+    Stage("embedding", "Tests/Embedding/run", needs=("build",)),
+    Stage("models", f"{SUITES} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-suites",), "suites"),
+    Stage("lint", "make lint mutants-check", Load.COMPUTES),
+    Stage("docs", "Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
+    Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
+    Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
+]
+
+LONG: list[Stage] = [
+    slow("upgrade", "Tests/EndToEnd/upgrade.sh", "build"),
+    # Only from this release does the cluster version rise.
+    slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
+    slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
+    slow("sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
+    slow("more-seeds", "make simulate SEEDS=50"),
+    slow("examples", "make embedding-test"),
+    slow("small-bench", "Tests/EndToEnd/small-bench.sh"),
+    slow("reference", "make docs"),
+    slow("install", "make install-test"),
+    slow("races", "make race-test"),
+    slow("memory", "make memory-test"),
+    slow("fuzz", "Tests/Fuzz/run 60"),
+    slow("mutants", "Tests/Mutants/run --sample 20 --folder .build_mutants"),
+]

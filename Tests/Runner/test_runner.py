@@ -1,0 +1,59 @@
+"""The runner must not turn a failure into a pass."""
+
+import contextlib
+import io
+import os
+import tempfile
+import unittest
+from pathlib import Path
+
+from main import report, select
+from scheduler import has_room
+from stage import Load, Outcome, Stage, read_outcome
+from stages import LONG, REGULAR
+
+
+def run(*stages: Stage, allows_skips: bool = True) -> tuple[int, list[str]]:
+    with tempfile.TemporaryDirectory() as logs, contextlib.redirect_stdout(io.StringIO()) as output:
+        return report(list(stages), Path(logs), allows_skips), output.getvalue().splitlines()
+
+
+class RunnerTests(unittest.TestCase):
+    def test_a_failure_is_shown_and_stops_only_what_needs_it(self) -> None:
+        code, lines = run(Stage("a", "echo cause; false | cat; true"), Stage("b", "true", needs=("a",)), Stage("c", "echo noise"))
+        self.assertEqual((code, lines[-1]), (1, "1 passed, 1 failed, 1 skipped"))
+        self.assertIn("    cause", lines)
+        self.assertNotIn("noise", "".join(lines))
+
+    def test_a_stage_that_hangs_fails_even_if_it_ends_well(self) -> None:
+        self.assertEqual(run(Stage("a", "trap 'exit 0' TERM; sleep 600 & wait", timeout_seconds=0.3))[0], 1)
+
+    def test_skips_come_last_and_can_be_forbidden(self) -> None:
+        stage = Stage("a", "echo 'SKIPPED: all of it: it needs root'")
+        code, lines = run(stage)
+        self.assertEqual((code, lines[-2:]), (0, ["skipped in a: all of it: it needs root", "0 passed, 0 failed, 1 skipped"]))
+        self.assertEqual(run(stage, allows_skips=False)[0], 1)
+
+    def test_counts_of_suites(self) -> None:
+        output = '➜ Test a() skipped: "root"\n✘ Test b() failed after 1 s\n✘ Test run with 5 tests in 1 suite failed after 1 s'
+        self.assertEqual(read_outcome(1, output), Outcome(3, 1, ["a(): root"]))
+        self.assertEqual(read_outcome(0, "✔ Test run with 0 tests in 0 suites passed after 0 s").failed, 1)
+        self.assertEqual(read_outcome(0, "0 passed, 0 failed").failed, 1)
+        self.assertEqual(read_outcome(-11, "skipped  a.b: root\n7 passed, 0 failed"), Outcome(7, 1, ["a.b: root"]))
+
+    def test_a_timed_stage_shares_the_machine_only_with_low_priority(self) -> None:
+        for other in Load:
+            self.assertEqual(has_room(Load.TIMED, [other]), other is Load.COMPUTES)
+            self.assertEqual(has_room(other, [Load.TIMED]), other is Load.COMPUTES)
+
+    def test_each_stage_can_run_alone(self) -> None:
+        for stage in REGULAR + LONG:
+            chosen = select([stage.name], REGULAR + LONG)
+            self.assertEqual({need for each in chosen for need in each.needs}, {each.name for each in chosen[:-1]})
+        self.assertRaises(ValueError, select, ["tpyo"], REGULAR)
+
+    def test_every_script_has_a_stage(self) -> None:
+        commands = " ".join(stage.command for stage in REGULAR + LONG)
+        scripts = [path.name for path in Path(__file__).parent.parent.glob("EndToEnd/*.sh") if os.access(path, os.X_OK)]
+        self.assertTrue(scripts)
+        self.assertEqual([name for name in scripts if f"/{name}" not in commands], [])
