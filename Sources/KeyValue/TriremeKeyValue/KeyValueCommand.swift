@@ -13,10 +13,10 @@
 ///
 /// Numbers and times are arguments of eight bytes. Every command that reaches a state machine was decoded by ``init(_:)``,
 /// which refuses whatever does not fit.
-package struct KeyValueCommand {
-    static let headerBytes = 4
+public struct KeyValueCommand {
+    @inlinable static var headerBytes: Int { 4 }
     /// From so many arguments on, their number takes a word of its own.
-    static let longCount = 0xFFFF
+    @inlinable static var longCount: Int { 0xFFFF }
 
     let operation: KeyValueOperation
     let flags: KeyValueFlags

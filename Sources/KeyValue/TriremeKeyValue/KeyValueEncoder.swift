@@ -1,14 +1,14 @@
 // Where commands get their bytes: the front end's thread, into one scratch buffer that every command reuses.
 
 /// Encodes one command after another into a buffer of its own. The result of each is valid until the next.
-package struct KeyValueEncoder: ~Copyable {
+public struct KeyValueEncoder: ~Copyable {
     /// Most bytes of an encoded command.
-    package let bytesMaximum: Int
-    private let base: UnsafeMutableRawPointer
-    private var next = 0
-    private var length = 0
+    public let bytesMaximum: Int
+    @usableFromInline let base: UnsafeMutableRawPointer
+    @usableFromInline var next = 0
+    @usableFromInline var length = 0
 
-    package init(bytesMaximum: Int) {
+    public init(bytesMaximum: Int) {
         self.bytesMaximum = bytesMaximum
         base = .allocate(byteCount: bytesMaximum, alignment: 64)
     }
@@ -16,14 +16,14 @@ package struct KeyValueEncoder: ~Copyable {
     deinit { base.deallocate() }
 
     /// Bytes that a command takes with `count` arguments of `bytes` bytes in all.
-    @inline(__always)
-    package static func bytes(count: Int, bytes: Int) -> Int {
+    @inlinable @inline(__always)
+    public static func bytes(count: Int, bytes: Int) -> Int {
         KeyValueCommand.headerBytes &+ (count < KeyValueCommand.longCount ? 0 : 4) &+ count &* 4 &+ bytes
     }
 
     /// Starts a command of `count` arguments, which must fit.
-    @inline(__always)
-    package mutating func begin(_ operation: KeyValueOperation, _ flags: KeyValueFlags = [], count: Int) {
+    @inlinable @inline(__always)
+    public mutating func begin(_ operation: KeyValueOperation, _ flags: KeyValueFlags = [], count: Int) {
         self.operation = operation
         base.storeBytes(of: operation.rawValue, as: UInt8.self)
         base.storeBytes(of: flags.rawValue, toByteOffset: 1, as: UInt8.self)
@@ -37,8 +37,8 @@ package struct KeyValueEncoder: ~Copyable {
     }
 
     /// Adds an argument.
-    @inline(__always)
-    package mutating func add(_ argument: UnsafeRawBufferPointer) {
+    @inlinable @inline(__always)
+    public mutating func add(_ argument: UnsafeRawBufferPointer) {
         precondition(argument.count <= bytesMaximum &- next, "an encoded command outgrew its limit")
         base.storeBytes(of: UInt32(argument.count).littleEndian, toByteOffset: length, as: UInt32.self)
         length &+= 4
@@ -47,18 +47,18 @@ package struct KeyValueEncoder: ~Copyable {
     }
 
     /// Adds the amount of an `add`.
-    @inline(__always)
-    package mutating func add(amount: Int64) {
+    @inlinable @inline(__always)
+    public mutating func add(amount: Int64) {
         withUnsafeBytes(of: amount.littleEndian) { add($0) }
     }
 
     /// Adds two numbers as one argument.
-    package mutating func add(numbers first: Int64, _ second: Int64) {
+    public mutating func add(numbers first: Int64, _ second: Int64) {
         withUnsafeBytes(of: (first.littleEndian, second.littleEndian)) { add($0) }
     }
 
     /// Adds two numbers and the bytes that follow them as one argument.
-    package mutating func add(numbers first: Int64, _ second: Int64, then rest: UnsafeRawBufferPointer) {
+    public mutating func add(numbers first: Int64, _ second: Int64, then rest: UnsafeRawBufferPointer) {
         precondition(16 + rest.count <= bytesMaximum &- next, "an encoded command outgrew its limit")
         add(numbers: first, second)
         base.storeBytes(of: UInt32(16 + rest.count).littleEndian, toByteOffset: length &- 4, as: UInt32.self)
@@ -67,9 +67,9 @@ package struct KeyValueEncoder: ~Copyable {
     }
 
     /// What the command does that was begun last.
-    package private(set) var operation = KeyValueOperation.get
+    public var operation = KeyValueOperation.get
 
     /// The command, complete when as many arguments were added as were announced.
-    @inline(__always)
-    package var command: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: next) }
+    @inlinable @inline(__always)
+    public var command: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: next) }
 }

@@ -2,7 +2,7 @@
 
 /// The number that `bytes` spell, or `nil`. Strict as Redis is: digits with at most a minus before them, no leading zeros, no
 /// blanks, no "-0", within 64 bits.
-package func parseInteger(_ bytes: UnsafeRawBufferPointer) -> Int64? {
+@inlinable public func parseInteger(_ bytes: UnsafeRawBufferPointer) -> Int64? {
     guard bytes.count >= 1, bytes.count <= 20 else { return nil }
     let isNegative = bytes[0] == UInt8(ascii: "-")
     let digits = bytes.dropFirst(isNegative ? 1 : 0)

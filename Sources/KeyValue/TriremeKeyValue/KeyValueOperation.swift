@@ -1,7 +1,9 @@
 // What commands of the key-value service do. The numbers are in the log, and so for ever.
+//
+// What RESP uses for each command is public and inlinable, since the compiler does not inline `package` declarations across modules.
 
 /// What a command does. Everything that Redis spells in several ways is one thing here: INCR, DECR and DECRBY are `add`.
-package enum KeyValueOperation: UInt8, Sendable {
+public enum KeyValueOperation: UInt8, Sendable {
     case get = 1
     case set = 2
     case delete = 3
@@ -73,7 +75,7 @@ package enum KeyValueOperation: UInt8, Sendable {
     case setIfEqual = 42
 
     /// Reads change nothing, so replicas that nobody waits on skip them.
-    @inline(__always) package var isRead: Bool {
+    @inlinable @inline(__always) public var isRead: Bool {
         switch self {
         case .get, .exists, .valueLength, .getMany, .count, .unchanged, .fingerprint, .say, .expiry, .range, .type,
             .scan,
@@ -89,7 +91,7 @@ package enum KeyValueOperation: UInt8, Sendable {
     }
 
     /// Whether the first argument is the only key, so that one partition has all that the command touches.
-    @inline(__always) package var hasOneKey: Bool {
+    @inlinable @inline(__always) public var hasOneKey: Bool {
         switch self {
         case .delete, .exists, .getMany, .setMany, .count, .removeAll, .transaction, .fingerprint, .say, .tick, .scan,
             .keys,
@@ -124,39 +126,39 @@ package enum KeyValueOperation: UInt8, Sendable {
 }
 
 /// Conditions and wishes of a command. Bits mean different things to different operations.
-package struct KeyValueFlags: OptionSet, Sendable {
-    package let rawValue: UInt8
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+public struct KeyValueFlags: OptionSet, Sendable {
+    public let rawValue: UInt8
+    @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// Only when the key (or field) is absent; of `expire`, when it has no deadline.
-    package static let ifAbsent = Self(rawValue: 1)
+    @inlinable public static var ifAbsent: Self { Self(rawValue: 1) }
     /// Only when the key is there; of `expire` and `extend`, when it has a deadline.
-    package static let ifPresent = Self(rawValue: 2)
+    @inlinable public static var ifPresent: Self { Self(rawValue: 2) }
     /// Reply with the old value.
-    package static let returnOld = Self(rawValue: 4)
+    @inlinable public static var returnOld: Self { Self(rawValue: 4) }
     /// The key's deadline stays.
-    package static let keepDeadline = Self(rawValue: 8)
+    @inlinable public static var keepDeadline: Self { Self(rawValue: 8) }
     /// The time is one since 1970, and not from now on.
-    package static let absolute = Self(rawValue: 16)
+    @inlinable public static var absolute: Self { Self(rawValue: 16) }
     /// The reply has its other form: 1 or 0 for OK or null, OK for a number, seconds for milliseconds.
-    package static let short = Self(rawValue: 32)
+    @inlinable public static var short: Self { Self(rawValue: 32) }
     /// The client speaks RESP3.
-    package static let resp3 = Self(rawValue: 128)
+    @inlinable public static var resp3: Self { Self(rawValue: 128) }
 
     // Of `expire`.
-    package static let ifLater = Self(rawValue: 4)
-    package static let ifEarlier = Self(rawValue: 8)
+    @inlinable public static var ifLater: Self { Self(rawValue: 4) }
+    @inlinable public static var ifEarlier: Self { Self(rawValue: 8) }
     // Of `extend`: the time is added to what the key has left; a time of 0 or less changes nothing instead of removing the key.
-    package static let adds = Self(rawValue: 4)
-    package static let sparesAtZero = Self(rawValue: 8)
+    @inlinable public static var adds: Self { Self(rawValue: 4) }
+    @inlinable public static var sparesAtZero: Self { Self(rawValue: 8) }
     // Of `scan`.
-    package static let hasPattern = Self(rawValue: 1)
-    package static let hasType = Self(rawValue: 2)
+    @inlinable public static var hasPattern: Self { Self(rawValue: 1) }
+    @inlinable public static var hasType: Self { Self(rawValue: 2) }
     // Of `getFields` and `allFields`.
-    package static let single = Self(rawValue: 1)
-    package static let namesOnly = Self(rawValue: 1)
-    package static let valuesOnly = Self(rawValue: 2)
-    package static let asScan = Self(rawValue: 4)
+    @inlinable public static var single: Self { Self(rawValue: 1) }
+    @inlinable public static var namesOnly: Self { Self(rawValue: 1) }
+    @inlinable public static var valuesOnly: Self { Self(rawValue: 2) }
+    @inlinable public static var asScan: Self { Self(rawValue: 4) }
     /// A cursor and a count precede the pattern. They share its argument, so that an earlier release takes the command for a read, too.
-    package static let hasPage = Self(rawValue: 8)
+    @inlinable public static var hasPage: Self { Self(rawValue: 8) }
 }
