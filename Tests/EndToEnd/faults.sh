@@ -9,7 +9,7 @@ SEED=${SEED:-$RANDOM}
 # under LOSS SECONDS: a batch is one frame here. Were it fifteen fragments, at half loss one in 30,000 would arrive.
 under() {
     "$ROOT/Benchmarks/network/run" --delay 0.1 --loss "$1" --duplicate 10 --reorder 10 --faults-seed "$SEED" --mtu 9000 --batch-bytes 8192 \
-        --seconds "$2" --warmup 1 --data "$WORK" --json "$WORK/result.json" >"$WORK/faults.log" 2>&1 &
+        --seconds "$2" --warmup 1 --log 128 --data "$WORK" --json "$WORK/result.json" >"$WORK/faults.log" 2>&1 &
     wait $! || die "faults, loss $1 %, seed $SEED: exit code $?"
     grep -q '"agreement": true' "$WORK/result.json" || die "faults, loss $1 %, seed $SEED: the replicas differ"
     local commands repaired

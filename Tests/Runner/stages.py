@@ -23,15 +23,15 @@ REGULAR: list[Stage] = [
     Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
           ("build",), timeout_seconds=HOUR),
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
-    *scripts("cluster reads", "processes", Load.TIMED),
-    *scripts("switched-off paths encryption", "networks", Load.TIMED),
+    *scripts("cluster reads bench", "processes", Load.TIMED),
+    *scripts("switched-off paths encryption ending", "networks", Load.TIMED),
     # These have a process of their own. After suites that compute, their tasks would wait until their time limits are over.
     Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", needs=("build-suites",), group="suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", needs=("build-suites",), group="suites"),
     Stage("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", needs=("build-suites",)),
     Stage("shim", "make shim-test"),
-    *scripts("chaos network daemons faults strangers ending", "networks"),
-    *scripts("bench languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
+    *scripts("chaos network daemons faults strangers", "networks"),
+    *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("embedding", "Tests/Embedding/run", needs=("build",)),
