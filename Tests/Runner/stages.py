@@ -19,6 +19,8 @@ def slow(name: str, command: str, *needs: str) -> Stage:
 
 
 REGULAR: list[Stage] = [
+    # Its threads yield to each other, which takes ten times as long on a busy machine.
+    Stage("shim", "make -j2 shim-test", Load.ALONE),
     Stage("build", "Tools/build 'the products'; Tools/link-library .build/release .build/release/libtrireme.so", timeout_seconds=HOUR),
     Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
           ("build",), timeout_seconds=HOUR),
@@ -29,7 +31,6 @@ REGULAR: list[Stage] = [
     Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", needs=("build-suites",), group="suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", needs=("build-suites",), group="suites"),
     Stage("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", needs=("build-suites",)),
-    Stage("shim", "make shim-test"),
     *scripts("chaos network daemons faults strangers", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
