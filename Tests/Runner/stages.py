@@ -27,10 +27,10 @@ REGULAR: list[Stage] = [
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
     *scripts("cluster reads bench", "processes", Load.TIMED),
     *scripts("switched-off paths encryption ending", "networks", Load.TIMED),
-    # These have a process of their own. After suites that compute, their tasks would wait until their time limits are over.
-    Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", needs=("build-suites",), group="suites"),
-    Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", needs=("build-suites",), group="suites"),
-    Stage("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", needs=("build-suites",)),
+    # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
+    Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
+    Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
+    Stage("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", Load.ALONE, ("build-suites",)),
     *scripts("chaos network daemons faults strangers", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
