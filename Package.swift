@@ -178,9 +178,13 @@ let tests = layer(
     "Tests",
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
     executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
+    // The part of the core's tests that computes.
+    .target(
+        name: "CoreCluster", dependencies: ["TriremeCore"],
+        swiftSettings: settings + [.unsafeFlags(["-enable-testing"])]),
     .testTarget(
-        name: "TriremeCoreTests", dependencies: ["TriremeCore"], exclude: ["README.md"],
-        resources: [.copy("Transcripts")], swiftSettings: settings),
+        name: "TriremeCoreTests", dependencies: ["CoreCluster", "TriremeCore"], exclude: ["README.md"],
+        resources: [.copy("Transcripts")], swiftSettings: unoptimized),
     suite("TriremeWireTests", "CAllocations", "TriremeStateMachine", "TriremeWire"),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
@@ -196,15 +200,11 @@ let tests = layer(
         "TriremeTests", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
         "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", metrics),
-    .testTarget(
-        name: "TriremeServiceTests",
-        dependencies: [
-            "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeBenchSuite",
-            "TriremeClient",
-            "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue",
-            "TriremeRESP", "TriremeRuntime", "TriremeStorage", "TriremeTransport", logging, nioSSL, nio("NIOCore"),
-            nio("NIOEmbedded"),
-        ], swiftSettings: settings),
+    suite(
+        "TriremeServiceTests", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench",
+        "TriremeBenchSuite", "TriremeClient", "TriremeClientProtocol", "TriremeCore", "TriremeEncryption",
+        "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
+        logging, nioSSL, nio("NIOCore"), nio("NIOEmbedded")),
     suite(
         "TriremeAdminTests", "Trireme", "TriremeAccess", "TriremeAdmin", nio("NIOCore"), nio("NIOHTTP1"),
         nio("NIOPosix")),

@@ -23,10 +23,11 @@ shim-sites:
 # What a ring does by io_uring and by threads.
 SHIM_BOTH := ring receive ring_exit
 
-.PHONY: shim-test
-shim-test: shim-sites $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-address
+.PHONY: shim-test shim-plain
+shim-plain: shim-sites $(SHIM_DIRECTORY)/tests
 	$(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)
 	TRIREME_IO=threads $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY) $(SHIM_BOTH)
+shim-test: shim-plain $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-address
 	TSAN_OPTIONS=halt_on_error=1 $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY) rings
 	TRIREME_IO=threads TSAN_OPTIONS=halt_on_error=1 $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY) $(SHIM_BOTH)
 	UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 $(SHIM_DIRECTORY)/tests-address $(SHIM_DIRECTORY)

@@ -33,7 +33,8 @@ def report(stages: list[Stage], logs: Path, allows_skips: bool) -> int:
     with contextlib.closing(scheduler.run(stages, logs)) as results:
         for result in results:
             name, outcome = result.stage.name, result.outcome
-            print(f"{'FAILED' if outcome.failed else 'ok' if outcome.passed else 'skipped':8}{result.seconds:5.0f} s  {name}", flush=True)
+            verdict = "FAILED" if outcome.failed else "ok" if outcome.passed else "skipped"
+            print(f"{verdict:8}{result.seconds:5.0f} s  {name:14}{result.cpu_seconds:5.0f} s of CPU", flush=True)
             if outcome.failed:
                 failed.append(name)
                 print(*(f"    {line}" for line in [*excerpt(result.output), f"all of it is in {logs}/{name}.log"]), sep="\n", flush=True)
@@ -70,6 +71,7 @@ def main() -> int:
     # make would hand its ARGS on to the stages that call make.
     for name in ("MAKEFLAGS", "MAKELEVEL", "ARGS"):
         os.environ.pop(name, None)
+    os.environ["NO_COLOR"] = "1"
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: sys.exit(128 + received))

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import resource
 import signal
 import subprocess
 import time
@@ -22,6 +23,13 @@ class Result:
     outcome: Outcome
     output: str
     seconds: float = 0
+    cpu_seconds: float = 0
+
+
+def cpu_seconds_of_children() -> float:
+    """It rises when a process that has ended is waited for."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 class Job:
@@ -38,7 +46,7 @@ class Job:
                 preexec_fn=os.setpgrp)
 
     def result(self) -> Result | None:
-        seconds = time.monotonic() - self._begin
+        seconds, cpu_before = time.monotonic() - self._begin, cpu_seconds_of_children()
         status = self._process.poll()
         if status is None and seconds < self.stage.timeout_seconds:
             return None
@@ -46,7 +54,7 @@ class Job:
         output = self._log.read_text(errors="replace")
         if status is None:
             output += f"\nthe stage was ended after {seconds:.0f} s, its timeout"
-        return Result(self.stage, read_outcome(1 if status is None else status, output), output, seconds)
+        return Result(self.stage, read_outcome(1 if status is None else status, output), output, seconds, cpu_seconds_of_children() - cpu_before)
 
     def end(self) -> None:
         deadline = time.monotonic() + CLEAN_UP_SECONDS

@@ -7,7 +7,7 @@ SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-test
 MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest"
-WITH_IO = "RingDeviceTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
+WITH_IO = "RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 
 def scripts(names: str, group: str, load: Load = Load.WAITS) -> list[Stage]:
@@ -20,7 +20,7 @@ def slow(name: str, command: str, *needs: str) -> Stage:
 
 REGULAR: list[Stage] = [
     # Its threads yield to each other, which takes ten times as long on a busy machine.
-    Stage("shim", "make -j2 shim-test", Load.ALONE),
+    Stage("shim", "make shim-plain", Load.ALONE),
     Stage("build", "Tools/build 'the products'; Tools/link-library .build/release .build/release/libtrireme.so", timeout_seconds=HOUR),
     Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
           ("build",), timeout_seconds=HOUR),
@@ -30,7 +30,6 @@ REGULAR: list[Stage] = [
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
     Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
-    Stage("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", Load.ALONE, ("build-suites",)),
     *scripts("chaos network daemons faults strangers", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
@@ -48,6 +47,8 @@ LONG: list[Stage] = [
     # Only from this release does the cluster version rise.
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
+    slow("shim-checked", "make -j2 shim-test"),
+    slow("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
     slow("sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
     slow("more-seeds", "make simulate SEEDS=50"),
     slow("examples", "make embedding-test"),

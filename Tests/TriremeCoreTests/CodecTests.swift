@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct CodecTests {
     static let members = 5
     static var bodies: [(DatagramKind, [UInt8])] {

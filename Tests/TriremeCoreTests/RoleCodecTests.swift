@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 extension CoreRandom {
     fileprivate mutating func within(_ range: ClosedRange<Int>) -> Int {
         range.lowerBound + Int(below(UInt64(range.count)))

@@ -64,7 +64,7 @@ private struct ThreadNames: LogHandler {
 }
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct HostProcessTests {
-    @Test(.enabled(if: Placement.processors.count > 1))
+    @Test(.enabled(if: Placement.processors.count > 1, "it needs two CPUs"))
     func onlyTheReactorIsPinned() async throws {
         try await Stage.with("pinned") { _ in
             let child = await #expect(processExitsWith: .success, observing: [\.standardOutputContent]) {

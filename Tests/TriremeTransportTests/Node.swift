@@ -31,7 +31,7 @@ final class Node {
     /// Declared before `ground`, and so released before it.
     var network: UDPNetwork
     private let ground: Ground
-    private var ring: OpaquePointer { ground.ring }
+    var ring: OpaquePointer { ground.ring }
     var memory: UnsafeMutableRawPointer { ground.memory }
     let stride = 4096 + 61_440
     let buffers: Int

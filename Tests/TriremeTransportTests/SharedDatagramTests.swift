@@ -31,6 +31,8 @@ import TriremeTransport
         }
         #expect(sent == bytes.count)
     }
+    /// Only io_uring lets a queued datagram grow.
+    static func shares(_ node: Node) -> Bool { trm_ring_features(node.ring) & TRM_RING_THREADS == 0 }
     /// How many datagrams leave while `send` runs.
     static func datagrams(_ node: Node, _ send: () -> Void) -> UInt64 {
         let before = node.network.counters.controlDatagramsSent
@@ -46,7 +48,7 @@ import TriremeTransport
             Self.multicast(nodes[0], .status, status)
             Self.multicast(nodes[0], .members, [])
         }
-        #expect(sent == 1)
+        #expect(sent == (Self.shares(nodes[0]) ? 1 : 3))
         let expected: [Seen] = [
             .control(.propose, from: 0, body: [1, 2, 3]), .control(.status, from: 0, body: status),
             .control(.members, from: 0, body: []),
@@ -54,7 +56,7 @@ import TriremeTransport
         let before = nodes[1].network.counters.controlDatagramsReceived
         #expect(turn(nodes) { nodes[1].seen.count >= 3 && nodes[2].seen.count >= 3 })
         #expect(nodes[1].seen == expected && nodes[2].seen == expected, "all of them, in their order")
-        #expect(nodes[1].network.counters.controlDatagramsReceived == before + 1)
+        #expect(nodes[1].network.counters.controlDatagramsReceived == before + sent)
         #expect(nodes[1].network.counters.refused == 0)
     }
 
@@ -112,7 +114,7 @@ import TriremeTransport
             Self.multicast(nodes[0], .propose, [1, 2, 3])
             Self.multicast(nodes[0], .status, [4])
         }
-        #expect(sent == 0)
+        #expect(sent == (Self.shares(nodes[0]) ? 0 : 2))
         #expect(turn(nodes) { nodes[1].seen.count >= 3 && nodes[2].seen.count >= 3 })
         for node in nodes[1...] {
             guard node.seen.count == 3, case .batch(let descriptor, 0, _, let content, true) = node.seen[0] else {

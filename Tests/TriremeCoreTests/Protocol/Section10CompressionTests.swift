@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section10Compression {
     private static let plain: Versions = Versions(level: Versions.compressionLevel, machine: 1)
     private static let able: Versions = Versions(level: Versions.compressionLevel, machine: 1, compresses: true)

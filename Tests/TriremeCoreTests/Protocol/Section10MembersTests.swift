@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 private let fourth = Versions(level: Versions.membershipLevel, machine: 1)
 
 /// The members of epoch 2, of which replica 2 begins anew.

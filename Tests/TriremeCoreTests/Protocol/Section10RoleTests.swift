@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section10Roles {
     private let ballot: Ballot = b(5, 1, epoch: 2)
 

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section10 {
     static let second = Versions(level: 2, machine: 1)
 

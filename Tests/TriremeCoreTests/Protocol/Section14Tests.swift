@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 /// A classic ballot that names members.
 func b(_ round: UInt32, _ owner: Int, of named: Int...) -> Ballot {
     Ballot(epoch: 1, round: round, owner: ReplicaID(owner), announced: MemberSet(named))

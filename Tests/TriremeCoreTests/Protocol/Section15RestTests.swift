@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section15Rest {
     private func cluster(level: UInt8 = Versions.newestLevel, restMilliseconds: UInt64 = 100) -> Cluster {
         var timing = Timing()

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section2Quorums {
     @Test func everyQ1MeetsEveryQ2() {
         for n in 1...7 {

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section4Acceptor {
     // ◆ A vote implies possession.
     @Test func votesOnlyForWhatItHolds() {

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section4Election {
     private func suspects(_ single: Single, _ ballot: Ballot = .none, from members: [Int], echo: Bool) {
         let mine = single.core.takeStatus().number

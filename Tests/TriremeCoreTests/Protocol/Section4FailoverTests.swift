@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section4Failover {
     private let term = b(1, 0)
 

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section4Gathering {
     private static let level = Versions(level: Versions.ringLevel, machine: 1)
 

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section4Sequencer {
     // ◆ "makes its own promise of it durable, and only then multicasts prepare".
     @Test func theOwnPromiseIsDurableBeforeThePrepare() {

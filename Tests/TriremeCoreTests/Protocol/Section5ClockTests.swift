@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 private let second: Int64 = 1_000_000
 private let year: Int64 = 31_557_600 * second
 

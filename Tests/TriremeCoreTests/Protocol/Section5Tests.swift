@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section3Lanes {
     private func decide(_ single: Single, _ slot: UInt64, _ entry: Entry) {
         single.send(

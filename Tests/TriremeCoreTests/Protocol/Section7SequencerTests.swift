@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section7Sequencer {
     let a = cut(nil, batch(1, 1))
     let z = cut(nil, nil, batch(2, 1))

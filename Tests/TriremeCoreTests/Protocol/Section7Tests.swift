@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section7 {
     let round = f(1, 1)
     let a = cut(batch(0, 1))

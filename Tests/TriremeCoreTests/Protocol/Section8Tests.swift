@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite("§8 catching up by a snapshot") struct Section8Tests {
     private func install(_ single: Single, slot: UInt64, _ cut: Cut) -> [Effect] {
         single.core.step(.snapshotInstalled(slot: slot, cut: cut), into: &single.effects)

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section9Damage {
     private let ballot = b(2, 1)
     /// Slots 1 … 3 cover batches 1 … 3 of lane 1; a log that has all of them and its votes for all.

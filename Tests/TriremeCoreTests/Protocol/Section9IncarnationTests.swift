@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 private let fourth = Versions(level: Versions.membershipLevel, machine: 1)
 private let fifth = Versions(level: Versions.incarnationLevel, machine: 1)
 /// The first incarnation of a machine that has joined.

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 extension [Effect] {
     /// Whom a forgetful replica asks, and what.
     fileprivate func asked(_ question: Readmit.Question) -> [ReplicaID] {

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 extension [Effect] {
     /// Whom a start asks what they remember.
     fileprivate var recalls: [ReplicaID] {

@@ -2,6 +2,8 @@
 import Testing
 import TriremeCore
 
+@testable import CoreCluster
+
 @Suite struct Section8And9 {
     private func vote(_ slot: UInt64, _ ballot: Ballot, _ entry: Entry = .nothing) -> Single.Recovery.Step {
         .item(.vote(slot: slot, ballot: ballot, half: .classic, entry: entry))

@@ -1,6 +1,8 @@
 // One core alone in a cluster of three founders whose roles have changed.
 import TriremeCore
 
+@testable import CoreCluster
+
 let twelfth = Versions(level: Versions.shapeLevel, machine: 1)
 
 extension Shape {

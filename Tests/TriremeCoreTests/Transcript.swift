@@ -5,6 +5,8 @@
 import Foundation
 import TriremeCore
 
+@testable import CoreCluster
+
 struct Transcript {
     struct Block {
         var comments: [String] = []
