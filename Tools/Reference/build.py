@@ -28,11 +28,11 @@ def run(*command: str | Path) -> str:
 
 def extract(names: list[str], folder: Path) -> None:
     """Writes MODULE.symbols.json, and MODULE@OTHER.symbols.json for its extensions of another module's types."""
-    built = Path(run("Tools/swift", "build", "--show-bin-path").strip())
+    built = Path(run("Tools/swift", "build", "-c", "release", "--show-bin-path").strip())
     target = json.loads(run("swiftc", "-print-target-info"))["target"]["triple"]
     # A C module has a map of its own, or one that SwiftPM has written.
     maps = [
-        *modules.ROOT.glob("Sources/*/*/include/module.modulemap"),
+        *modules.ROOT.glob("Sources/**/module.modulemap"),
         *modules.ROOT.glob(".build/checkouts/*/Sources/*/include/module.modulemap"),
         *(path for path in built.glob("*.build/module.modulemap") if "umbrella" in path.read_text())]
     flags = [word for path in maps for word in ("-Xcc", f"-fmodule-map-file={path}")]
@@ -99,10 +99,10 @@ def landing_page(names: dict[str, list[str]]) -> str:
 
 
 def main() -> None:
+    run("Tools/build", "the products")
     # The product that gives each module; the main one where several do.
     products: dict[str, str] = {}
     for product in sorted(modules.products(), key=lambda name: name != MAIN):
-        run("Tools/swift", "build", "--target", product)
         for module in modules.visible(product):
             products.setdefault(module, product)
     with tempfile.TemporaryDirectory() as work:
