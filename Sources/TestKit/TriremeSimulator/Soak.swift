@@ -66,7 +66,7 @@ package struct Soak: Sendable {
         let watch = Stopwatch()
         let begun = clock.now
         let end = begun + .seconds(seconds)
-        let summary = Mutex((SimulationSummary(), begun))
+        let summary = Mutex((SimulationSummary(), begun, byMix: mixes.map { _ in SimulationSummary() }))
         let next = Atomic<UInt64>(0)
         DispatchQueue.concurrentPerform(iterations: max(1, jobs)) { _ in
             while clock.now < end {
@@ -76,6 +76,7 @@ package struct Soak: Sendable {
                 let result = mix.scenario(seed: seed).run(factory: EngineParticipant.maker())
                 summary.withLock { state in
                     state.0.add(result)
+                    state.byMix[Int(place)].add(result)
                     if let violation = result.violation { found(violation, of: mix, write) }
                     guard clock.now - state.1 > Self.tellEvery else { return }
                     state.1 = clock.now
@@ -84,6 +85,12 @@ package struct Soak: Sendable {
                             + "\(state.0.violations.count) violations")
                 }
             }
+        }
+        for (mix, runs) in zip(mixes, summary.withLock { $0.byMix }) {
+            let reasons = Excuse.allCases.compactMap { reason in
+                runs.situations.excuses[reason].map { "; \(reason.rawValue) \($0)" }
+            }
+            write("\(mix): \(runs.situations.excusedRuns) of \(runs.seeds) runs excused" + reasons.joined())
         }
         var whole = summary.withLock { $0.0 }
         watch.read(into: &whole)

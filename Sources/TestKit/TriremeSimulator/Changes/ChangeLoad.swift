@@ -17,6 +17,9 @@ package struct ChangeLoad: Sendable {
     var intervalNanoseconds: UInt64
     /// Whether a datagram for all also reaches machines that its sender does not take for members.
     var isMulticast: Bool
+    var hasWitnesses: Bool = true
+    /// Whether a disk may be lost without which the others are no quorum, as with two voters.
+    var losesNeededDisks: Bool = false
     static let mostMembers: Int = 7
 }
 
@@ -78,7 +81,7 @@ extension Scenario {
         var s = Scenario.wide(seed: seed, quorums: quorums)
         s.mix = .changing
         (s.losesSnapshot, s.healsQuorumFirst, s.isVolatile) = (false, false, false)
-        // The checkers read only disks that are never lost, so half of the runs lose none.
+        // Lost disks limit what the operator may ask for, so half of the runs lose none.
         (s.frail, s.damage) = (random.below(2) == 0 ? .first(founders) : MemberSet(), [.replacement])
         s.faults = Fault.allCases.filter { random.below(Fault.standard.contains($0) ? 2 : 6) == 0 } + [.crash]
         if random.below(2) == 0 {
@@ -90,6 +93,19 @@ extension Scenario {
         s.healAtNanoseconds *= 6
         s.faultIntervalNanoseconds *= random.pick([2, 4, 8])
         s.drawChanges()
+        switch random.below(8) {
+        case 0: (s.frail, s.damage, s.scrubNanoseconds) = (.first(s.numbers), [.replacement, .rot], 200_000_000)
+        case 1:
+            (s.frail, s.damage, s.isVolatile, s.retainedBatches) = (
+                .first(s.numbers), [], true, 64 * ChangeLoad.mostMembers
+            )
+            s.changes?.hasWitnesses = false
+            // A replica that they end would lose its data unasked.
+            s.faults.removeAll { [.memoryFlip, .ioError, .shortWrite, .diskFull].contains($0) }
+        case 2: s.encryption = .require
+        default: break
+        }
+        s.changes?.losesNeededDisks = true
         return s
     }
 

@@ -57,9 +57,13 @@ final class MemberOperator {
     func mayLose(_ lost: MemberSet, after epoch: EpochBook.Epoch) -> Bool {
         mayLose(lost, epoch.shape, epoch.quorums, request: request)
     }
+    func mayLose(_ lost: MemberSet, under quorums: Quorums) -> Bool {
+        quorums.mayLose(lost) || load.losesNeededDisks && quorums.mayRestore(lost)
+    }
+
     private func mayLose(_ lost: MemberSet, _ shape: Shape, _ quorums: Quorums, request: ShapeChange?) -> Bool {
         guard !lost.isEmpty else { return true }
-        guard quorums.mayLose(lost) else { return false }
+        guard mayLose(lost, under: quorums) else { return false }
         if let request, let next = outcome(of: request, shape, quorums),
             !mayLose(lost, next.shape, next.quorums, request: nil)
         {
@@ -115,7 +119,8 @@ final class MemberOperator {
             guard shape.members.count < ChangeLoad.mostMembers, let member = pick(vacant, rather: used) else {
                 return nil
             }
-            let role: SeatRole = hasReachedGoal ? random.pick([.voter, .learner, .witness]) : .voter
+            let role: SeatRole =
+                hasReachedGoal ? random.pick([.voter, .learner, load.hasWitnesses ? .witness : .voter]) : .voter
             return .add(member, as: role, at: UInt32(random.between(1, 1_000)), to: shape)
         case .remove:
             return pick(hasReachedGoal ? shape.members : founders, rather: aimedAt).map {

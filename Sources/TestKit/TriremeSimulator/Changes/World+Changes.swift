@@ -82,7 +82,7 @@ extension World {
     }
 
     /// A removed machine is switched off for good.
-    private func scrap(_ node: Node) {
+    func scrap(_ node: Node) {
         endFrozen(node.replica.index)
         switchOff(node)
         node.place = .none
@@ -132,7 +132,9 @@ extension World {
 
     /// Members whose promises and votes may be lost. A newcomer has made none.
     private var lostMembers: MemberSet {
-        let lost = members.filter { !$0.isNewcomer && (!$0.isFormatted || $0.hasForgotten || $0.isEvicted) }
+        let lost = members.filter {
+            $0.isDamaged || !$0.isNewcomer && (!$0.isFormatted || $0.hasForgotten || $0.isEvicted)
+        }
         return MemberSet(lost.map(\.replica.index))
     }
 
@@ -141,7 +143,9 @@ extension World {
         var lost = lostMembers
         guard node.place == .member, node.isFormatted, !lost.contains(node.replica) else { return false }
         lost.insert(node.replica)
-        return epochs.quorums(from: entries.cut(max(1, entries.highest) - 1).epoch).allSatisfy { $0.mayLose(lost) }
+        return epochs.quorums(from: entries.cut(max(1, entries.highest) - 1).epoch).allSatisfy {
+            memberOperator.mayLose(lost, under: $0)
+        }
             && memberOperator.mayLose(lost, after: epochs.newest)
     }
 

@@ -15,6 +15,8 @@ package final class DurableImages {
         var copies = SIMD16<UInt8>(repeating: 0)
         /// The slot that executed it, once its clients were answered.
         var slot: UInt64?
+        /// Members that had it on a disk which was replaced. Their votes may have decided it.
+        var former: MemberSet = MemberSet()
         var set: MemberSet {
             var set = MemberSet()
             for i in 0..<Limits.members where copies[i] > 0 { set.insert(ReplicaID(i)) }
@@ -35,26 +37,29 @@ package final class DurableImages {
         var free: [Int32] = []
         /// What the superblock says, until it changes.
         var snapshotSlot: UInt64?
+        /// The same of the disks that it has replaced.
+        var formerSnapshotSlot: UInt64 = 0
     }
     private let referee: Referee
     private let epochs: EpochBook
     private let entries: DecidedEntries
     /// Numbers without a member. The disk of a removed machine counts for nothing.
     private var vacant: MemberSet
-    /// Their disks lose what they hold, or hold something else: they are not looked at, and pass for holding what they reported.
-    private let frail: MemberSet
+    /// The world has damaged their disks: they are not looked at, and pass for holding what they reported.
+    private var frail: MemberSet = MemberSet()
+    private let witness: Witness
     @exclusivity(unchecked) private var disks: [Disk]
     @exclusivity(unchecked) private var holdings: [Name: Holding] = [:]
     /// Answered batches that no log holds any more, while a range is looked at.
     private var orphans: [Name] = []
     package private(set) var acknowledged = 0
 
-    init(referee: Referee, epochs: EpochBook, entries: DecidedEntries, frail: MemberSet, images: [DiskImage]) {
+    init(referee: Referee, epochs: EpochBook, entries: DecidedEntries, witness: Witness, images: [DiskImage]) {
         self.referee = referee
         self.epochs = epochs
         self.entries = entries
         vacant = MemberSet.first(images.count).subtracting(epochs.newest.shape.members)
-        self.frail = frail
+        self.witness = witness
         disks = images.map { image in
             Disk(
                 image: image,
@@ -65,14 +70,35 @@ package final class DurableImages {
     /// Follows the disk of a member from now on. It holds no batch yet.
     func watch(_ image: DiskImage, of replica: ReplicaID) {
         vacant.remove(replica)
+        frail.remove(replica)
         (disks[replica.index].image, disks[replica.index].snapshotSlot) = (image, nil)
         image.changed = { [self] in changed(replica, $0, $1) }
     }
 
     /// A member is removed. The others must hold everything without it.
     func drop(_ replica: ReplicaID) {
-        let i = replica.index
         vacant.insert(replica)
+        forget(replica.index)
+    }
+
+    /// The world damages a member's disk.
+    func distrust(_ replica: ReplicaID) {
+        frail.insert(replica)
+        forget(replica.index)
+    }
+
+    /// A member's disk is about to be replaced by an empty one. The others must hold what was acknowledged.
+    func replace(_ replica: ReplicaID, by image: DiskImage) {
+        let i = replica.index
+        for (name, holding) in holdings where holding.copies[i] > 0 || frail.contains(replica) {
+            holdings[name]?.former.insert(replica)
+        }
+        disks[i].formerSnapshotSlot = max(disks[i].formerSnapshotSlot, snapshotSlot(i))
+        drop(replica)
+        watch(image, of: replica)
+    }
+
+    private func forget(_ i: Int) {
         disks[i].image.changed = nil
         for segment in disks[i].places.indices {
             for page in disks[i].places[segment].indices where disks[i].places[segment][page] != 0 {
@@ -86,7 +112,7 @@ package final class DurableImages {
     func checkTakenOver(by epoch: EpochBook.Epoch) {
         let missed = holdings.values.compactMap { holding -> UInt64? in
             guard let slot = holding.slot, slot < epoch.membership.slot else { return nil }
-            let set = holding.set.union(covering(slot))
+            let set = holding.set.union(holding.former).union(everCovering(slot))
             return epoch.quorums.isClassic(set) || epoch.quorums.isFast(set) ? nil : slot
         }
         guard let slot = missed.min() else { return }
@@ -95,7 +121,6 @@ package final class DurableImages {
 
     /// Bytes of a replica's file may have changed.
     private func changed(_ replica: ReplicaID, _ file: Int, _ range: Range<Int>) {
-        guard !frail.contains(replica) else { return }
         let i = replica.index
         guard file > 2 else {
             if file == 0 { disks[i].snapshotSlot = nil }
@@ -178,17 +203,19 @@ package final class DurableImages {
         return slot
     }
 
-    /// Who has a batch of a slot on its disk, in its log or under its snapshot.
-    package func holders(_ batch: BatchDescriptor, slot: UInt64) -> MemberSet {
-        let set =
-            holdings[Name(lane: batch.lane, generation: batch.generation, sequence: batch.sequence)]?.set ?? MemberSet()
-        return set.union(covering(slot))
-    }
     /// Members whose snapshot covers a slot, or whose disk is bad.
     private func covering(_ slot: UInt64) -> MemberSet {
         var set = frail
         for i in disks.indices where snapshotSlot(i) >= slot { set.insert(ReplicaID(i)) }
         return set.subtracting(vacant)
+    }
+
+    /// The same with disks that were replaced, and with those of frozen processes whose votes count for the slot.
+    private func everCovering(_ slot: UInt64) -> MemberSet {
+        let former = disks.indices.filter {
+            disks[$0].formerSnapshotSlot >= slot || witness.frozenCounts(ReplicaID($0), for: slot)
+        }
+        return covering(slot).union(MemberSet(former))
     }
 
     /// Whether a replica's log has the batch at a position. Bad disks pass for having it.
@@ -207,7 +234,7 @@ package final class DurableImages {
         func isQuorum(_ set: MemberSet) -> Bool {
             systems.contains { $0.isClassic(set) || $0.isFast(set) } && set.count >= copies
         }
-        if !isQuorum(set) { set = holders(batch, slot: slot) }
+        if !isQuorum(set) { set = set.union(holdings[name]?.former ?? MemberSet()).union(everCovering(slot)) }
         referee.demand(
             isQuorum(set),
             "replica \(replica) answers the clients of batch \(batch.name) of slot \(slot), which is stored on the disks of \(set) "

@@ -54,6 +54,7 @@ final class EncryptingProcess {
     }
 
     var encrypts: Bool { framing.encrypts }
+    func follow(others: MemberSet) { framing.encryption?.follow(others: others.bits) }
     func greetingDue(now: UInt64) -> DueGreeting? { framing.encryption?.greetingDue(now: now) }
 
     func datagram(_ greeting: DueGreeting) -> [UInt8] {

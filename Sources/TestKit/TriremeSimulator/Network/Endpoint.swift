@@ -17,6 +17,7 @@ package final class Endpoint {
     let wire: Wire
     /// In the encrypted mix.
     let process: EncryptingProcess?
+    let link: PacedLink?
     /// Bytes of a batch's payload that its buffers hold.
     var payloadRoom = Int.max
     /// The level of the datagrams that it sends, and the highest that its program reads.
@@ -42,6 +43,7 @@ package final class Endpoint {
         self.incarnation = incarnation
         others = MemberSet.first(wire.members).subtracting(MemberSet([replica.index]))
         process = wire.encryption?.start(replica)
+        link = wire.paces ? PacedLink(now: wire.queue.now) : nil
         // Notes about what has left are never lost, so there is room for many beyond the datagrams.
         items = .allocate(capacity: Self.capacity * 4)
     }
@@ -130,7 +132,12 @@ package final class Endpoint {
             handed!.append((frame, Int(batch.payloadBytes)))
             image?.writtenFrames?.remove(frame)
         }
-        return item.arrival
+        return link?.passes(item.arrival, at: self) == false ? next() : item.arrival
+    }
+
+    func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, to member: ReplicaID?, token: UInt32) {
+        guard let link else { return wire.send(batch, payload, from: self, to: member, token: token) }
+        link.send(PacedLink.Frame(batch: batch, payload: payload, receiver: member, token: token), from: self)
     }
 }
 
@@ -152,7 +159,9 @@ package struct SimulatedNetwork: Network, ~Copyable {
             ? .max >> UInt16(16 - endpoint.wire.members) & ~(1 << UInt16(endpoint.replica.rawValue)) : 0
     }
     /// Whenever there is no multicast the links are full.
-    package var linkBytesPerSecond: UInt64 { endpoint.wire.isMulticastSilent ? 1 : 0 }
+    package var linkBytesPerSecond: UInt64 { endpoint.wire.isMulticastSilent ? 1 : endpoint.link?.pacer.advice ?? 0 }
+    package var isBackedUp: Bool { endpoint.link?.pacer.mayLeave(now: endpoint.wire.queue.now) == false }
+    package var patienceNanoseconds: UInt64 { endpoint.link?.advisor.patienceNanoseconds ?? 0 }
     package mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
         endpoint.wire.send(kind, body, from: endpoint, to: nil)
     }
@@ -160,13 +169,14 @@ package struct SimulatedNetwork: Network, ~Copyable {
         endpoint.wire.send(kind, body, from: endpoint, to: to)
     }
     package mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32) {
-        endpoint.wire.send(batch, payload, from: endpoint, to: nil, token: token)
+        endpoint.send(batch, payload, to: nil, token: token)
     }
     package mutating func send(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32) {
-        endpoint.wire.send(batch, payload, from: endpoint, to: to, token: token)
+        endpoint.send(batch, payload, to: to, token: token)
     }
     package mutating func follow(members: MemberSet, seats: Int) {
         endpoint.others = members.subtracting(MemberSet([endpoint.replica.index]))
+        endpoint.process?.follow(others: endpoint.others)
         if endpoint.others.isEmpty { endpoint.wire.names.isAlone(endpoint.replica) }
     }
     package mutating func next() -> Arrival? { endpoint.next() }

@@ -74,6 +74,10 @@ package final class Wire {
     var archive: Archive?
     let framings: Framings
     var encryption: EncryptedWire?
+    var paces: Bool = false
+    var rates: LinkRates?
+    /// Where replicas pace: when each batch in the pool was sent.
+    private var sentAt: [UInt32: UInt64] = [:]
     /// Another cluster in the same multicast group (Wire+Strangers.swift); whether this one hears it.
     var neighbour: Wire?
     var isDeaf = false
@@ -132,7 +136,9 @@ package final class Wire {
         demand(
             body.count <= Limits.controlBodyBytes,
             "replica \(from.replica) sends a \(kind) of \(body.count) bytes; \(Limits.controlBodyBytes) fit")
-        demand(kind.rawValue >= 16, "replica \(from.replica) sends a \(kind), which is the transport's")
+        demand(
+            kind.rawValue >= 16 || kind == .rateAdvice,
+            "replica \(from.replica) sends a \(kind), which is the transport's")
         kinds[Int(kind.rawValue)] += 1
         if from.isSuperseded {
             witness.sentAfterThaw(kind, body, from: from.replica)
@@ -172,6 +178,7 @@ package final class Wire {
         let index = pool.take(.batch, from: from.replica, batch: batch, level: from.level, copying: bytes)
         framings.writeHeader(of: pool[index])
         trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
+        if paces { sentAt[index] = queue.now }
         if isWhole {
             encryption?.note(index, from: from.process!, to: to)
             dispatch(index, from: from, to: to)
@@ -208,7 +215,9 @@ package final class Wire {
                 return
             }
             // As the transport does: a machine that has left is only told who the members are.
-            if sender.others.contains(to) || pool[index].kind == .members { deliver(index, from: from, to: to.index) }
+            if sender.others.contains(to) || [.members, .greeting].contains(pool[index].kind) {
+                deliver(index, from: from, to: to.index)
+            }
         } else {
             for member in (isMulticast ? .first(members) : sender.others).subtracting(absent) where member.index != from
             {
@@ -233,6 +242,14 @@ package final class Wire {
             var delay = conditions.isExact ? conditions.delayNanoseconds : random.tailed(conditions.delayNanoseconds)
             if !distances.isEmpty { delay += distances[from * members + to] }
             if random.chance(conditions.spikePerMillion) { delay += random.below(conditions.spikeNanoseconds) }
+            if rates != nil {
+                guard let wait = rates?.pass(bytes: pool[index].length + Limits.headerBytes, to: to, now: queue.now)
+                else {
+                    counts.overflowed += 1
+                    continue
+                }
+                delay += wait
+            }
             pool.hold(index)
             queue.schedule(WorldEvent(.delivery, at: queue.now + delay, replica: to, index: index))
         }
@@ -251,6 +268,9 @@ package final class Wire {
             return false
         }
         counts.delivered += 1
+        if paces, pool[index].kind == .batch {
+            endpoint.link?.noteBatch(pool[index], sentAt: sentAt[index] ?? 0, now: queue.now)
+        }
         return true
     }
     /// A batch has left its sender's memory, if that sender still lives.

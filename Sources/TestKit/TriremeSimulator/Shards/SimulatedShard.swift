@@ -28,7 +28,7 @@ final class SimulatedShard {
     var isHealed: Bool { world.phase == .done }
     /// Whether a quorum is left, and the cluster version has empty batches for subscribers.
     var canOrder: Bool {
-        world.situations.hopeless == 0
+        !world.excuses.contains(.tooFewDisks)
             && world.entries.cut(world.entries.highest).versions.level >= Versions.envelopeLevel
     }
 

@@ -53,14 +53,13 @@ package final class EngineParticipant: Participant {
         if birth.scenario.isVolatile {
             return Log(
                 volatile: disk, identity: identity,
-                generation: Generation(epoch: 1, counter: UInt32(birth.incarnation)),
+                generation: Generation(epoch: birth.joinedAs, counter: UInt32(birth.incarnation)),
                 members: birth.scenario.members, geometry: geometry, options: birth.scenario.logOptions)
         }
         if birth.isFounding {
             try Log<SimulatedDisk>.format(
                 &disk, identity: identity, geometry: geometry, epoch: 1,
-                // Above all that its earlier disks have had.
-                joiningAs: birth.isJoining ? UInt32(birth.incarnation) << 8 : nil)
+                joiningAs: birth.isJoining ? birth.joinedAs : nil)
         }
         return try Log.open(
             disk, identity: identity, geometry: geometry, members: birth.scenario.members,

@@ -46,10 +46,12 @@ final class Node {
     var nextSlowBatch = 0
     /// Down for good, for want of a disk.
     var isRetired = false
-    /// It may have lost what it promised or voted for, and the others have not readmitted it yet.
+    /// The world has taken its data, and it has not voted again since.
     var hasForgotten = false
-    /// It became non-voting while it ran. A member that has missed its readmission does that to it, although it has lost nothing again.
-    var wasExposed: Bool = false
+    /// The world has damaged its present disk. That may show at any later time.
+    var isDamaged: Bool = false
+    /// The epoch of its generations, where it has no disk to say so.
+    var joinedAs: UInt32 = 1
     /// An operator has asked the others to refuse its data directory.
     var isEvicted = false
     /// Set for a process that froze while another machine took its place: the members whose datagrams reach it once it thaws.
@@ -79,6 +81,7 @@ final class Node {
         self.clockStart = clockStart
         self.wallOffset = wallOffset
     }
+    var mayLackData: Bool { hasForgotten || isDamaged }
     var isUp: Bool { participant != nil }
     /// Has a copy of another's disk as it is at this moment.
     func become(_ original: Node) {
@@ -91,6 +94,7 @@ final class Node {
     func becomeNewcomer(isWitness: Bool) {
         (place, self.isWitness, isNewcomer, needsNewest) = (.member, isWitness, true, true)
         (isFormatted, hasForgotten, isEvicted, isHeldDown) = (false, true, false, false)
+        isDamaged = false
     }
 
     /// Moves the running process and its disk to a node of their own. This one is left down, with `image` for its disk.

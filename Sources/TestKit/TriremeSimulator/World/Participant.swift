@@ -132,6 +132,8 @@ package struct Birth {
     package let isFounding: Bool
     /// Whether its identity has lived before, on a disk that is gone.
     package let isJoining: Bool
+    /// The epoch of its machine's generations.
+    let joinedAs: UInt32
     package let program: Program
     /// What its cluster file says.
     package let listed: ListedMembers

@@ -51,7 +51,7 @@ extension Scenario {
         guard isUpgraded else { return .only }
         guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
-        guard !isVolatile else { return seed % 2 == 0 || mix == .returning ? .newest : .older }
+        guard !isVolatile else { return seed % 2 == 0 || mix.changesMembers ? .newest : .older }
         guard seed % 4 > 0 || incarnation > 1, ![.combined, .distant, .changing].contains(mix) || seed % 4 == 1 else {
             return .newest
         }

@@ -40,6 +40,8 @@ package struct Scenario: Sendable {
     /// One replica finds the snapshot that its superblock names unreadable when it starts (PROTOCOL §9).
     package var losesSnapshot = false
     package var links = LinkConditions()
+    /// Bytes a second of the link into each machine, or 0 for no limit. Without any, nobody paces.
+    package var linkRates: [UInt64] = []
     package var diskLatencyNanoseconds: UInt64 = 50_000
     package var faults: [Fault] = []
     /// Typical time between two faults.
@@ -197,6 +199,7 @@ package struct Scenario: Sendable {
             + (frail.bits == 0 ? "" : ", frail \(frail) [\(damage.map { "\($0)" }.joined(separator: " "))]")
             + (workload.reads == nil ? "" : ", with reads") + (isVolatile ? ", in memory" : "")
             + (changes.map { ", changes towards \($0.goal) among \($0.numbers) numbers" } ?? "")
+            + (linkRates.isEmpty ? "" : ", links \(linkRates)") + (encryption == nil ? "" : ", encrypted")
             + (circumstance.map { ", \($0)" } ?? "")
             + (geography.map { ", \($0), sequencer \(sequencerPolicy)" } ?? "")
     }

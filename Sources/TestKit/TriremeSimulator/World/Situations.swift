@@ -101,12 +101,11 @@ package struct Situations: Sendable {
     package var searched = 0
     /// Faults that were carried out, by kind.
     package var faults = [Int](repeating: 0, count: Fault.allCases.count)
-    // What a run was excused from, by reason.
-    /// Replicas with a bad disk that were given up.
-    package var retired = 0
-    /// Runs after which no quorum was left that had kept everything: at the end, and where a quorum healed first.
-    package var hopeless = 0
-    package var hopelessQuorums = 0
+    /// Runs that were excused from something, in all and by reason.
+    package var excusedRuns: Int = 0
+    package var excuses: [Excuse: Int] = [:]
+    /// Turns in which a receiver's advice limited a lane.
+    package var pacedTurns: Int = 0
     /// Of fast rounds.
     package var fast = FastCounts()
     /// Sequencers of fast rounds that crashed, or were cut off, while a slot with votes for two entries was undecided.
@@ -116,7 +115,7 @@ package struct Situations: Sendable {
     package var ruledFast = 0
     package init() {}
 
-    /// Every count with its name. The first part is what must happen in any soak; the excuses may well be 0.
+    /// What must happen in any soak.
     package nonisolated(unsafe) static let wanted: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
         ("elections", \.elections), ("hand-overs", \.handOvers), ("crashes", \.crashes),
         ("crashes of all", \.crashesOfAll), ("stops while starting", \.refusedStarts), ("torn writes", \.tornWrites),
@@ -192,7 +191,7 @@ package struct Situations: Sendable {
         ("removed beside a successor", \.changes.removedBesideSuccessor),
         ("starts with a later file", \.changes.startsWithLaterFile),
         ("witnesses elected", \.changes.witnessElections),
-        ("snapshots copied by witnesses", \.changes.witnessSnapshots),
+        ("snapshots copied by witnesses", \.changes.witnessSnapshots), ("paced turns", \.pacedTurns),
     ]
     /// Of the sharded mix.
     package nonisolated(unsafe) static let ofShards: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
@@ -202,20 +201,17 @@ package struct Situations: Sendable {
         ("positions gone", \.shards.trimmed), ("gaps accepted", \.shards.acceptedGaps),
         ("clock steps", \.shards.clockSteps), ("shards a day ahead", \.shards.daysAhead),
     ]
-    package nonisolated(unsafe) static let excuses: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
-        ("given up", \.retired),
-        ("runs with no quorum left", \.hopeless),
-        ("quorums alone with none left", \.hopelessQuorums),
-        ("subscribers of a stopped shard", \.shards.excused),
-    ]
 
     package mutating func add(_ other: Situations) {
         let ofMixes =
             Self.ofSessions + Self.ofEncryption + Self.ofCompression + Self.ofChanges + Self.ofShards + Self.ofTransfers
-        for (_, count) in Self.wanted + Self.ofCircumstances + ofMixes + Self.excuses {
+        for (_, count) in Self.wanted + Self.ofCircumstances + ofMixes {
             self[keyPath: count] += other[keyPath: count]
         }
         for i in faults.indices { faults[i] += other.faults[i] }
+        excusedRuns += other.excusedRuns
+        excuses.merge(other.excuses, uniquingKeysWith: +)
+        shards.excused += other.shards.excused
         fast.add(other.fast)
         lostInCollisions += other.lostInCollisions
         for i in forms.indices { forms[i] += other.forms[i] }
@@ -256,7 +252,9 @@ package struct Situations: Sendable {
     package var lines: [String] {
         let counts = Self.wanted.map { "\($0.name) \(self[keyPath: $0.count])" }
         let faults = Fault.allCases.map { "\($0) \(self.faults[$0.rawValue])" }
-        let excuses = Self.excuses.map { "\($0.name) \(self[keyPath: $0.count])" }
+        let excuses =
+            ["runs \(excusedRuns)"] + Excuse.allCases.map { "\($0.rawValue) \(self.excuses[$0] ?? 0)" }
+            + ["subscribers of a stopped shard \(shards.excused)"]
         let ofSessions = Self.ofSessions.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofEncryption = Self.ofEncryption.map { "\($0.name) \(self[keyPath: $0.count])" }
         let ofCompression = Self.ofCompression.map { "\($0.name) \(self[keyPath: $0.count])" }

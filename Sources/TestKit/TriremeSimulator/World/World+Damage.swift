@@ -13,14 +13,18 @@ extension World {
         let node = random.pick(frail)
         switch random.pick(scenario.damage) {
         case .rot:
+            guard memberOperator == nil || node.isDamaged || mayLoseData(of: node) else { return }
+            noteDamage(at: node)
             situations.rots += 1
             let hit = node.image.rot()
             trace.note(queue.now, node.replica.index, "rot hits \(hit)")
         case .misdirection:
             guard node.isUp else { return }
+            noteDamage(at: node)
             node.image.misdirects = true
         case .forgetting:
             guard node.isUp else { return }
+            noteDamage(at: node)
             crash(node, .process, restartAfter: random.below(40_000_000))
             let count = random.below(3) == 0 ? node.image.undo.count / 2 : Int(random.below(60))
             trace.note(queue.now, node.replica.index, "its disk forgets \(count) writes")
@@ -32,6 +36,11 @@ extension World {
             replaceDisk(of: node)
         }
     }
+    private func noteDamage(at node: Node) {
+        node.isDamaged = true
+        images.distrust(node.replica)
+    }
+
     /// Whether every command stays on some disk without this one. The combined mix goes as far as the quorums allow.
     func mayLoseData(of node: Node) -> Bool {
         if let memberOperator { return mayLoseDataAmongChanges(node, memberOperator) }
@@ -43,8 +52,9 @@ extension World {
     func replaceDisk(of node: Node) {
         trace.note(queue.now, node.replica.index, "gets an empty disk")
         situations.replacedDisks += 1
+        if ledger.images != nil { images.replace(node.replica, by: node.image) }
         node.image.replace()
-        node.isFormatted = false
+        (node.isFormatted, node.isDamaged) = (false, false)
         (node.hasForgotten, node.isEvicted) = (true, false)
     }
 
@@ -54,14 +64,14 @@ extension World {
         let me = node.replica
         let isUsed = !wire.names.isNew(participant.generation, of: me)
         // It was readmitted, and ended before it could tell anybody.
-        if scenario.damage == [.replacement], wire.witness.mustObserve(me), !participant.isForgetful {
+        if scenario.mix.changesMembers, wire.witness.mustObserve(me), !participant.isForgetful {
             wire.witness.takesPartAgain(me, decided: participant.commitIndex)
         }
         // What it lost once is lost, though its disk may have forgotten that it knew.
         let hasLost =
             wire.witness.hasTold(me, more: participant.promise, participant.promiseAnswer(), participant.reached)
             || wire.witness.mustObserve(me)
-        if scenario.damage == [.replacement], isUsed || (hasLost && !participant.isForgetful) {
+        if !node.isDamaged, isUsed || (hasLost && !participant.isForgetful) {
             referee.report("replica \(me) starts with less than it has said, and its disk has kept everything since")
             return false
         }
@@ -76,7 +86,7 @@ extension World {
                 return isUsed ? memory.generation >= participant.generation : participant.lacks(memory)
             }
             guard isRemembered else {
-                retire(node, because: "nobody remembers what it has lost")
+                giveUp(node, for: .unrememberedLoss)
                 return false
             }
             situations.exposures += 1
@@ -105,22 +115,19 @@ extension World {
         }
     }
 
-    /// It is down for good: its operator replaces it.
-    func retire(_ node: Node, because sentence: String) {
-        trace.note(queue.now, node.replica.index, "is given up: \(sentence)")
-        situations.retired += 1
-        node.isRetired = true
+    /// Its disk is of no more use. Where there is an operator it gets a new one, and otherwise it is down for good.
+    func giveUp(_ node: Node, for excuse: Excuse) {
+        trace.note(queue.now, node.replica.index, "is given up: \(excuse.rawValue)")
         if node.isUp { retire(node) }
         clear(node)
         node.image.endLife()
-    }
-}
-
-extension Quorums {
-    /// Whether the others can elect and decide without these, and these alone decide nothing.
-    func mayLose(_ lost: MemberSet) -> Bool {
-        let kept = seats.subtracting(lost)
-        return isPhase1(kept) && isClassic(kept) && !isClassic(lost)
+        guard memberOperator == nil else {
+            guard node.place == .member else { return scrap(node) }
+            replaceDisk(of: node)
+            return scheduleStart(node, after: 1_000_000)
+        }
+        excuses.insert(excuse)
+        node.isRetired = true
     }
 }
 

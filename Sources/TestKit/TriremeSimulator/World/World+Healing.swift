@@ -25,19 +25,16 @@ extension World {
                     + (areChangesFinished ? "" : "; a change is not finished in the \(epochs.newest.membership)"))
             return
         }
-        if asked == .quorum {
-            situations.hopelessQuorums += 1
-            healAll()
-        } else {
-            situations.hopeless += 1
-            endRun()
-        }
+        excuses.insert(.tooFewDisks)
+        if asked == .quorum { healAll() } else { endRun() }
     }
+
     private func standing(_ node: Node) -> String {
         guard let application = node.application else { return "is down" }
         return
             "has executed \(application.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
             + (node.wasStranded ? ", needs a snapshot)" : ")")
+            + (node.participant?.isForgetful == true ? " and does not vote" : "")
             + (node.clients?.hasReadLast == false ? " and has not answered the last read" : "")
     }
 
@@ -68,7 +65,7 @@ extension World {
         settle()
     }
     private func calmLinks() {
-        wire.conditions = LinkConditions()
+        (wire.conditions, wire.rates) = (LinkConditions(), nil)
         wire.conditions.delayNanoseconds = scenario.links.delayNanoseconds
         if scenario.circumstance == .lastingLoss { wire.conditions = scenario.links }
     }
@@ -174,17 +171,17 @@ extension World {
     private func isExcused(_ node: Node) -> Bool { node.isRetired || node.place != .member }
     /// Whether it has to execute commands and to serve clients.
     private func serves(_ node: Node) -> Bool { !isExcused(node) && !node.isWitness }
-    /// Whether those that are healed and have kept everything can elect and decide: nothing else is asked of them.
+    /// Whether the disks that the world has left alone are a quorum, or can bring the one other back.
     private var isHopeful: Bool {
-        // The operator asks for nothing that leaves no quorum.
-        guard memberOperator == nil || members.contains(where: \.wasExposed) else { return true }
-        var able = MemberSet()
-        for node in nodes
-        where healed.contains(node.replica) && !isExcused(node) && node.participant?.isForgetful != true {
-            able.insert(node.replica)
-        }
-        return epochs.newest.quorums.isPhase1(able) && epochs.newest.quorums.isClassic(able)
+        // The operator asks for nothing that leaves too few.
+        guard memberOperator == nil else { return true }
+        let quorums = epochs.newest.quorums
+        let running = nodes.filter { healed.contains($0.replica) && !isExcused($0) }
+        let able = MemberSet(running.filter { !$0.mayLackData }.map(\.replica.index))
+        return quorums.isPhase1(able) && quorums.isClassic(able)
+            || running.count == nodes.count && quorums.mayRestore(quorums.seats.subtracting(able))
     }
+
     /// Goes on when everything that was asked for is executed by all that were asked.
     func checkProgress() {
         while let (node, range) = finalCommands.last {
@@ -204,7 +201,11 @@ extension World {
         guard areChangesFinished else { return }
         if scenario.diverging != nil, !areStatesAlike { return settleDispute() }
         // Everybody is up and has kept everything since: nobody stays outside.
-        if scenario.mix.changesMembers, nodes.contains(where: { $0.hasForgotten && !isExcused($0) }) { return }
+        if scenario.mix.changesMembers,
+            nodes.contains(where: { $0.participant?.isForgetful != false && !isExcused($0) })
+        {
+            return
+        }
         // Nobody lacks a disk, and all hear one another: every client gets its outcomes, also one that waits for more copies.
         if asked == .all, scenario.frail.bits == 0, scenario.circumstance != .bridgedMember,
             nodes.contains(where: { serves($0) && $0.clients?.unfinished != 0 })
@@ -214,7 +215,7 @@ extension World {
         guard areReadsServed() else { return }
         guard asked == .all else {
             // Where all are excused nothing was shown.
-            if isHopeful { situations.quorumsAlone += 1 } else { situations.hopelessQuorums += 1 }
+            if isHopeful { situations.quorumsAlone += 1 } else { excuses.insert(.tooFewDisks) }
             return healAll()
         }
         if areCallersServed { endRun() }
@@ -242,6 +243,7 @@ extension World {
 
     private func endRun() {
         if let lost = book.firstLost { referee.report("command \(lost) was acknowledged and is not in the order") }
+        if nodes.contains(where: { $0.place == .removed }) { excuses.insert(.strangers) }
         phase = .done
     }
 }

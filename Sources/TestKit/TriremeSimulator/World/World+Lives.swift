@@ -42,12 +42,14 @@ extension World {
         node.application = application
         node.execution = node.isWitness ? nil : execution(beside: application)
         node.clients = clients
+        // Above all that its earlier disks have had.
+        if !node.isFormatted, node.hasForgotten { node.joinedAs = UInt32(node.incarnation) << 8 }
         let birth = Birth(
             replica: node.replica, incarnation: node.incarnation, seed: random.next(), scenario: scenario,
             endpoint: endpoint,
             image: node.image, application: application, execution: node.execution, clients: clients,
             isFounding: !node.isFormatted, isJoining: !node.isFormatted && node.hasForgotten,
-            program: node.program, listed: drawFile(for: node), isWitness: node.isWitness)
+            joinedAs: node.joinedAs, program: node.program, listed: drawFile(for: node), isWitness: node.isWitness)
         do {
             let participant = try factory(birth)
             node.isFormatted = true
@@ -87,7 +89,7 @@ extension World {
                 node.isFormatted = true
                 return scheduleStart(node, after: 1_000_000)
             }
-            if !stopped, isFrail(node), memberOperator == nil { return retire(node, because: "\(error)") }
+            if !stopped, node.isDamaged { return giveUp(node, for: .unreadableDisk) }
             guard stopped else {
                 referee.report("replica \(node.replica) refuses to start: \(error)")
                 return
@@ -135,7 +137,7 @@ extension World {
         if endsAsRemoved(node, failure) { return }
         if scenario.mix == .combined, failure == Advice.replaced(node.replica) { return rejoin(node) }
         let isExplained = node.image.hasFailed || node.image.flips > 0
-        guard isExplained || isFrail(node) && memberOperator == nil else {
+        guard isExplained || node.isDamaged else {
             referee.report("replica \(node.replica) ends itself: \(failure)")
             return
         }
@@ -162,7 +164,11 @@ extension World {
         guard node.isUp else { return }
         // Without disks a quorum must not end.
         if scenario.isVolatile {
-            guard isFrail(node), scenario.mix != .returning || !nodes.contains(where: \.hasForgotten) else { return }
+            let mayEnd =
+                memberOperator != nil
+                ? node.place != .member || node.hasForgotten || mayLoseData(of: node)
+                : scenario.mix != .returning || !nodes.contains(where: \.hasForgotten)
+            guard isFrail(node), mayEnd else { return }
             node.hasForgotten = true
         }
         situations.crashes += 1

@@ -36,6 +36,7 @@ package final class World {
     let factory: ParticipantFactory
     var random: CoreRandom
     var situations = Situations()
+    var excuses: Set<Excuse> = []
     var phase = Phase.faults
     private var phaseTicket: UInt32 = 0
     var asked = Asked.all
@@ -77,6 +78,7 @@ package final class World {
         wire.absent = MemberSet(scenario.members..<scenario.numbers)
         wire.witness.epochs = epochs
         wire.conditions = scenario.links
+        if !scenario.linkRates.isEmpty { (wire.paces, wire.rates) = (true, LinkRates(scenario.linkRates)) }
         wire.believesStrangers = scenario.believesStrangers
         wire.witness.frail = scenario.frail
         let printed = trace.isPrinting ? trace : nil
@@ -94,7 +96,7 @@ package final class World {
         for node in nodes { node.wallTickMicroseconds = scenario.wallTickMicroseconds }
         self.nodes = nodes
         images = DurableImages(
-            referee: referee, epochs: epochs, entries: entries, frail: scenario.frail, images: nodes.map(\.image))
+            referee: referee, epochs: epochs, entries: entries, witness: wire.witness, images: nodes.map(\.image))
         if let geography = scenario.geography { lay(geography) }
         if let wrong = scenario.wrongClock { setClocks(wrong: wrong) }
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
@@ -206,9 +208,16 @@ package final class World {
             return
         }
         if let encryption = wire.encryption { encryption.greet(from: node.endpoint!, now: node.local(queue.now)) }
+        let (link, epoch) = (node.endpoint?.link, participant.epoch)
+        link?.tick(node.endpoint!)
         let due = participant.turn(now: node.local(queue.now), wallClock: node.wall(queue.now))
         if node.frozenHears == nil { observe(node, participant) } else { observeThawed(node, participant) }
         guard node.isUp else { return }
+        if let link {
+            checkPace(of: node, link, epoch: epoch)
+            let time = link.dueAt(now: queue.now)
+            if time < .max { wake(node, after: max(time, queue.now + 200) - queue.now + 1) }
+        }
         if scenario.batchesPerSlowCommand > 0 { executeSlowly(node) }
         // In life a thread that has executed something wakes the reactor.
         if node.execution?.isBusy == true { wake(node, after: 2_000) }
@@ -254,12 +263,10 @@ package final class World {
             node.promise = participant.promise
             trace.note(queue.now, node.replica.index, "promises \(node.promise)")
         }
-        if participant.isForgetful, !isFrail(node), !node.isNewcomer {
+        if participant.isForgetful, !node.mayLackData {
             referee.report("replica \(node.replica) considers itself non-voting, and its disk has kept everything")
         }
-        node.wasExposed = participant.isForgetful && (node.wasExposed || !node.hasForgotten)
-        node.hasForgotten = participant.isForgetful
-        if !node.hasForgotten { node.isNewcomer = false }
+        if !participant.isForgetful { (node.hasForgotten, node.isNewcomer) = (false, false) }
         if node.isWitness { checkWitness(node, participant) }
         if participant.isStranded != node.wasStranded {
             node.wasStranded = participant.isStranded
@@ -284,7 +291,7 @@ package final class World {
                     ) {
                         guard node.frozenHears == nil else { return wire.witness.frozenCounts(node.replica, for: slot) }
                         // A bad disk may have lost it since.
-                        return isFrail(node) || node.image.holdsVote(slot, $0, $1)
+                        return node.isDamaged || node.image.holdsVote(slot, $0, $1)
                     }
                 }
                 noteDecided(entry, slot: slot)
@@ -320,6 +327,8 @@ package final class World {
             countDisk(node.image.counts)
         }
         stopWatching()
+        for excuse in excuses { situations.excuses[excuse] = 1 }
+        situations.excusedRuns = excuses.isEmpty ? 0 : 1
         situations.repairs = wire.counts.repairs
         countWire()
         situations.catchUps = wire.kinds[Int(DatagramKind.entries.rawValue)]
