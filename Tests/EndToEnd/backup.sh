@@ -21,8 +21,10 @@ grep -Eq '^digest +[0-9a-f]{16}$' "$WORK/verify.log" || die "verify names no dig
 sequencer=$("$TRIREME" status "$DIR/0" --json | sed -n 's/^ *"sequencer": \([0-9]*\),/\1/p')
 heir=$(((sequencer + 1) % 3))
 "$TRIREME" member hand-over --data "$DIR/$sequencer" --to $heir >"$WORK/member.log" 2>&1 || die "hand-over: $(cat "$WORK/member.log")"
-! "$TRIREME" member hand-over --data "$DIR/$sequencer" >"$WORK/member.log" 2>&1 || die "a replica that does not order hands the order over"
-grep -q "does not order" "$WORK/member.log" || die "a refused hand-over does not say why: $(cat "$WORK/member.log")"
+for next in "$sequencer" $heir $heir; do
+    "$TRIREME" member hand-over --data "$DIR/$((3 - sequencer - heir))" --to "$next" >"$WORK/member.log" 2>&1 || die "hand-over at a follower: $(cat "$WORK/member.log")"
+    grep -q "replica $next orders now" "$WORK/member.log" || die "hand-over names another sequencer: $(cat "$WORK/member.log")"
+done
 grep -q 'Any one replica may fail' <("$TRIREME" member list --data "$DIR/0") || die "member list does not say what the quorums survive"
 kill -TERM "$CLUSTER_PID"
 wait "$CLUSTER_PID" || true

@@ -47,11 +47,7 @@ resp() { timeout 10 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>/dev/null; }
 sets() { [ "$(resp "$1" set "$2" "$2")" = OK ]; }
 gets() { [ "$(resp "$1" get "$2")" = "$2" ]; }
 orders() { [ "$(counter "$1" isSequencer)" = 1 ]; }
-give_order_to() {
-    local id
-    for id in 1 2 3 4; do ask "$id" hand-over --to "$1" || true; done
-    orders "$1"
-}
+give_order_to() { ask 4 hand-over --to "$1" && orders "$1"; }
 client() {
     echo "$*" >&"${WRITES[1]}"
     read -r -t 30 REPLY <&"$answers" || die "the client does not answer"
@@ -86,6 +82,9 @@ change 3 add --address 127.0.0.1
 "$TRIREME" member file --data "$DIR/3" >"$DIR/five.json"
 start 4 --config "$DIR/five.json" --replica 4 --join
 becomes 4 voter
+lists_ports() { ask 0 file && answered "\"respPort\": *$((BASE_PORT + 4))" && answered "127.0.0.1:$((ADMIN_PORT + 4))"; }
+eventually 20 lists_ports || die "the file in force lacks the ports of a member that joined with a file: $(cat "$WORK/member.log")"
+refused "is healthy" 0 replace 4 --address 127.0.0.1
 pause "from 3 members to 5" 0
 waits_for_all() { [ "$(resp 0 wait 4 5000)" = 4 ]; }
 eventually 30 waits_for_all || die "WAIT at the founder does not count the new members"
@@ -113,14 +112,14 @@ answered "nothing has to change" || die "a repeated member remove changes someth
 pause "a dead member was removed" 2
 start 1
 is_told 1
-# The file that member 2 keeps lists the members 0 to 2.
+# The file that member 2 keeps lists the members 0 to 2. The systemd unit names the founder's.
 kill_it 2
-start 2
+start 2 --config "$DIR/founding.json" --replica 2
 becomes 2 voter
 kill_it 3
 eventually 30 sets 2 shrunk || die "members 2 and 4 take no write"
-# A file from another member has no port for member 3. It keeps its own, whatever port the file gives member 2.
-"$TRIREME" member file --data "$DIR/2" | sed -E "s/(\"respPort\": *)$((BASE_PORT + 2))/\\1$((BASE_PORT + 10))/" >"$DIR/three.json"
+# With a file that has no port for it, member 3 keeps its own, whatever port the file gives member 2.
+"$TRIREME" member file --data "$DIR/2" | sed -Ez "s/,\\s*\"respPort\": *$((BASE_PORT + 3))//; s/(\"respPort\": *)$((BASE_PORT + 2))/\\1$((BASE_PORT + 10))/" >"$DIR/three.json"
 start 3 --config "$DIR/three.json"
 becomes 3 voter
 eventually 30 gets 3 shrunk || die "member 3 has another port with the file in force"
@@ -136,7 +135,13 @@ add 2 0 learner
 add 4 1 learner
 eventually 20 gets 0 founded || die "a learner serves no read"
 eventually 20 sets 1 learnt || die "a learner takes no write"
-refused "ask one of the members 2, 3, 4" 0 remove 1
+refused "within the last day" 2 remove 1
+refused "name one by its number" 2 remove 127.0.0.1
+# A learner passes changes on.
+change 0 add --address 127.0.0.9 --role learner
+change 0 remove 127.0.0.9
+answered "Member 5 was removed" || die "an address names another member: $(cat "$WORK/member.log")"
+eventually 20 eval 'ask 1 remove 127.0.0.9 && answered "No member is at"' || die "a removal by address cannot be repeated: $(cat "$WORK/member.log")"
 echo verify >&"${WRITES[1]}"
 while read -r -t 120 line <&"$answers"; do say "client: $line"; done || true
 wait "$CLIENT_PID" || die "acknowledged writes are missing, no order explains what clients saw, or a replica does not answer"

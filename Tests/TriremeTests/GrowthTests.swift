@@ -53,11 +53,7 @@ import Trireme
         let learner = try await join(.learner, cluster, at: founder)
         #expect(try await learner.submit([0]) == [2])
         #expect(learner.status.role == .observer)
-        let refusal = await #expect(throws: TriremeError.self) {
-            try await repeating { try await learner.addMember(address: "127.0.0.1") }
-        }
-        #expect(refusal?.message.contains("is a learner") == true)
-        try await repeating { try await founder.setRole(.voter, of: 1) }
+        try await repeating { try await learner.setRole(.voter, of: 1) }
 
         let witness = try await join(.witness, cluster, at: founder)
         let unanswered = await #expect(throws: TriremeError.self) { try await witness.submit([0]) }

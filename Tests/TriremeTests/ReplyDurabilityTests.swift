@@ -161,6 +161,18 @@ import TriremeRuntime
         #expect(drain(patient) == [4] && gateway.batchesAwaitingCopies == 0)
     }
 
+    @Test(arguments: [2, 3]) func furtherCopiesCountFromTheQuorumInForce(quorum: Int) throws {
+        let patient = try #require(gateway.makePort(capacity: 16, copies: 1, addsQuorum: true))
+        try seal(patient)
+        execute(1)
+        var reach = CopyReach(quorum: quorum)
+        for copies in 1...quorum + 1 {
+            reach.add(1)
+            gateway.copied(reach)
+            #expect(drain(patient) == (copies > quorum ? [1] : []))
+        }
+    }
+
     /// A batch that others executed has no replies here: its client hears so in its turn.
     @Test func anUnknownOutcomeWaitsForThoseBeforeItAlone() throws {
         let patient = try #require(gateway.makePort(capacity: 16, copies: 3))

@@ -226,6 +226,15 @@ extension ChangeRequest {
         #expect(file.member(3)?.role == .witness)
     }
 
+    @Test func theFileTakesAMembersWordUnlessItIsInvalid() throws {
+        var (file, told) = (try Members(3).configuration, Introduction())
+        (told.respPort, told.site) = (7_000, "east")
+        file.take(told, of: 1)
+        told.site = "follow"
+        file.take(told, of: 2)
+        #expect(file.members.map(\.respPort) == [nil, 7_000, nil] && file.members.map(\.site) == [nil, "east", nil])
+    }
+
     @Test func aNewMemberIsNotMissedAtOnce() throws {
         var members = try Members(3)
         var (chronicle, warnings) = (Chronicle(members: 3), [Int]())

@@ -176,4 +176,15 @@ private struct Link {
             #expect(BatchHeader.read(frame.bytes) == batch)
         }
     }
+
+    @Test func onlyHeededMembersSlowASenderDown() {
+        var pacer = Pacer()
+        pacer.advised(9_000_000, by: ReplicaID(1), now: 1)
+        pacer.advised(5_000_000, by: ReplicaID(3), now: 1)
+        #expect(pacer.advice == 5_000_000)
+        pacer.heed(.first(3), now: 2)
+        #expect(pacer.advice == 9_000_000)
+        pacer.advised(4_000_000, by: ReplicaID(3), now: 3)
+        #expect(pacer.advice == 9_000_000)
+    }
 }

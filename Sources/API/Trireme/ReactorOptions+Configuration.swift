@@ -46,6 +46,8 @@ extension ReactorOptions {
         let suspicion = configuration.timeouts.suspicionMilliseconds
         core.timing.suspicionBounds = UInt64(suspicion.min) * 1_000_000...UInt64(suspicion.max) * 1_000_000
         core.timing.longestNanoseconds = UInt64(configuration.timeouts.electionMaxMilliseconds) * 1_000_000
+        core.timing.callNanoseconds =
+            configuration.member(replica)?.address.hasPrefix("127.") == true ? 15_000_000 : 200_000_000
         core.announced = configuration.announcedMembers
         core.gathersVotes = configuration.gathersVotes ?? (quorums.members >= Configuration.gatheringMembers)
         core.skipsLost = configuration.skipsLostCommands
@@ -133,6 +135,8 @@ extension ReactorOptions {
         pollsLogDevice = own.pollsLogDevice
         introduction = Introduction(
             hostName: HostName.isNeeded(own.address) ? own.address : nil, adminAddress: own.adminAddress)
+        // A shard's ports follow from those of its host.
+        if configuration.share == nil { (introduction.respPort, introduction.site) = (own.respPort, own.site) }
         self.network.batchBytes = configuration.batchBytes
         self.network.mtuBytes = configuration.mtu
         self.network.unicastOnly = configuration.way != .multicast

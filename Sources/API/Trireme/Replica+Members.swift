@@ -170,10 +170,10 @@ extension ReplicaHost {
             throw reactor.hasUnresolvedChange(of: member) ? Self.unknown(member) : error
         }
         guard let change = plan.change else { return plan }
-        guard report.members[report.me].isAcceptor else {
+        guard report.members[report.me].isAcceptor || report.versions.level >= Versions.learnerLevel else {
             throw TriremeError(
                 .invalidArgument,
-                "this replica is a learner, which cannot propose a change: ask one of the members \(MemberChangePlan.list(report.shape.acceptors))"
+                "this replica is a learner, which passes no change on below cluster version \(Versions.learnerLevel): ask one of the members \(MemberChangePlan.list(report.shape.acceptors))"
             )
         }
         let needed = if case .seat = change { Versions.membershipLevel } else { Versions.shapeLevel }
@@ -251,7 +251,12 @@ extension ReplicaHost {
 
     /// Its paths are absolute, so that they mean the same in a file elsewhere.
     package var configurationInForce: Configuration {
-        configuration.inForce(board.report, hostName: hostName, adminAddress: adminAddress).withAbsolutePaths
+        let report = board.report
+        var file = configuration.inForce(report, hostName: hostName, adminAddress: adminAddress)
+        for id in report.ids {
+            file.take(reactor.addresses.introduction(of: id, at: report.members[id].address), of: id)
+        }
+        return file.withAbsolutePaths
     }
 
     /// Why the cluster would not go on without a member; `nil` where it would.

@@ -222,8 +222,11 @@ package final class ReplicaHost: Sendable {
                 "outstanding is \(outstanding); a client may have 1 to \(Client.outstandingRange.upperBound) commands unanswered"
             )
         }
-        let copies = try durability.copies(quorums)
-        guard let port = clients?.makePort(capacity: outstanding, copies: copies, onReplies: onReplies) else {
+        try durability.check(quorums)
+        guard
+            let port = clients?.makePort(
+                capacity: outstanding, copies: durability.more, addsQuorum: true, onReplies: onReplies)
+        else {
             throw TriremeError(
                 .overloaded,
                 "a replica serves at most \(ClientGateway.ports) clients; share them between threads in turn")
@@ -245,6 +248,7 @@ package final class ReplicaHost: Sendable {
         }
     }
     package func handOver(to member: Int) { reactor.send(.handOver(to: ReplicaID(member))) }
+    package func nominate(_ member: Int) { reactor.send(.nominate(ReplicaID(member))) }
     package func askForSnapshot() -> UInt64 { reactor.askForSnapshot() }
     package func allowReadmission() { reactor.send(.readmit) }
     package func reloadKeys() throws(TriremeError) {

@@ -12,7 +12,7 @@ import TriremeCore
 public enum ReplyDurability: Hashable, Sendable {
     /// The members of the deciding quorum hold it, which any decision implies.
     case quorum
-    /// As many members as the smallest `Q2` has, and so many more, hold it. At most all: n − |Q2|.
+    /// As many voters and witnesses as the smallest `Q2` in force has, and so many more, hold it. At most all: n − |Q2|.
     ///
     /// Costs the time until the last of them has it, and until its status has come: up to 0.3 ms more where nothing else sends
     /// one. While too few members are up the reply waits, for ever if they stay down; nothing gives up in its place. Commands of
@@ -27,10 +27,8 @@ public enum ReplyDurability: Hashable, Sendable {
         }
     }
 
-    /// Members that hold a batch before it is answered; 0: whoever decides is enough.
-    ///
     /// - Throws: ``TriremeError/Code/unattainableDurability`` when there are not so many.
-    func copies(_ quorums: Quorums) throws(TriremeError) -> Int {
+    func check(_ quorums: Quorums) throws(TriremeError) {
         let most = quorums.members - quorums.classic
         guard (0...most).contains(more) else {
             throw TriremeError(
@@ -38,6 +36,5 @@ public enum ReplyDurability: Hashable, Sendable {
                 "durability is quorumPlus(\(more)); with \(quorums.members) members, of which the smallest quorum has \(quorums.classic), "
                     + "0 to \(most) more copies are possible: ask for fewer, or add members")
         }
-        return more == 0 ? 0 : quorums.classic + more
     }
 }

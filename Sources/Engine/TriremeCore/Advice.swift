@@ -24,6 +24,10 @@ public enum Advice {
         "the cluster was founded with \(founders) member\(founders == 1 ? "" : "s"), and this replica's cluster file says \(found): empty its "
             + "directory, and start it with --join and the cluster file that trireme member file prints"
     }
+    /// Why a cluster's only voter ends whose log lacks a change of the members.
+    public static let outgrown: String =
+        "the cluster has changed its members, and this data directory does not know that, so it is an old copy or was formatted again: move "
+        + "it aside, and start with --join, an empty directory, and the cluster file that trireme member file prints at another member"
     /// Why a replica ends whose place another machine has taken.
     public static func replaced(_ member: ReplicaID) -> String {
         "member \(member) was replaced: the other members refuse this data directory. Stop this replica for good; its place is for a machine "

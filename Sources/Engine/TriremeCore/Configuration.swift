@@ -35,6 +35,12 @@ public struct Timing: Sendable, Equatable {
     public var decidedNoteNanoseconds: UInt64 = 100_000_000
     /// How often each replica tells who the members are, once that has changed. It expects no answer.
     public var membersNanoseconds: UInt64 = 1_000_000_000
+    /// How often it tells that to members that are silent, and the sequencer to machines that were removed. 0: with the others.
+    public var callNanoseconds: UInt64 = 0
+    /// How long a replica that knows no other member listens for such a call before it serves.
+    public var listenNanoseconds: UInt64 { 4 * callNanoseconds }
+    /// A start that no member answers for so long serves no more local reads.
+    var unansweredNanoseconds: UInt64 { 15 * membersNanoseconds }
     /// How often a replica tells the others its wall clock and its digests. 0: never, and its own clock stamps its cuts.
     public var readingNanoseconds: UInt64 = 100_000_000
     /// Most that C(s)'s timestamp rises in one slot below ``Versions/clockLevel``, in microseconds (PROTOCOL §5).

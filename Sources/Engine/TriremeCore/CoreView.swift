@@ -22,6 +22,7 @@ protocol CoreView: ~Copyable {
     var awaitsMembersNote: Bool { get }
     var versions: Versions { get }
     func status(of member: ReplicaID) -> UnsafePointer<StatusMessage>
+    func members(of cut: @_addressable Cut) -> Membership?
     func heardAt(_ member: ReplicaID) -> UInt64
     func isHeard(by member: ReplicaID, within nanoseconds: UInt64) -> Bool
     func awaitsSuccessor(of member: ReplicaID) -> Bool
@@ -55,6 +56,8 @@ protocol CoreView: ~Copyable {
     var isStranded: Bool { get }
     var isForgetful: Bool { get }
     var isQuorumLost: Bool { get }
+    var isUnanswered: Bool { get }
+    var isIndispensable: Bool { get }
     var bindsAlone: Bool { get }
     func isAhead(_ batch: BatchDescriptor) -> Bool
 }
@@ -79,6 +82,7 @@ protocol CoreInput: ~Copyable {
     mutating func recover(snapshotSlot slot: UInt64, cut: @_addressable Cut)
     mutating func recover(_ batch: BatchDescriptor) -> Bool
     mutating func recover(_ item: @_addressable LogItem)
+    mutating func recover(covered members: @_addressable Membership)
     mutating func lackSnapshot()
     mutating func becomeForgetful()
     mutating func takeVotesAsDecided()

@@ -15,6 +15,7 @@ public enum FreeMessage: Equatable, Sendable {
     case entries(first: UInt64, count: Int)
     case handOver(HandOver)
     case members
+    case memberRequest(MemberRequest)
     case measurements
     case clock(ClockReading)
     case recall(Recall)

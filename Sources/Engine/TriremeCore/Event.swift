@@ -45,6 +45,8 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case clock = 36
     /// The digests of the sender's state; the engine compares them, not the core.
     case digests = 37
+    /// A learner passes an operator's request on (PROTOCOL §10, roles).
+    case memberRequest = 38
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.
@@ -60,13 +62,15 @@ public enum Event {
     /// A snapshot of this slot, whose `C(slot)` is `cut`, is durable and named by the superblock.
     indirect case snapshotDurable(slot: UInt64, cut: Cut)
     /// The same of one that came from another replica: whatever lies up to its slot counts as known and executed.
-    indirect case snapshotInstalled(slot: UInt64, cut: Cut)
+    indirect case snapshotInstalled(slot: UInt64, cut: Cut, members: Membership? = nil)
     /// Segments of the log are about to go: the promise is appended again (PROTOCOL §8 ◆).
     case carryPromise
     /// The same for what is to survive of a slot above the snapshot.
     case carry(slot: UInt64)
     /// The operator asks this sequencer to let go in favour of a successor.
     case handOver(to: ReplicaID)
+    /// The operator asks any member that this one takes over. It is told once.
+    case nominate(ReplicaID)
     /// This replica will end soon: it hands over if it orders, and avoids the next term.
     case retire
     /// This replica ends now. Its last status says so, and nobody waits for it any more.

@@ -15,8 +15,9 @@ struct Peer {
     private(set) var startedAs = Generation.zero
     /// The incarnation that has answered this replica's start, where its answer names one.
     var answeredAs = Generation.zero
-    /// The incarnation that the epoch names for it. What that one had lost belongs to former epochs, so it exposes no later one.
-    var namedAs = Generation.zero
+    /// Its last incarnation that told of a loss, and the last one that this replica knows to be readmitted or named by an epoch.
+    private(set) var lostAs = Generation.zero
+    var readmittedAs = Generation.zero
     /// What the log notes of its earlier starts, and the highest slot for which it was heard to vote or vow, for its readmission.
     var closed = ClosedStarts()
     var heardVoting: UInt64 = 0
@@ -39,6 +40,14 @@ struct Peer {
     mutating func learn(start: Generation, members: Int) {
         if start > startedAs { supersede(by: start, members: members) }
     }
+    /// Its latest incarnation tells of a loss. That alone exposes a later one which denies it, and after a readmission nothing that earlier
+    /// ones said binds it any more. So that is dropped now: this replica may miss the readmission.
+    mutating func noteLoss() {
+        guard lostAs < startedAs else { return }
+        (lostAs, memory) = (startedAs, Memory())
+        memory.generation = startedAs
+    }
+
     /// The member has left. Its incarnations stay closed.
     mutating func vacate() {
         let (start, closed) = (startedAs, closed)
@@ -48,7 +57,6 @@ struct Peer {
     @inline(never)
     private mutating func supersede(by start: Generation, members: Int) {
         if isStatusCurrent { memory.join(status, members: members) }
-        if isStatusCurrent, startedAs == namedAs { memory.hasForgotten = false }
         memory.votes.join(votes)
         votes = .none
         status.votes = .none
@@ -67,7 +75,8 @@ extension Peer {
         memory.walk(&w)
         w.visit(&startedAs)
         w.visit(&answeredAs)
-        w.visit(&namedAs)
+        w.visit(&lostAs)
+        w.visit(&readmittedAs)
         closed.walk(&w)
         w.visit(&heardVoting)
         w.leaveOut(time: &waitsSince)

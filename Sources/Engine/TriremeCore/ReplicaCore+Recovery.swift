@@ -21,6 +21,9 @@ extension ReplicaCore {
         for lane in 0..<width { lanes.rebase(ReplicaID(lane), to: cut[lane], committed: cut[lane]) }
     }
 
+    /// The members that the snapshot names. The log may have had no room for their note.
+    public mutating func recover(covered members: @_addressable Membership) { takeCovered(members) }
+
     /// A batch that the log holds. Those that the snapshot covers, or whose generation it has passed, are of no more use to
     /// the core. Returns whether it was taken.
     public mutating func recover(_ batch: BatchDescriptor) -> Bool {

@@ -55,7 +55,9 @@ extension ReplicaCore {
     public var nextDue: UInt64 {
         var due =
             recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + rest.heartbeatNanoseconds) : .max
-        if recalling.answered != membership.all || isUnheard { due = min(due, recalling.dueAt) }
+        if recalling.answered != membership.all || isUnheard || !recalling.isProven && membership.isAlone {
+            due = min(due, recalling.dueAt)
+        }
         // The 100 µs keep a request that has nobody to ask from spinning.
         if let at = learner.fetch.dueAt { due = min(due, max(at, now + 100_000)) }
         if sequencing.nextCutAt > now { due = min(due, sequencing.nextCutAt) }
@@ -142,7 +144,7 @@ extension ReplicaCore {
         status.pointee.decideMicroseconds = fast.sample.microseconds
         status.pointee.decideSamples = fast.sample.count
         // A forgetful replica echoes nothing (PROTOCOL §9 ◆).
-        let (echoes, isWhole) = (!isForgetful, mayPromise)
+        let (echoes, isWhole) = (!isForgetful, mayEcho)
         for lane in 0..<width {
             let received = lanes.received(ReplicaID(lane))
             status.pointee.received[lane] = received
@@ -198,11 +200,11 @@ extension ReplicaCore {
         return owner
     }
     public var isSuspecting: Bool { election.suspectedAt != nil }
-    /// Whether a member's statuses show that it gets this replica's. One that does not vote confirms none, and is taken to.
+    /// Whether a member's statuses show that it gets this replica's. One that may confirm none is taken to.
     public func isHeard(by member: ReplicaID, within nanoseconds: UInt64) -> Bool {
         let peer = peers + member.index
         return peer.pointee.heardAt - peer.pointee.hearsAt <= nanoseconds
-            || peer.pointee.status.flags.contains(.observes)
+            || peer.pointee.status.flags.contains(.observes) && status(of: member).echo(of: me).counter == 0
     }
     func encodeMeasurements(into writer: inout WireWriter) {
         placement.own.encode(into: &writer, members: founders)

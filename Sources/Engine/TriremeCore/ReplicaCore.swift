@@ -192,7 +192,8 @@ public struct ReplicaCore: ~Copyable {
             decide()
         case .snapshotDurable(let slot, let cut):
             tookSnapshot(slot: slot, cut: cut, into: &effects)
-        case .snapshotInstalled(let slot, let cut):
+        case .snapshotInstalled(let slot, let cut, let members):
+            if let members { takeCovered(members) }
             installed(slot: slot, cut: cut, into: &effects)
         case .carryPromise: carryPromise(into: &effects)
         case .carry(let slot): carry(slot: slot, into: &effects)
@@ -200,6 +201,13 @@ public struct ReplicaCore: ~Copyable {
             election.calmUntil = 0
             sequencing.handOver(
                 to: election.role == .sequencer && successor != me && mayFollow(successor) ? successor : nil)
+        case .nominate(let successor):
+            let word = HandOver(ballot: election.currentBallot, successor: successor)
+            if successor == me {
+                received(word, into: &effects)
+            } else {
+                effects.add(.immediate(.handOver(word), .one(successor)))
+            }
         case .retire:
             election.calmUntil = 0
             placement.retire()
@@ -211,10 +219,10 @@ public struct ReplicaCore: ~Copyable {
             readmitted()
         case .change(let wish):
             election.calmUntil = 0
-            (epochs.wish, epochs.wishedAt, epochs.hasStood) = (.seat(wish), now, false)
+            epochs.take(.seat(wish), now: now)
         case .reshape(let wish):
             election.calmUntil = 0
-            (epochs.wish, epochs.wishedAt, epochs.hasStood) = (.shape(wish), now, false)
+            epochs.take(.shape(wish), now: now)
         case .withdrawChange:
             (epochs.wish, epochs.proposes) = (nil, false)
         }
@@ -281,6 +289,7 @@ public struct ReplicaCore: ~Copyable {
         case .readmit: if let question = Readmit.decode(body) { received(question, from: from, into: &effects) }
         case .readmitAnswer: receivedReadmitAnswer(body, from: from)
         case .members: receivedMembers(body)
+        case .memberRequest: receivedRequest(body)
         case .measurements:
             if let measured = Measurements.decode(body, members: founders) {
                 placement.take(measured, from: from, now: now)
@@ -300,7 +309,7 @@ public struct ReplicaCore: ~Copyable {
     mutating func reviewClock(into effects: inout Effects) {
         let isInForce = versions.level >= Versions.clockLevel
         var (partners, hasOlder) = (MemberSet(), false)
-        // A learner's clock has no say, or one that is behind could stop the time of a single voter.
+        // A learner's clock has no say, not even at that learner, or one that is behind could stop the time of a single voter.
         for member in membership.otherAcceptors where peers[member.index].heardAt > 0 {
             if !isInForce, peers[member.index].status.knows.level < Versions.clockLevel {
                 hasOlder = true
@@ -310,12 +319,13 @@ public struct ReplicaCore: ~Copyable {
         }
         let exchanges = isInForce || configuration.offers.level >= Versions.clockLevel
         // A low level alone is no reason to stamp without readings: this replica's log may be behind.
-        let own = MemberSet(bits: 1 << me.rawValue)
-        let needsNobody = membership.quorums.isPhase1(own) && membership.quorums.isClassic(own)
+        let own = MemberSet(bits: membership.isAcceptor || hasOlder ? 1 << me.rawValue : 0)
+        let heard = partners.union(own)
+        let needsNobody = heard.count == 1 && membership.quorums.isPhase1(heard) && membership.quorums.isClassic(heard)
         clock.review(
             orderTime: executor.cut.timestamp, members: membership.otherAcceptors.union(own),
             partners: exchanges ? partners : nil,
-            mayStampAlone: hasOlder || (needsNobody && partners.isEmpty))
+            mayStampAlone: hasOlder || needsNobody)
         guard recalling.isProven, !membership.isAlone, clock.takeTurnToTell() else { return }
         guard !isInForce else { return tellClock(to: .all, into: &effects) }
         for member in partners {

@@ -273,6 +273,8 @@ package final class StateMachineHost: Application {
         drain()
         return record.during(.digest) { state.digest }
     }
+    package var sessionDigest: UInt64 { envelopes.digest }
+
     package func beginDigest() -> TimedDigest? {
         if let crew, crew.threads > 0,
             crew.taken < crew.given || !digests.isEmpty || digestNanoseconds > Self.quickDigestNanoseconds
@@ -294,6 +296,7 @@ package final class StateMachineHost: Application {
     package func use(version: UInt16) { self.version = Int(version) }
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
+        envelopes.level = level
     }
     package var nextTimer: UInt64 {
         hasEnvelopes && handedBatches == 0 && !section.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max

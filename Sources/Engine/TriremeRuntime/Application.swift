@@ -12,6 +12,8 @@ public protocol Application: AnyObject {
     func use(level: UInt8)
     /// Hash of the state, for comparing replicas. It waits for batches that other threads execute.
     var stateDigest: UInt64 { get }
+    /// Of the sessions, after all batches that it was given; 0 below ``Versions/sessionDigestLevel``. It costs nothing to ask.
+    var sessionDigest: UInt64 { get }
 
     /// Begins a snapshot of the state of this moment, between two slots. Execution goes on while it is written.
     func beginSnapshot() throws
@@ -169,6 +171,7 @@ extension Application {
     public func takeExecuted() -> Int { 0 }
     public var hasExecuted: Bool { false }
     public var awaitsSnapshot: Bool { false }
+    public var sessionDigest: UInt64 { 0 }
     public func beginDigest() -> TimedDigest? { TimedDigest(stateDigest) }
     public func takeDigest() -> TimedDigest? { nil }
     public func reviewExecution(now: UInt64) -> String? { nil }

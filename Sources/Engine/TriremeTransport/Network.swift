@@ -44,6 +44,8 @@ public protocol Network: ~Copyable {
     /// These are the members from now on. A machine in another of the first `seats` seats is still heard, so that it can be told that it has left.
     mutating func follow(members: MemberSet, seats: Int)
 
+    /// Only these members' links may slow this replica's batches down.
+    mutating func pace(for members: MemberSet)
     /// Lets everything leave that was sent since the last call, and log writes with it where they share a ring. Else that happens at the end
     /// of a turn.
     mutating func flush()
@@ -57,6 +59,7 @@ extension Network where Self: ~Copyable {
     public var linkBytesPerSecond: UInt64 { 0 }
     public var unicastMembers: UInt16 { 0 }
     public mutating func flush() {}
+    public mutating func pace(for members: MemberSet) {}
     public mutating func move(_ member: ReplicaID, to address: UInt32) {}
     public mutating func follow(members: MemberSet, seats: Int) {}
 

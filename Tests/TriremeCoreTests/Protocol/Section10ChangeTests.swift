@@ -61,6 +61,46 @@ import TriremeCore
         single.hear(3) { ($0.flags, $0.executedSlot) = (.observes, 201 - 128) }
         #expect(single.proposedMembers()?.shape?.acceptors == .first(4))
     }
+    // ◆ In an idle cluster it stays close behind.
+    @Test(arguments: [false, true]) func aDeafLearnerIsNotPromoted(hasHeard: Bool) throws {
+        let shape = try Shape.three.adding(3, as: .learner)
+        let single = sequencer(shape)
+        let last = hasHeard ? single.core.takeStatus().number : .none
+        for round in 0..<100 {
+            if round == 99 { single.ask(.assign(.voter, to: ReplicaID(3), in: shape)) }
+            single.tick(milliseconds: 8)
+            single.hear(1, 2)
+            single.status(from: 3, level: twelfth.level) {
+                ($0.epoch, $0.executedSlot, $0.flags, $0.echoes[0]) = (2, 1, .observes, last)
+                $0.knows = Versions(level: Versions.learnerLevel, machine: 1)
+            }
+            #expect(single.proposedMembers() == nil)
+        }
+        single.hear(3) { $0.flags = .observes }
+        #expect(single.proposedMembers()?.shape?.acceptors == .first(4))
+    }
+
+    @Test(arguments: [1, 2] as [UInt32]) func aLearnersRequestCountsInItsEpochOnly(epoch: UInt32) throws {
+        let shape = try Shape.three.with(.learner, 3)
+        let single = sequencer(shape)
+        single.hear(1, 2)
+        let request = MemberRequest.shape(try shape.quorums(q1: 1, q2: 3))
+        single.send(.memberRequest, from: 3, Packet.bytes { request.encode(epoch: epoch, into: &$0) })
+        #expect(single.proposedMembers()?.shape == (epoch == 2 ? try shape.with(q1: 1, q2: 3) : nil))
+    }
+
+    @Test func aSeatSaysForADayThatItsNumberWasUsedBefore() throws {
+        let (hour, time): (UInt64, UInt64) = (3_600_000_000, 1_800_000_000_000_000)
+        var members = try Shape.three.with(.learner, 3).inEpoch(2)
+        (members.seats[1].arrival, members.seats[3].arrival) = (.addedAgain(at: time), .added)
+        let single = Single()
+        single.entries(from: 1, [Entry(members)])
+        single.catchUp()
+        #expect(single.core.epochs.current == members && !members.seats[3].arrival.isReused(near: time))
+        let times = [time - 1, time + 24 * hour, time + 26 * hour]
+        #expect(times.map(members.seats[1].arrival.isReused) == [true, true, false])
+    }
+
     // ◆
     @Test func aVoterLeavesInTwoEpochs() throws {
         let first = sequencer(.three)

@@ -10,7 +10,7 @@ import TriremeCore
     // MARK: Learners and witnesses
 
     // ◆
-    @Test(arguments: [SeatRole.voter, .learner]) func onlyAnAcceptorPromisesVotesAndEchoes(role: SeatRole) throws {
+    @Test(arguments: [SeatRole.voter, .learner]) func onlyAnAcceptorPromisesAndVotes(role: SeatRole) throws {
         let single = Single.replica(3, of: try .three.with(role, 3))
         let isAcceptor = role == .voter
         single.prepare(ballot, from: 2, start: g1)
@@ -18,7 +18,7 @@ import TriremeCore
         #expect(single.votes(for: 2) == isAcceptor)
         single.hear(1)
         let status = single.core.takeStatus()
-        #expect((status.echoes[1].counter > 0) == isAcceptor && status.flags.contains(.observes) != isAcceptor)
+        #expect(status.echoes[1].counter > 0 && status.flags.contains(.observes) != isAcceptor)
         single.core.takeBallot(into: &single.effects)
         #expect((single.core.election.role == .candidate) == isAcceptor)
     }
@@ -115,11 +115,11 @@ import TriremeCore
     }
     // ◆
     @Test func noEpochWithOthersBeginsWhileTheLogTakesItselfForAlone() throws {
-        let single = Single(members: 1)
-        single.core.note(.logIsAlone(true))
         let alone = Shape(founders: 1)
         let members = try ShapeChange.add(ReplicaID(1), as: .voter, at: 0, to: alone)
-            .applied(to: alone, quorums: single.core.membership.quorums).inEpoch(2)
+            .applied(to: alone, quorums: .standard(members: 1)).inEpoch(2)
+        let single = Single(members: 1) { $0(.item(.vote(slot: 1, ballot: b(1, 0), half: .classic, entry: Entry(members)))) }
+        single.core.note(.logIsAlone(true))
         single.tell(members, founders: 1)
         single.entries(from: 1, [Entry(members)])
         single.catchUp()
@@ -129,7 +129,81 @@ import TriremeCore
         #expect(single.core.epochs.current == members)
     }
 
+    // ◆ Its directory is an old copy, or was formatted again.
+    @Test(arguments: [false, true]) func anOnlyFounderEndsAtAnEpochThatItHasNotVotedFor(hasVoted: Bool) throws {
+        let alone = Shape(founders: 1)
+        let members = try ShapeChange.add(ReplicaID(1), as: .voter, at: 0, to: alone)
+            .applied(to: alone, quorums: .standard(members: 1)).inEpoch(2)
+        let single = Single(members: 1) {
+            if hasVoted { $0(.item(.vote(slot: 1, ballot: b(1, 0), half: .classic, entry: Entry(members)))) }
+        }
+        single.tell(members, founders: 1)
+        #expect(single.core.fatal == (hasVoted ? nil : Advice.outgrown))
+    }
+
+    // ◆
+    @Test func anOnlyFounderListensBeforeItServes() {
+        var timing = Timing()
+        timing.callNanoseconds = 50_000_000
+        let cluster = Cluster(1, timing: timing)
+        cluster.run(milliseconds: 190)
+        #expect(cluster.nodes[0].core.recalling.isProven == false)
+        cluster.run(milliseconds: 20)
+        #expect(cluster.nodes[0].core.recalling.isProven == true)
+    }
+
+    @Test func aSnapshotBringsItsMembers() throws {
+        let members = try Shape.three.with(.learner, 3).inEpoch(4)
+        let single = Single()
+        single.core.step(.snapshotInstalled(slot: 9, cut: Cut(epoch: 4), members: members), into: &single.effects)
+        single.catchUp()
+        #expect(single.core.epochs.current == members && single.core.members(of: Cut(epoch: 4)) == members)
+    }
+
+    @Test func aLearnersOwnClockHasNoSay() throws {
+        let single = Single.replica(3, of: try .three.with(.learner, 3))
+        for member in 0...2 {
+            single.hear(member)
+            let reading = ClockReading(start: g1, takenAt: single.now, wallClock: 1 << 50 + UInt64(member) * 500_000)
+            single.send(.clock, from: member, Packet.bytes { reading.encode(into: &$0) })
+        }
+        single.turn(milliseconds: 2)
+        #expect(try #require(single.core.clock.time) >= 1 << 50 + 500_000)
+    }
+
+    @Test func aLearnersDiskIsNoCopy() throws {
+        let single = Single.replica(of: try .three.with(.learner, 3).with(q1: 1, q2: 3))
+        single.hear(1, 3) { $0.durable[0] = batch(0, single.core.generation, 1).position }
+        let reach = single.core.copyReach()
+        #expect(reach.reached(by: 1) == 1 && reach.reached(by: 2) == 0 && reach.quorum == 3)
+    }
+
     // MARK: Vacant numbers
+
+    // A machine that was removed while it was down may know none of the members.
+    @Test func theSequencerCallsTheMachineOfAVacatedNumber() throws {
+        let single = Single()
+        var members = try Shape.three.without(2).inEpoch(2)
+        members.seats[2].since = g2
+        single.entries(from: 1, [Entry(members)])
+        single.catchUp()
+        single.reign(promisedBy: 1)
+        let effects = (0..<110).flatMap { _ in
+            single.hear(1)
+            return single.turn(milliseconds: 10)
+        }
+        #expect(effects.contains(.immediate(.members, .one(ReplicaID(2)))))
+    }
+
+    @Test func aStartThatNobodyAnswersMayHaveBeenRemoved() {
+        let single = Single(isAnswered: false)
+        single.turn(milliseconds: 14_000)
+        #expect(single.core.isUnanswered == false)
+        single.turn(milliseconds: 16_000)
+        #expect(single.core.isUnanswered == true)
+        single.memory(from: 1) { _ in }
+        #expect(single.core.isUnanswered == false)
+    }
 
     // ◆
     @Test func nothingCountsThatComesFromAVacantNumber() throws {

@@ -119,6 +119,17 @@ private struct Watch {
         #expect(watch.error == 0)
     }
 
+    @Test func aDelayedReadingCountsOnlyIfTheDelayLasts() {
+        var watch = Watch()
+        for member in 1...2 { watch.hear(member) }
+        watch.pass(milliseconds: 7_100)
+        watch.hear(1, error: -7 * second, takenAt: watch.now - 7_000_000_000)
+        #expect(watch.clock.offset(of: ReplicaID(1)) == 0)
+        watch.pass(milliseconds: 1_100)
+        watch.hear(1, error: -7 * second, takenAt: watch.now - 7_000_000_000)
+        #expect(watch.clock.offset(of: ReplicaID(1)) == -7 * second)
+    }
+
     @Test func aTimeThatLeadsGoesOnUntilTheClocksHaveCaughtUp() {
         var watch = Watch()
         for member in 1...2 { watch.hear(member) }

@@ -117,7 +117,7 @@ extension [Effect] {
     @Test func itClosesEarlierIncarnationsBeforeItVotes() {
         let single = told()
         let closed = [1, 2].map { LogItem.closedStarts(of: ReplicaID($0), before: g1) }
-        #expect(single.turn(milliseconds: 1).items.suffix(2) == closed)
+        #expect(single.turn(milliseconds: 1).items.dropLast().suffix(2) == closed)
         single.core.step(.durable(single.core.appended - 1), into: &single.effects)
         _ = single.turn(milliseconds: 1)
         #expect(single.core.readmission.step == .recording)
@@ -194,6 +194,76 @@ extension [Effect] {
         single.status(from: 1) { $0.votes = VoteRun(ballot: b(2, 2), first: 1, last: 3) }
         let question = Readmit(.tell, generation: g2, epoch: 1, attempt: 0)
         #expect(single.core.readmitAnswer(to: ReplicaID(1), question).slot == 5)
+    }
+
+    // The member that answers has missed the readmission, unless it tells of a later loss ◆.
+    @Test(arguments: [1, 2, 3] as [UInt32]) func onlyALossAfterItsReadmissionExposesIt(lost: UInt32) {
+        let single = Single(isAnswered: false) { $0(.item(.closedStarts(of: ReplicaID(0), before: g2))) }
+        single.memory(from: 1) { ($0.hasForgotten, $0.generation) = (true, Generation(epoch: 1, counter: lost)) }
+        #expect(single.core.isForgetful == (lost > 2))
+    }
+
+    // MARK: The others cannot decide without it
+
+    /// All others have answered twice, and slot 1 is open. It has tried to take a ballot, and its log is durable.
+    private func resolving(members: Int, q1: Int, q2: Int) -> Single {
+        let single = forgetful(members: members, q1: q1, q2: q2)
+        single.turn()
+        for question in [Readmit.Question.close, .tell] {
+            single.core.takeBallot(into: &single.effects)
+            #expect(single.core.election.role == .follower)
+            for member in 1..<members { answer(single, question, from: member, promise: b(7, 1), slot: 1) }
+        }
+        single.core.takeBallot(into: &single.effects)
+        single.durable()
+        return single
+    }
+
+    @Test func itTakesNoBallotWhereTheOthersDecide() {
+        #expect(resolving(members: 3, q1: 2, q2: 2).core.election.role == .follower)
+    }
+
+    // ◆ It would make a Q1 with either of them.
+    @Test func itsBallotHearsAllOtherAcceptors() {
+        let single = resolving(members: 3, q1: 2, q2: 3)
+        single.sendPromise(b(8, 0), from: 1)
+        #expect(single.turn(milliseconds: 1).proposals.isEmpty)
+        let vote = ReportedVote(slot: 1, ballot: b(7, 1), half: .classic, entry: cut(batch(1, 1)))
+        single.sendPromise(b(8, 0), from: 2, votes: [vote])
+        for sequence: UInt64 in 1...2 { single.append(batch(1, sequence)) }
+        let effects = single.turn(milliseconds: 1) + single.turn(milliseconds: 1)
+        #expect(effects.proposals.map(\.entry) == [vote.entry] && effects.votes == [1])
+        single.durable()
+        #expect(single.core.takeStatus().votes.isEmpty)
+    }
+
+    // ◆ With its forgotten vote, either entry may have been decided.
+    @Test func itDoesNotGuessBetweenTwoFastVotes() {
+        let single = resolving(members: 3, q1: 3, q2: 2)
+        for member in 1...2 {
+            let vote = ReportedVote(slot: 1, ballot: f(7, 1), half: .fast, entry: cut(batch(member, 1)))
+            single.sendPromise(b(8, 0), from: member, votes: [vote])
+        }
+        #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .learning)
+    }
+
+    @Test(arguments: [Ordering.classic, .fast]) func ofTwoVotersOneReturnsAlthoughASlotIsOpen(ordering: Ordering) throws {
+        let cluster = Cluster(2, q1: 2, q2: 2, orderings: [ordering])
+        cluster.traces = false
+        cluster.run(milliseconds: 200)
+        let survivor = try #require(cluster.nodes.firstIndex { $0.core.election.role == .sequencer })
+        let lost = cluster.nodes[1 - survivor]
+        cluster.crash(lost.id.index)
+        (lost.log, lost.durable) = ([], 0)
+        cluster.seal(survivor)
+        cluster.run(milliseconds: 5)
+        try #require(cluster.nodes[survivor].core.acceptor.highestVoted > cluster.highestDecided)
+        cluster.restart(lost.id.index, forgetful: true)
+        lost.core.note(.mayAskForReadmission(true))
+        cluster.run(milliseconds: 1_500)
+        cluster.seal(lost.id.index)
+        cluster.run(milliseconds: 100)
+        #expect(cluster.violation == nil && cluster.history.map(\.lane.index) == [survivor, lost.id.index])
     }
 
     // A whole cluster: one loses its disk under way, and afterwards the others may lose one of them.

@@ -196,6 +196,24 @@ import TriremeStorage
         #expect(next.isNonVoting == hasGrown && next.service.answered == (hasGrown ? 0 : 1), "\(next.notices)")
     }
 
+    @Test func aLossThatWasSkippedDoesNotCostItsVoteAfterGrowth() throws {
+        let damaged = try written()
+        let batch = try #require(
+            damaged.files[.segment(0)]?.withUnsafeBytes { bytes in
+                stride(from: 0, to: bytes.count, by: Limits.pageBytes).first { RecordHeader(bytes.baseAddress! + $0)?.kind == .batch }
+            })
+        for page in 0..<3 { damaged.flip(.segment(0), at: batch + page * Limits.pageBytes + 40) }
+        let life = try Life(damaged, Service(after: 8), skipsLost: true, mayGrow: true)
+        life.turns(60)
+        life.submit(1)
+        life.addLearner()
+        try #require(life.hasHadOthers)
+        let later = try Life(life.disk.afterCrash(), Service(after: 9), mayGrow: true)
+        later.turns(60)
+        later.submit(1)
+        #expect(!later.isNonVoting && later.service.answered == 1, "\(later.notices)")
+    }
+
     private func goOn(_ damaged: ScriptedDisk, without number: UInt8) throws {
         let life = try Life(ScriptedDisk(copyOf: damaged), Service(after: 8), skipsLost: true)
         life.turns(60)

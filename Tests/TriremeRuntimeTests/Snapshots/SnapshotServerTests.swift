@@ -15,6 +15,7 @@ import TriremeTransport
         private var now: UInt64 = 1_000_000
         let disk: ScriptedDisk
         let service: Sevens
+        var isQuorumHeard = false
         /// How long a read of a snapshot takes, and when each began.
         var readNanoseconds: UInt64 = 0
         private(set) var readsBegun: [UInt64] = []
@@ -39,10 +40,17 @@ import TriremeTransport
             let body = base.message(fill)
             script.arrivals.append { _ in .control(kind, from: ReplicaID(1), body: body) }
         }
+        private func hear() {
+            var status = StatusMessage()
+            (status.number, status.epoch) = (StatusNumber(Generation(epoch: 1, counter: 1), now), 1)
+            let body = base.message { status.encode(into: &$0, members: 3) }
+            script.arrivals.append { _ in .control(.status, from: ReplicaID(2), body: body) }
+        }
         /// A millisecond each.
         func turns(_ count: Int, while goesOn: () -> Bool = { true }) {
             for _ in 0..<count where goesOn() {
                 now += 1_000_000
+                if isQuorumHeard { hear() }
                 let reads = disk.pending.count { !$0.isWrite }
                 _ = engine.turn(now: now, wallClock: 1)
                 if disk.pending.count(where: { !$0.isWrite }) > reads { readsBegun.append(now) }
@@ -53,9 +61,9 @@ import TriremeTransport
         private func isOver() -> Bool { now >= (readsBegun.last ?? 0) + readNanoseconds }
 
         /// Pulls a block and waits until all of it was sent, or so many milliseconds. Returns whether it was.
-        func pull(_ block: UInt64, patience: Int = 1_000) -> Bool {
+        func pull(_ block: UInt64, count: UInt64 = 1, patience: Int = 1_000) -> Bool {
             guard let file = engine.log.currentSnapshot else { return false }
-            let bytes = file.bytes(block)
+            let bytes = (block..<block + count).reduce(0) { $0 + file.bytes($1) }
             let before = engine.counters.snapshotBytesSent
             arrive(.snapshotPull) {
                 SnapshotPull(name: file.name, block: block, offset: 0, bytes: UInt32(bytes)).encode(into: &$0)
@@ -68,17 +76,31 @@ import TriremeTransport
         var failure: String? { engine.failure?.description }
     }
 
-    /// Each block that was read makes a pause, so that the disk has its share for the log (`catchUpPercent`, a tenth).
-    @Test func theDonorsDiskKeepsItsShare() throws {
+    /// Each block that was read makes a pause, so that the disk has its share for the log (`catchUpPercent`, a tenth). Without a quorum the log needs none.
+    @Test(arguments: [true, false]) func theDonorsDiskKeepsItsShare(isQuorumHeard: Bool) throws {
         let donor = try Donor(bytes: 5 << 20)
+        donor.isQuorumHeard = isQuorumHeard
         donor.readNanoseconds = 20_000_000
         let given = (0..<5).map { donor.pull($0) }
         #expect(given == [true, true, true, true, true])
         let begun = donor.readsBegun
         #expect(begun.count == 5 && donor.failure == nil)
         let share = Double(4 * donor.readNanoseconds) / Double(begun[4] - begun[0])
-        #expect(share < 0.12 && share > 0.05, "\(share) of the disk's time")
+        #expect(isQuorumHeard ? share < 0.12 && share > 0.05 : share > 0.5, "\(share) of the disk's time")
     }
+    @Test func onePullMayReachOverSeveralBlocks() throws {
+        #expect(try Donor(bytes: 3 << 20).pull(1, count: 3))
+    }
+
+    @Test func pullsGrowToWhatTheLinkCarriesInARoundTrip() {
+        var window = PullWindow()
+        let pieces = [true, true, true, true, false, false, false, false].map { isWhole in
+            if isWhole { window.noteWhole() } else { window.noteLoss() }
+            return window.nextBytes(pieceBytes: 1_000, linkBytesPerSecond: 1_000_000, roundTripNanoseconds: 100_000_000) / 1_000
+        }
+        #expect(pieces == [16, 32, 64, 100, 50, 25, 12, 8])
+    }
+
     /// What the disk has lost is given to nobody; the operator is told once, and a new snapshot takes its place, though nothing was
     /// executed since.
     @Test func aDamagedSnapshotIsToldAndReplaced() throws {

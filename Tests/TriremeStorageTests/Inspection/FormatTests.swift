@@ -237,6 +237,11 @@ struct FormatTests {
         let digestedHeader = bytes { SnapshotHeader.encode(digested, example, to: $0) }
         #expect(number(digestedHeader, 456, 1) == 1 && number(digestedHeader, 457, 8) == digested.digest)
         digestedHeader.withUnsafeBytes { #expect(SnapshotHeader.read($0.baseAddress!, snapshot, example) == digested) }
+
+        digested.members = SnapshotMembers(Membership(epoch: 2, slot: 9), founders: 3)
+        let withMembers = bytes { SnapshotHeader.encode(digested, example, to: $0) }
+        #expect(number(withMembers, 465, 8) == 9 && number(withMembers, 473, 4) == 2)
+        withMembers.withUnsafeBytes { #expect(SnapshotHeader.read($0.baseAddress!, snapshot, example) == digested) }
     }
     private static let name = SnapshotName(origin: ReplicaID(2), generation: Generation(epoch: 1, counter: 4), slot: 12)
 

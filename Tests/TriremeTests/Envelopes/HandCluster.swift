@@ -108,6 +108,8 @@ final class HandReplica {
     private let timersPerCall: Int
     /// With these the replica has the cluster version of feeds, and its state machine emits events. They count from the next restart on.
     var feeds: FeedSettings?
+    /// Another cluster version.
+    var level: UInt8? { didSet { level.map { host.use(level: $0) } } }
     private(set) var host: StateMachineHost!
     /// The monotonic clock, in nanoseconds.
     var now: UInt64 = 1_000_000
@@ -139,7 +141,7 @@ final class HandReplica {
         if let feeds { settings.feeds = feeds }
         let state = shape.partitions == 0 ? StateMachines(scribe(0)) : StateMachines(partitions: notes.count, scribe)
         host = StateMachineHost(state, sink: gateway, execution: settings)
-        host.use(level: feeds == nil ? Versions.envelopeLevel : Versions.feedLevel)
+        host.use(level: level ?? (feeds == nil ? Versions.envelopeLevel : Versions.feedLevel))
     }
 
     func seal() -> HandBatch? {

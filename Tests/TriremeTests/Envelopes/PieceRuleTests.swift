@@ -60,6 +60,22 @@ import TriremeRuntime
         #expect(cluster.keys == [2])
     }
 
+    @Test(arguments: [1, 2], [Versions.shapeLevel, Versions.sessionDigestLevel])
+    func theSecondCheckWithoutAPieceDropsACommand(checks: Int, level: UInt8) throws {
+        for replica in cluster.replicas { replica.level = level }
+        let all = pieces(1)
+        cluster.order([all[0]])
+        for _ in 0..<checks {
+            cluster.tick(at: cluster.time + 3_600_000_000)
+            try cluster.restartAll()
+        }
+        let isKept = checks == 1 || level < Versions.sessionDigestLevel
+        #expect(try (HandReplica.section(of: cluster[0].snapshot()).count > 1_000) == isKept)
+        cluster.order(Array(all[1...]))
+        cluster.settle()
+        #expect(cluster.keys == (isKept ? [1] : []))
+    }
+
     @Test func piecesDoNotJoinAcrossABatchThatWasPassedOver() {
         let (first, second) = (pieces(1), pieces(2))
         cluster.order([first[0]])

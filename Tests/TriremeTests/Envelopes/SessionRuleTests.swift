@@ -272,4 +272,18 @@ import TriremeRuntime
         numbers.noteAnswered(13)
         #expect(numbers.oldestUnanswered == 15 && numbers.next != nil)
     }
+
+    @Test func theDigestFollowsTheSessionsAndOutlivesASnapshot() throws {
+        let cluster = HandCluster()
+        let session = try cluster.open()
+        #expect(cluster[0].host.sessionDigest == 0, "an earlier release leaves them out")
+        for replica in cluster.replicas { replica.level = Versions.sessionDigestLevel }
+        var seen: Set<UInt64> = [cluster[0].host.sessionDigest]
+        for number in [0, 3, 1, 2] as [UInt64] {
+            cluster.ask(Scribe.command(1), Envelope(session, number))
+            let digest = cluster[0].host.sessionDigest
+            try cluster.restartAll()
+            #expect(seen.insert(digest).inserted && cluster.replicas.allSatisfy { $0.host.sessionDigest == digest })
+        }
+    }
 }

@@ -100,8 +100,6 @@ extension Node {
 
     /// The superblock is written at once: a crash before that is one before the record was durable.
     private func writeSuperblock() {
-        // A member that missed the status of its readmission still remembers what it lost, and costs it another one.
-        if hasLostDisk, let exposure = core.recalling.exposure, exposure.usedGeneration == nil { isForgetful = true }
         guard core.readmission.step == .recorded else { return }
         // §9: it holds every slot that a forgotten vote may have decided. Above that, no such vote counts any more.
         let held = core.learner.commitIndex

@@ -54,4 +54,7 @@ extension Configuration {
                 return UInt32(bigEndian: UnsafeRawPointer(address).loadUnaligned(as: sockaddr_in.self).sin_addr.s_addr)
             })
     }
+    package static func isHostAddress(_ address: UInt32) -> Bool {
+        address >> 24 == 127 || hostAddresses.contains(address)
+    }
 }

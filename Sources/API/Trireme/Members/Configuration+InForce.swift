@@ -27,6 +27,15 @@ extension Configuration {
         return next
     }
 
+    /// Takes the port and the site that a member has told, unless the file would not be valid with them.
+    package mutating func take(_ told: Introduction, of id: Int) {
+        guard let place = members.firstIndex(where: { $0.id == id }) else { return }
+        var next = self
+        next.members[place].respPort = told.respPort ?? members[place].respPort
+        next.members[place].site = told.site ?? members[place].site
+        if next != self, (try? next.validate()) != nil { self = next }
+    }
+
     /// Its paths mean the same in a file elsewhere.
     package var withAbsolutePaths: Configuration {
         var result = self

@@ -75,9 +75,11 @@ extension MemberChangePlan {
             let isThere = member.seat.address == 0 && member.address == change.address && member.isHeard
             return isRecorded || isThere ? "is reached at \(place) already" : nil
         }
+        let wasAdded = member.seat.arrival.wasAdded
         if member.awaitsSuccessor, isRecorded || change.address == 0 {
-            return "was replaced already, and waits for its new machine at \(place)"
+            return "was \(wasAdded ? "added" : "replaced already"), and waits for its new machine at \(place)"
         }
+        guard !wasAdded else { return nil }
         let isCatchingUp =
             member.isSeated && member.isAcceptor && !member.isVoting && !member.isNotExecuting
             && [0, member.address].contains(change.address)

@@ -99,6 +99,12 @@ package struct RolePlanner {
         }
         let next = try step(change)
         if !member.isAcceptor, acceptors.contains(id), !isCaughtUp(member) {
+            guard !member.isDeaf else {
+                throw TriremeError(
+                    .unavailable,
+                    "member \(id) does not hear this replica, so it cannot vote, and nothing was changed: check its firewall and its link"
+                )
+            }
             throw TriremeError(
                 .unavailable,
                 "member \(id) \(member.isPresent ? "has not caught up" : "is not heard"), so it cannot vote yet, and nothing was changed: "

@@ -6,10 +6,12 @@ public struct CopyReach: Sendable {
     /// The members' sequences, highest first.
     private var sequences = InlineArray<16, UInt64>(repeating: 0)
     public private(set) var members = 0
-    /// How many members there are. A client that was made before some were removed may want more.
+    /// How many acceptors there are. A client that was made before some were removed may want more.
     private let most: Int
+    /// How many the smallest `Q2` has at present.
+    public let quorum: Int
 
-    public init(most: Int = Limits.members) { self.most = most }
+    public init(most: Int = Limits.members, quorum: Int = 1) { (self.most, self.quorum) = (most, quorum) }
 
     /// One more member holds the lane up to `sequence`.
     public mutating func add(_ sequence: UInt64) {
@@ -28,11 +30,11 @@ public struct CopyReach: Sendable {
 }
 
 extension ReplicaCore {
-    /// What the members report of this replica's own lane, this replica's own disk included. A position of another generation says
+    /// What the acceptors report of this replica's own lane, this replica's own disk included. A position of another generation says
     /// nothing of this one's batches (PROTOCOL §4 ◆). Cost: an insertion sort of as many numbers as there are members.
     public func copyReach() -> CopyReach {
-        var reach = CopyReach(most: membership.all.count)
-        for member in membership.all {
+        var reach = CopyReach(most: membership.acceptors.count, quorum: membership.quorums.classic)
+        for member in membership.acceptors {
             let durable = member == me ? lanes.durable(me) : status(of: member).durable(me.index)
             if durable.generation == generation { reach.add(durable.sequence) }
         }

@@ -14,12 +14,6 @@ public struct SeatChange: Equatable, Sendable {
     }
 }
 
-/// What an operator has asked of one replica.
-enum MemberRequest {
-    case seat(SeatChange)
-    case shape(ShapeChange)
-}
-
 public struct Epochs {
     /// Whose ballots, votes and promises count here.
     public internal(set) var current: Membership
@@ -33,6 +27,7 @@ public struct Epochs {
     var decided: Membership
     var told: Membership
     var toldAt: UInt64 = 0
+    var calledAt: UInt64 = 0
     /// The record that notes ``current``.
     var noteIndex: LogIndex = 0
     /// Whether this replica was the sequencer when the last epoch ended: it stands at once.
@@ -41,12 +36,14 @@ public struct Epochs {
     /// What the operator has asked for here, and since when.
     var wish: MemberRequest?
     var wishedAt: UInt64 = 0
+    /// Whether it comes from a learner. That one repeats it in each epoch, and cannot withdraw it.
+    var isWishPassedOn: Bool = false
     /// Whether it has taken a ballot for it.
     var hasStood = false
     /// Whether this sequencer proposes these members next.
     var proposes = false
     var proposal: Membership
-    /// How often this incarnation has proposed members while an operator's wish was open.
+    /// How often this incarnation has proposed members while an operator's wish was open, or has passed a wish on.
     public internal(set) var wishProposals: UInt64 = 0
 
     init(founding configuration: CoreConfiguration) {
@@ -55,6 +52,10 @@ public struct Epochs {
         decided = current
         told = current
         proposal = current
+    }
+
+    mutating func take(_ request: MemberRequest, isPassedOn: Bool = false, now: UInt64) {
+        (wish, wishedAt, hasStood, isWishPassedOn) = (request, now, false, isPassedOn)
     }
 
     /// The newest that is known, in force here or not yet.
@@ -70,12 +71,14 @@ extension Epochs {
         w.visit(&decided)
         w.visit(&told)
         w.leaveOut(time: &toldAt)
+        w.leaveOut(time: &calledAt)
         // Only the engine waits for it.
         w.leaveOut(&noteIndex, as: 0)
         w.visit(&opens)
         w.visit(&isLogAlone)
         w.visit(&wish, or: .seat(SeatChange(ReplicaID(0)))) { $0.visit(&$1) }
         w.leaveOut(time: &wishedAt)
+        w.visit(&isWishPassedOn)
         w.visit(&hasStood)
         // The next tick works them out anew.
         w.leaveOut(&proposes, as: false)
@@ -91,6 +94,7 @@ extension StateWalk {
         for member in 0..<members {
             visit(&value.seats[member].since)
             visit(&value.seats[member].address)
+            visit(&value.seats[member].arrival.rawValue)
         }
         visit(&value.shape, or: Shape(founders: 0)) { $0.visit(&$1) }
     }

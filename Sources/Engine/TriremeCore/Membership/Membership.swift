@@ -6,6 +6,7 @@ public struct Seat: BitwiseCopyable, Hashable, Sendable {
     public var since = Generation.zero
     /// The IPv4 address at which the others reach it; 0: the one in the cluster's file.
     public var address: UInt32 = 0
+    public var arrival: SeatArrival = SeatArrival()
     public init(since: Generation = .zero, address: UInt32 = 0) {
         self.since = since
         self.address = address
@@ -70,31 +71,52 @@ private enum Form: UInt8 {
     case founding = 0
     /// The number of seats, the seats, and the ``Shape``.
     case shaped = 1
+    /// The same, and each seat ends with its ``SeatArrival``.
+    case withArrivals = 2
+
+    init(_ membership: @_addressable Membership) {
+        let hasArrivals = (0..<Limits.members).contains { membership.seats[$0].arrival.wasAdded }
+        self = membership.shape == nil ? .founding : hasArrivals ? .withArrivals : .shaped
+    }
+
+    var level: UInt8 {
+        switch self {
+        case .founding: Versions.membershipLevel
+        case .shaped: Versions.shapeLevel
+        case .withArrivals: Versions.learnerLevel
+        }
+    }
 }
 
 extension WireWriter {
     /// Bytes of the members of an epoch, in messages and records.
     public static func bytes(of membership: @_addressable Membership, members founders: Int) -> Int {
         let shape = membership.shape.map { 2 + 2 * Shape.setCount + $0.quorums.count } ?? 0
-        return 6 + 12 * membership.width(founders: founders) + shape
+        return 6 + (Form(membership) == .withArrivals ? 14 : 12) * membership.width(founders: founders) + shape
     }
 
     /// Writes all but the slot.
     public mutating func put(_ membership: @_addressable Membership, members founders: Int) {
-        raise(to: membership.shape == nil ? Versions.membershipLevel : Versions.shapeLevel)
+        let form = Form(membership)
+        raise(to: form.level)
         let width = membership.width(founders: founders)
         put(membership.epoch)
         put(UInt8(founders))
-        put((membership.shape == nil ? Form.founding : Form.shaped).rawValue)
+        put(form.rawValue)
         if membership.shape != nil { put(UInt8(width)) }
         for member in 0..<width {
             put(membership.seats[member].since.rawValue)
             put(membership.seats[member].address)
+            if form == .withArrivals { put(membership.seats[member].arrival.rawValue) }
         }
         guard let shape = membership.shape else { return }
         for place in 0..<Shape.setCount { put(shape[set: place].bits) }
-        put(UInt8(shape.quorums.count))
-        for place in 0..<shape.quorums.count { put(shape.quorums[place]) }
+        put(shape.quorums)
+    }
+
+    mutating func put(_ quorums: QuorumCode) {
+        put(UInt8(quorums.count))
+        for place in 0..<quorums.count { put(quorums[place]) }
     }
 }
 
@@ -109,24 +131,32 @@ extension WireReader {
         var membership = Membership(epoch: take(), slot: slot)
         let founders = Int(take(UInt8.self))
         let form = Form(rawValue: take())
-        let width = form == .shaped ? Int(take(UInt8.self)) : founders
+        let width = form != .founding ? Int(take(UInt8.self)) : founders
         guard form != nil, width <= Limits.members else {
             fail()
             return (membership, founders)
         }
         for member in 0..<width {
             membership.seats[member] = Seat(since: Generation(rawValue: take()), address: take())
+            if form == .withArrivals { membership.seats[member].arrival.rawValue = take() }
         }
-        if form == .shaped { membership.shape = takeShape() }
+        if form != .founding { membership.shape = takeShape() }
         return (membership, founders)
     }
 
     private mutating func takeShape() -> Shape {
         var shape = Shape(founders: 0)
         for place in 0..<Shape.setCount { shape[set: place] = MemberSet(bits: take()) }
-        let count = Int(take(UInt8.self))
-        if count > QuorumCode.capacity || !shape.isSound { fail() }
-        for place in 0..<min(count, QuorumCode.capacity) { shape.quorums[place] = take() }
+        shape.quorums = takeQuorumCode()
+        if !shape.isSound { fail() }
         return shape
+    }
+
+    mutating func takeQuorumCode() -> QuorumCode {
+        var quorums = QuorumCode.founding
+        let count = Int(take(UInt8.self))
+        if count > QuorumCode.capacity { fail() }
+        for place in 0..<min(count, QuorumCode.capacity) { quorums[place] = take() }
+        return quorums
     }
 }

@@ -47,7 +47,7 @@ extension ReplicaCore {
             // The sequencer has left the acceptors. Nobody has to wait for its silence.
             epochs.opens = fit.intersection(membership.acceptors).member(after: last.owner) == me
         }
-        if next.shape != nil { epochs.toldAt = 0 }
+        if next.shape != nil { (epochs.toldAt, epochs.calledAt) = (0, 0) }
         endSuspicion()
         election.pendingSince = nil
         election.noteSequencer(now: now)
@@ -92,7 +92,7 @@ extension ReplicaCore {
         for member in MemberSet.first(width) {
             let peer = peers + member.index
             peer.pointee.heardVoting = min(peer.pointee.heardVoting, slot)
-            peer.pointee.namedAs = next.seats[member.index].since
+            peer.pointee.readmittedAs = max(peer.pointee.readmittedAs, next.seats[member.index].since)
             guard next.seats[member.index].since != epochs.current.seats[member.index].since else { continue }
             // What its earlier starts have said binds it no more, and none of it is taken any more ◆.
             peer.pointee.learn(start: next.seats[member.index].since, members: width)
@@ -106,6 +106,7 @@ extension ReplicaCore {
         switch epochs.wish {
         case .seat(let wish) where next.seats[wish.member.index] != epochs.current.seats[wish.member.index]:
             epochs.wish = nil
+        case _ where epochs.isWishPassedOn: epochs.wish = nil
         case .shape(let wish) where wish.holds(in: next.shape(founders: founders)): epochs.wish = nil
         default: break
         }
@@ -166,17 +167,25 @@ extension ReplicaCore {
 
     /// A replica that was away for long may find no log with the entry, and one that was replaced hears of it nowhere else.
     mutating func tellMembers(into effects: inout Effects) {
-        guard epochs.current.slot > 0,
-            epochs.toldAt == 0 && epochs.current.shape != nil || now >= epochs.toldAt + timing.membersNanoseconds
-        else { return }
-        epochs.toldAt = now
-        effects.add(.immediate(.members, .all))
-        guard epochs.current.shape != nil else { return }
+        guard epochs.current.slot > 0 else { return }
+        if epochs.toldAt == 0 && epochs.current.shape != nil || now >= epochs.toldAt + timing.membersNanoseconds {
+            epochs.toldAt = now
+            effects.add(.immediate(.members, .all))
+        }
+        let interval = timing.callNanoseconds > 0 ? timing.callNanoseconds : timing.membersNanoseconds
+        guard epochs.calledAt == 0 || now >= epochs.calledAt + interval, epochs.current.shape != nil else { return }
+        epochs.calledAt = now
         // A member that does not know this one has not joined its multicast group.
         for member in membership.others where !isPresent(member) || status(of: member).pointee.epoch < epoch {
             effects.add(.immediate(.members, .one(member)))
         }
+        // A machine that was removed while it was down may know none of the members, and so ask none.
+        for seat in MemberSet.first(width).subtracting(membership.all)
+        where election.role == .sequencer && epochs.current.seats[seat.index].since > .zero {
+            effects.add(.immediate(.members, .one(seat)))
+        }
     }
+
     func encodeMembers(into w: inout WireWriter) {
         let newest = epochs.newest
         w.put(newest.slot)
@@ -202,7 +211,28 @@ extension ReplicaCore {
             return
         }
         epochs.told = told
-        if keepsSeat(in: told) { followMembers() }
+        if keepsSeat(in: told), !isOutgrown(by: told.epoch) { followMembers() }
+    }
+
+    /// The only acceptor has voted for the entry that ends its epoch. If its log lacks that vote, and a member knows a later epoch, it ends ◆.
+    /// It may have decided other slots alone since, so its state must not join the cluster's.
+    mutating func isOutgrown(by known: UInt32) -> Bool {
+        guard known > epoch, membership.isAcceptor, membership.acceptors.count == 1, !isEpochOver, !isForgetful,
+            promisedVotes(from: 1)?.contains(where: { endsEpoch(acceptor.votes[$0].entry) }) != true
+        else { return false }
+        fatal = Advice.outgrown
+        return true
+    }
+
+    /// The members after an executed slot, as far as this replica still has their entry or their note.
+    public func members(of cut: @_addressable Cut) -> Membership? {
+        let known = [epochs.current, epochs.decided, epochs.told].first { $0.epoch == cut.epoch && $0.slot > 0 }
+        return known ?? learner.history.membership(of: cut.epoch)
+    }
+
+    /// A snapshot names these members. It stands for their entry.
+    mutating func takeCovered(_ members: @_addressable Membership) {
+        if members.epoch > epochs.decided.epoch { epochs.decided = members }
     }
 
     /// Whether these members have a place for this replica. If not, it ends ◆.

@@ -14,6 +14,7 @@ extension ReplicaCore {
             epochs.wish = nil
             return
         }
+        guard membership.isAcceptor else { return passWishOn(into: &effects) }
         guard election.role == .follower else { return }
         guard !epochs.hasStood, mayChangeMembers, couldBeElected else {
             epochs.wish = nil
@@ -23,6 +24,24 @@ extension ReplicaCore {
         epochs.hasStood = true
         readmission.former = sequencer
         takeBallot(.classic, into: &effects)
+    }
+
+    /// A learner can open no round. It asks the sequencer, or another acceptor where the sequencer's own seat is to change.
+    private mutating func passWishOn(into effects: inout Effects) {
+        guard let wish = epochs.wish.take(), versions.level >= Versions.learnerLevel else { return }
+        var able = voters
+        if case .seat(let change) = wish { able.remove(change.member) }
+        guard let asked = able.first(where: { $0 == sequencer }) ?? able.member(after: me) else { return }
+        epochs.wishProposals += 1
+        effects.add(.immediate(.memberRequest(wish), .one(asked)))
+    }
+
+    mutating func receivedRequest(_ body: UnsafeRawBufferPointer) {
+        guard membership.isAcceptor, epochs.wish == nil || epochs.isWishPassedOn,
+            let request = MemberRequest.decode(body, epoch: epoch), request != epochs.wish
+        else { return }
+        election.calmUntil = 0
+        epochs.take(request, isPassedOn: true, now: now)
     }
 
     /// Whether all programs understand the entry, and this replica may propose it.
@@ -46,6 +65,7 @@ extension ReplicaCore {
         if case .seat(let wish) = epochs.wish, membership.others.contains(wish.member) {
             if !wish.keepsData {
                 next.seats[wish.member.index].since = successor(wish)
+                next.seats[wish.member.index].arrival = SeatArrival()
                 able.remove(wish.member)
             }
             if wish.address != 0 { next.seats[wish.member.index].address = wish.address }
@@ -80,17 +100,27 @@ extension ReplicaCore {
             let quorums = quorumCache.quorums(of: shape), quorums.isPhase1(able), quorums.isClassic(able)
         else { return false }
         next.shape = shape
+        if change.action == .add, versions.level >= Versions.learnerLevel {
+            let isUsed = next.seats[change.member.index].since > .zero
+            next.seats[change.member.index].arrival =
+                isUsed ? .addedAgain(at: clock.time ?? executor.cut.timestamp) : .added
+        }
         if change.address != 0 { next.seats[change.member.index].address = change.address }
         // No incarnation that the seat has had speaks for it any more ◆.
         if shape.members != former.members { next.seats[change.member.index].since = nextMachine(of: change.member) }
         return true
     }
 
-    /// Whether a member could vote in the next epoch at once. A learner echoes nothing, so its progress has to show that it hears.
+    /// Whether a member could vote in the next epoch at once. It has to hear this replica now: in an idle cluster a deaf one stays close behind ◆.
     private func isFit(_ member: ReplicaID) -> Bool {
         let status = status(of: member)
         guard isNear(member), !status.pointee.flags.contains(.stranded) else { return false }
         guard !membership.acceptors.contains(member) else { return voters.contains(member) }
+        // A learner of an earlier release echoes nothing.
+        let echoes = status.echo(of: me).counter > 0
+        guard
+            echoes ? isHeard(by: member, within: timeouts.absence) : status.pointee.knows.level < Versions.learnerLevel
+        else { return false }
         return isPresent(member) && peers[member.index].isStatusCurrent && recalling.answered.contains(member)
             && status.pointee.executedSlot >= epochs.current.slot && status.pointee.epoch == epoch
             && !status.pointee.flags.contains(.hasForgotten)

@@ -149,6 +149,19 @@ struct Candidacy: ~Copyable {
         return .join(join)
     }
 
+    /// Slots up to this one are proposed, too.
+    mutating func cover(_ slot: UInt64) { highestVoted = max(highestVoted, slot) }
+
+    /// Whether no slot has two entries that the fast path may have decided ◆. That holds by itself only for the answers of a `Q1`.
+    func isUnambiguous(above decided: UInt64, _ membership: ActiveMembership) -> Bool {
+        let unheard = membership.acceptors.subtracting(promised)
+        return stride(from: decided + 1, through: highestVoted, by: 1).allSatisfy { slot in
+            var count = VoteCount()
+            guard highest(slot, among: membership.acceptors, into: &count)?.half == .fast else { return true }
+            return (0..<count.count).count { membership.quorums.isFast(count.voters($0).union(unheard)) } < 2
+        }
+    }
+
     /// The entry that the answers show to be decided already: a quorum of them voted for it in one ballot and half, durably, since an
     /// answer leaves when what came before it in the log is durable. It needs no phase 2 (Howard, revision B).
     func decided(_ slot: UInt64, _ membership: ActiveMembership) -> Entry? {

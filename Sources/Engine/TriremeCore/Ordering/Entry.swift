@@ -26,13 +26,14 @@ public struct Entry: Equatable, Sendable {
         storage.versions = versions
     }
     /// Each seat takes the place of a lane's position, with its address as the sequence number. The sets of a shape lie above the first addresses,
-    /// and its quorums in the digests.
+    /// the arrivals above those, and the quorums in the digests.
     public init(_ membership: Membership) {
         kind = .members
         storage = Cut(epoch: membership.epoch)
         for member in 0..<Limits.members {
             let seat = membership.seats[member]
-            storage[member] = Position(seat.since, UInt64(seat.address), digest: 0)
+            storage[member] = Position(
+                seat.since, UInt64(seat.arrival.rawValue) << 48 | UInt64(seat.address), digest: 0)
         }
         guard let shape = membership.shape else { return }
         for place in 0..<Shape.setCount { storage[place].sequence |= UInt64(shape[set: place].bits) << 32 }
@@ -65,6 +66,7 @@ public struct Entry: Equatable, Sendable {
         for member in 0..<Limits.members {
             membership.seats[member] = Seat(
                 since: storage[member].generation, address: UInt32(truncatingIfNeeded: storage[member].sequence))
+            membership.seats[member].arrival.rawValue = UInt16(storage[member].sequence >> 48)
         }
         var shape = Shape(founders: 0)
         for place in 0..<Shape.setCount {

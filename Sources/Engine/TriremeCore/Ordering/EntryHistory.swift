@@ -53,6 +53,13 @@ public struct EntryHistory: ~Copyable {
         if head.entry.kind == .members { return members[slot & heads.mask] }
         return Entry(unpacking: head.entry, cells: cells(slot), width: laneCapacity)
     }
+    /// The members with which an epoch began, unless their entry is forgotten.
+    func membership(of epoch: UInt32) -> Membership? {
+        members.filter { $0.value.membersEpoch == epoch }.map { $1.membership(at: heads[$0].slot) }.min {
+            $0.slot < $1.slot
+        }
+    }
+
     /// Adds what a slot decided to `cut`, as ``Cut/join(_:)`` with its ``entry(_:)`` does; false where that is not known.
     func join(_ slot: UInt64, to cut: inout Cut) -> Bool {
         guard let cells = positions(slot) else {

@@ -65,7 +65,7 @@ extension ReplicaCore {
     }
 
     mutating func makePromise(_ ballot: Ballot, into effects: inout Effects) {
-        precondition(ballot > acceptor.promise && !isForgetful)
+        precondition(ballot > acceptor.promise && (!isForgetful || isResolving))
         acceptor.promiseIndex = append(.promise(ballot), into: &effects)
         raisePromise(to: ballot)
     }
@@ -219,7 +219,9 @@ extension ReplicaCore {
 
     /// Votes for the proposals of the voting ballot, in slot order, as far as this log holds what they cover.
     mutating func vote(into effects: inout Effects) {
-        guard hasSlotToPass, mayVote, logHasRoom else { return }
+        guard hasSlotToPass, mayVote || isResolving && acceptor.votingBallot == candidacy.ballot, logHasRoom else {
+            return
+        }
         for _ in 0..<64 {
             let slot = acceptor.nextVote
             guard acceptor.votingBallot >= acceptor.promise,

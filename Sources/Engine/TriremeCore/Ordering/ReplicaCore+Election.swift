@@ -127,6 +127,7 @@ extension ReplicaCore {
         switch election.role {
         case .follower: considerCandidacy(into: &effects)
         case .candidate, .learning: pursueCandidacy(into: &effects)
+        case .sequencer where isResolving: break
         case .sequencer:
             giveOrderBack()
             considerPlacement()
@@ -195,7 +196,9 @@ extension ReplicaCore {
     /// The head start of the voters that rank before this replica. Those that are fit and have caught up come first, among them those of the
     /// preferred site, and then the numbers count from the suspect on. The suspect comes last.
     private var rankWait: UInt64 {
-        let (voters, fit) = (punctualVoters, caughtUp.subtracting(placement.unfit(among: membership.all, now: now)))
+        let (voters, fit) = (
+            punctualVoters, caughtUp.subtracting(placement.unfit(among: membership.acceptors, now: now))
+        )
         let suspect = election.currentBallot.isNone ? nil : election.currentBallot.owner
         func rank(_ member: ReplicaID) -> Int {
             guard member != suspect else { return .max }
@@ -230,13 +233,15 @@ extension ReplicaCore {
     /// Takes a ballot above all that were seen: its own promise first, durably, and only then the prepare (◆). When to do so is no
     /// question of safety: the explorer takes one at any moment.
     package mutating func takeBallot(_ kind: Ballot.Kind? = nil, into effects: inout Effects) {
-        guard mayPromise, logHasRoom else { return }
-        let last = max(election.currentBallot.round, acceptor.promise.round)
+        guard mayPromise || mayResolve, logHasRoom else { return }
+        let kind = isForgetful ? .classic : kind
+        let last = max(
+            election.currentBallot.round, acceptor.promise.round, isForgetful ? readmission.promise.round : 0)
         guard last < .max else { return }
         let round = last + 1
         let ballot = Ballot(
             epoch: epoch, round: round, owner: me, kind: kind ?? kindToOpen,
-            announced: announcement(kind ?? kindToOpen))
+            announced: isForgetful ? MemberSet() : announcement(kind ?? kindToOpen))
         saw(ballot)
         if kind == nil, configuration.ordering == .fast, ballot.kind == .classic { fast.interruption = ballot }
         election.role = .candidate
@@ -260,7 +265,12 @@ extension ReplicaCore {
             failed()
             return
         }
-        if election.role == .candidate {
+        if election.role == .candidate, isResolving {
+            // Its own answer would lack what it has forgotten. The others together meet every quorum that decides ◆.
+            if acceptor.promiseIndex <= durable, membership.otherAcceptors.isSubset(of: candidacy.promised) {
+                election.role = .learning
+            }
+        } else if election.role == .candidate {
             if acceptor.promiseIndex <= durable, !candidacy.promised.contains(me) { answerMyself() }
             if candidacy.isComplete(membership.quorums, announces: configuration.announced > 0) {
                 election.role = .learning
@@ -317,6 +327,6 @@ extension ReplicaCore {
         guard handOver.successor == me, handOver.ballot == election.currentBallot, election.role == .follower else {
             return
         }
-        if couldBeElected { takeBallot(into: &effects) }
+        if mayPromise, couldBeElected { takeBallot(into: &effects) }
     }
 }

@@ -19,7 +19,7 @@ extension ReplicaCore {
             let start = member == from ? status.pointee.number : status.echo(of: member)
             peers[member.index].learn(start: start.generation, members: width)
         }
-        forgetEarlierStarts(peer, status)
+        noteLossOrReturn(peer, status)
         let hasEcho = echo.counter > 0 && UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo
         if hasEcho {
             peer.pointee.hearsAt = now

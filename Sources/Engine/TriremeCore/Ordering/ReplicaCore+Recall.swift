@@ -52,6 +52,8 @@ extension ReplicaCore {
     /// Whether it may promise, stand and echo: a `Q1` has said that it remembers nothing which is lost here.
     var mayPromise: Bool { mayVote && membership.quorums.isPhase1(recalling.answered) }
 
+    /// Whether its statuses confirm those of the others. A learner's count in no quorum, and show that it could be promoted.
+    var mayEcho: Bool { membership.isAcceptor ? mayPromise : isSound }
     var usedGeneration: Generation? { recalling.exposure?.usedGeneration }
 
     mutating func beginRecall() {
@@ -66,11 +68,22 @@ extension ReplicaCore {
     /// Whether it catches up, and may not send a status yet. It goes on asking then, or nobody would tell it that it was removed meanwhile.
     var isUnheard: Bool { !recalling.isProven && !membership.isLatest }
 
+    /// Whether no member has answered its start for long. It may have been removed, and know none of the present members.
+    public var isUnanswered: Bool {
+        !recalling.isProven && recalling.answered.count == 1
+            && now - (recalling.startedAt ?? now) > timing.unansweredNanoseconds
+    }
+
     /// Asks those that have not answered, and acts once enough have: all, or after a while a `Q2`.
     mutating func recall(into effects: inout Effects) {
         let startedAt = recalling.startedAt ?? now
         recalling.startedAt = startedAt
         if !recalling.isProven { askSuccessors() }
+        // It may be an old copy, from before its cluster grew. Other members then call it ◆.
+        if membership.isAlone, now - startedAt < timing.listenNanoseconds, !recalling.isProven {
+            recalling.dueAt = startedAt + timing.listenNanoseconds
+            return
+        }
         let isComplete = recalling.answered == membership.all
         if !recalling.isProven, usedGeneration == nil, fatal == nil,
             membership.quorums.isClassic(recalling.answered), membership.isLatest || recalling.answered.count > 1,
@@ -121,7 +134,6 @@ extension ReplicaCore {
         var memory = peer.pointee.memory
         if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
             memory.join(peer.pointee.status, members: width)
-            if peer.pointee.startedAs == peer.pointee.namedAs { memory.hasForgotten = false }
         }
         memory.asker = member
         memory.asked = asked
@@ -133,6 +145,8 @@ extension ReplicaCore {
         memory.votes.join(peer.pointee.votes)
         memory.sendersPromise = acceptor.promiseIndex <= durable ? acceptor.promise : .none
         memory.starts = latestStarts
+        memory.hasForgotten = peer.pointee.readmittedAs < peer.pointee.lostAs && peer.pointee.lostAs != asked
+        if memory.hasForgotten { memory.starts[member.index] = peer.pointee.lostAs }
         memory.encode(into: &w, members: founders)
     }
 
@@ -141,6 +155,7 @@ extension ReplicaCore {
         guard let memory = Memory.decode(body, members: founders), memory.asker == me, memory.asked == generation,
             !recalling.answered.contains(from)
         else { return }
+        guard !isOutgrown(by: memory.epoch) else { return }
         // An equal one is a used one as long as this start has sent neither a status nor a batch.
         if memory.generation > generation || (memory.generation == generation && !recalling.isProven) {
             return giveWay(to: memory.generation, knownBy: from)
@@ -162,7 +177,9 @@ extension ReplicaCore {
         var memory = answer
         // A member in an earlier epoch does not know that an entry let this one begin again. It may still hold votes of this epoch ◆.
         if memory.epoch < epoch, epochs.current.seats[me.index].since > .zero { memory.keepOnly(from: epoch) }
-        if memory.hasForgotten, !recalling.mayHaveLostVows {
+        // The member may have missed the readmission that followed.
+        let isSettled = readmittedAs > .zero && memory.lostAs <= readmittedAs
+        if memory.hasForgotten, !isSettled, !recalling.mayHaveLostVows {
             return
                 "that an earlier incarnation of it had lost what it reported, and was non-voting; its superblock does not say so"
         }

@@ -44,8 +44,14 @@ extension ReplicaCore {
             commit(learner.commitIndex + 1, entry)
         }
         guard !isEpochOver else { return }
+        guard !isResolving || candidacy.isUnambiguous(above: learner.commitIndex, membership) else { return }
         election.role = .sequencer
         sequencing.reset()
+        if isResolving {
+            // It orders nothing new. A slot that only its forgotten vote has opened gets the empty entry.
+            candidacy.cover(lastDependentSlot)
+            sequencing.lastSlot = candidacy.highestVoted
+        }
         findLastSlot()
         sequencing.firstSlot = learner.commitIndex + 1
         sequencing.nextSlot = learner.commitIndex + 1
@@ -71,7 +77,7 @@ extension ReplicaCore {
             return
         }
     }
-    private func endsEpoch(_ entry: @_addressable Entry) -> Bool {
+    func endsEpoch(_ entry: @_addressable Entry) -> Bool {
         entry.kind == .members && entry.membersEpoch == epoch &+ 1
     }
 

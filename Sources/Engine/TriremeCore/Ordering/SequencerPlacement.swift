@@ -116,7 +116,7 @@ package struct SequencerPlacement: ~Copyable {
         for member in membership.all where member == me || now < passedOverUntil[member.index] {
             others.remove(member)
         }
-        let fit = others.intersection(caughtUp).subtracting(unfit(among: membership.all, now: now))
+        let fit = others.intersection(caughtUp).subtracting(unfit(among: membership.acceptors, now: now))
         if isRetiring {
             // Even a member that has to catch up first is better than none.
             let best = best(of: fit.isEmpty ? others : fit, voters, membership)
@@ -136,7 +136,7 @@ package struct SequencerPlacement: ~Copyable {
     /// How long `best` has to stay the better sequencer before it takes over: 0.25, 2 or 10 seconds. `nil`: it is not better.
     private func wait(for best: ReplicaID, _ voters: MemberSet, _ membership: ActiveMembership, now: UInt64) -> UInt64?
     {
-        if isCalledSlow(me, among: membership.all, now: now) { return interval }
+        if isCalledSlow(me, among: membership.acceptors, now: now) { return interval }
         if !isPreferred(me), isPreferred(best) { return 8 * interval }
         guard policy == .follow, voters.allSatisfy({ isFresh($0, now: now) })
         else { return nil }

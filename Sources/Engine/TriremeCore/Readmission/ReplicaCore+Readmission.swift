@@ -19,8 +19,9 @@ extension ReplicaCore {
         case .catchingUp where readmission.isByEpoch:
             if knowsClosedStarts, logHasRoom { recordClosedStarts(into: &effects) }
         case .catchingUp where holdsWhatMayDepend: recordReturn(into: &effects)
+        case .catchingUp: if isResolutionDue { takeBallot(into: &effects) }
         case .recording where readmission.index <= durable: readmission.step = .recorded
-        case .closing, .asking, .catchingUp, .recording, .recorded: break
+        case .closing, .asking, .recording, .recorded: break
         }
         askForReadmission(into: &effects)
     }
@@ -99,16 +100,43 @@ extension ReplicaCore {
         for member in membership.others where peers[member.index].isStatusCurrent {
             let status = status(of: member)
             // No closed incarnation wins an election.
-            if status.pointee.sequencing.epoch == epoch { return true }
+            if status.pointee.sequencing.epoch == epoch, !status.pointee.flags.contains(.hasForgotten) { return true }
             if status.echo(of: me).generation == generation { informed.insert(member) }
         }
         return informed.count > 1 || membership.quorums.isPhase1(informed)
     }
 
+    /// The highest slot for which its forgotten votes may have counted.
+    var lastDependentSlot: UInt64 { max(readmission.slot, acceptor.highestVoted, fast.highestVow) }
+
+    /// Whether the other acceptors cannot elect and decide without this one, as with two voters.
+    public var isIndispensable: Bool {
+        !membership.quorums.isPhase1(membership.otherAcceptors)
+            || !membership.quorums.isClassic(membership.otherAcceptors)
+    }
+
+    /// Whether it may take a ballot for the open slots, which nobody else can decide. All members have closed its earlier incarnations, and
+    /// have told it their promises ◆.
+    var mayResolve: Bool {
+        readmission.step == .catchingUp && !readmission.isByEpoch && isIndispensable && isInEpoch && !snapshot.isLost
+            && learner.commitIndex < lastDependentSlot
+    }
+
+    /// Whether it runs such a ballot. It votes in no other one ◆, and only this replica counts those votes.
+    var isResolving: Bool { recalling.mayHaveLostVows && election.role != .follower }
+
+    /// Once it has learnt what the others know, and nothing more is being decided.
+    private var isResolutionDue: Bool {
+        guard election.role == .follower, now > learner.lastCommitAt + timeouts.absence,
+            election.failures == 0 || now > election.heardSequencerAt + timeouts.election
+        else { return false }
+        return !membership.others.contains { isPresent($0) && status(of: $0).pointee.commitIndex > learner.commitIndex }
+    }
+
     /// Whether this replica holds everything that was decided up to the highest slot for which its forgotten votes may have counted ◆, and
     /// its log says so.
     private var holdsWhatMayDepend: Bool {
-        let last = max(readmission.slot, acceptor.highestVoted, fast.highestVow)
+        let last = lastDependentSlot
         return !snapshot.isLost && !lanes.hasLost && logHasRoom && learner.commitIndex >= last && executor.slot >= last
             && learner.noted >= last
     }
@@ -118,6 +146,7 @@ extension ReplicaCore {
     private mutating func recordReturn(into effects: inout Effects) {
         let highest = max(readmission.promise, acceptor.promise, election.currentBallot)
         guard highest.round < .max else { return }
+        becomeFollower()
         let floor = Ballot(epoch: epoch, round: highest.round + 1, owner: me)
         acceptor.promiseIndex = append(.promise(floor), into: &effects)
         raisePromise(to: floor)
@@ -130,9 +159,14 @@ extension ReplicaCore {
         for member in membership.others where peers[member.index].closed.before < peers[member.index].startedAs {
             closeEarlierStarts(of: member, into: &effects)
         }
+        peers[me.index].learn(start: generation, members: width)
+        closeEarlierStarts(of: me, into: &effects)
         readmission.index = appended
         readmission.step = .recording
     }
+
+    /// The incarnation that was readmitted last. The log notes it as the closing of this member's own earlier ones.
+    var readmittedAs: Generation { peers[me.index].closed.before }
 
     /// The superblock says durably that this replica is whole.
     mutating func readmitted() {
@@ -195,6 +229,7 @@ extension ReplicaCore {
             if election.role == .candidate || election.role == .learning { becomeFollower() }
         }
         peer.pointee.closed.isAsked = true
+        peer.pointee.noteLoss()
         // A later start of this replica has to know it, too ◆.
         effects.add(.afterDurable(peer.pointee.closed.index, .readmitAnswer(question), .one(from)))
     }
@@ -213,13 +248,13 @@ extension ReplicaCore {
         return answer
     }
 
-    /// A status says of the same start that it had forgotten and has not any more: it was readmitted. What earlier ones said binds it no
-    /// more, and would only expose its next start.
-    func forgetEarlierStarts(_ peer: UnsafeMutablePointer<Peer>, _ status: UnsafePointer<StatusMessage>) {
-        guard peer.pointee.status.flags.contains(.hasForgotten), !status.pointee.flags.contains(.hasForgotten),
-            peer.pointee.status.number.generation == status.pointee.number.generation
-        else { return }
-        peer.pointee.memory = Memory()
+    /// A status tells of a loss, or says of the same incarnation that it has one no more.
+    func noteLossOrReturn(_ peer: UnsafeMutablePointer<Peer>, _ status: UnsafePointer<StatusMessage>) {
+        if status.pointee.flags.contains(.hasForgotten) {
+            peer.pointee.noteLoss()
+        } else if peer.pointee.status.flags.contains(.hasForgotten), peer.pointee.isStatusCurrent {
+            peer.pointee.readmittedAs = peer.pointee.startedAs
+        }
     }
 
     /// Appended again whenever the promise is: the log must not let it go.

@@ -21,6 +21,10 @@ public struct AgreedClock: Sendable {
         var takenAt: UInt64
         var offset: Int64
         var heardAt: UInt64
+        /// The member's wall clock less its own monotonic one. It changes when that clock is set, and not when a reading is delayed.
+        var setting: Int64 = 0
+        /// Since when its readings have looked delayed.
+        var lateSince: UInt64?
     }
 
     private let me: ReplicaID
@@ -90,12 +94,22 @@ public struct AgreedClock: Sendable {
     /// It counts from the next ``review(orderTime:partners:mayStampAlone:)`` on.
     public mutating func take(_ reading: ClockReading, from member: ReplicaID, roundTripNanoseconds: UInt64) {
         let offset = Self.bounded(reading.wallClock) + Int64(roundTripNanoseconds / 2_000) - monotonic
+        let setting = Self.bounded(reading.wallClock) - Int64(reading.takenAt / 1_000)
         if let known = clocks[member.index] {
             guard (known.start, known.takenAt) < (reading.start, reading.takenAt) else { return }
             // It may have waited in the socket for as long as the pause took.
             if now < resumedUntil, offset < known.offset { return }
+            // Or in a queue, or its sender was stopped. If that lasts, both of the member's clocks have stood still.
+            if known.start == reading.start, abs(setting - known.setting) <= Self.step,
+                known.offset - offset > Self.tolerance / 2
+            {
+                let since = known.lateSince ?? now
+                clocks[member.index]?.lateSince = since
+                guard now - since > Self.silenceNanoseconds else { return }
+            }
         }
-        clocks[member.index] = Known(start: reading.start, takenAt: reading.takenAt, offset: offset, heardAt: now)
+        clocks[member.index] = Known(
+            start: reading.start, takenAt: reading.takenAt, offset: offset, heardAt: now, setting: setting)
         firstHeardAt = firstHeardAt ?? now
         lacking.remove(member)
     }
@@ -113,9 +127,9 @@ public struct AgreedClock: Sendable {
     ///
     /// - Parameters:
     ///   - orderTime: the time of the last executed slot; 0 where there is none.
-    ///   - members: those whose clocks count, this replica included.
+    ///   - members: those whose clocks count.
     ///   - partners: members that are heard and exchange readings; `nil` where this replica does not.
-    ///   - mayStampAlone: whether the own clock will do while no other one is known.
+    ///   - mayStampAlone: whether one clock will do while no other one is known.
     public mutating func review(orderTime: UInt64, members: MemberSet, partners: MemberSet?, mayStampAlone: Bool) {
         guard intervalNanoseconds > 0, let partners else {
             (isAlone, isInDoubt, lead) = (true, false, nil)
@@ -150,7 +164,7 @@ public struct AgreedClock: Sendable {
             // Of an even number the lower one: a time that is too early can still be corrected.
             (offset, hasAgreed) = (sorted[(known.count - 1) / 2], true)
         } else {
-            offset = mayStampAlone ? own : nil
+            offset = mayStampAlone && known.count == 1 ? sorted[0] : nil
         }
         forgetWrongClocks(known: known)
         follow(order)

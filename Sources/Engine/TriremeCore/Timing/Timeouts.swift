@@ -133,7 +133,7 @@ public struct Timeouts: ~Copyable {
         let quorums = membership.quorums
         var present = MemberSet()
         var trips = InlineArray<16, UInt64>(repeating: 0)
-        for member in membership.all where member == me || silence(of: member, now: now) <= absence {
+        for member in membership.acceptors where member == me || silence(of: member, now: now) <= absence {
             present.insert(member)
             trips[member.index] = roundTrips[member.index]
         }
@@ -145,7 +145,7 @@ public struct Timeouts: ~Copyable {
         slow.note(lagging: lagging(of: membership.others, present: present, now: now), for: elapsed)
 
         lateness.fade(now: now)
-        if present.count > 1 { startedAt = isIdle ? now : startedAt ?? now }
+        if !present.intersection(membership.others).isEmpty { startedAt = isIdle ? now : startedAt ?? now }
         let isLearning = now - (startedAt ?? now) < timing.learnNanoseconds
         // The others' pauses hint at what the sequencer's may be. A slow member's do not, and none may delay a failover for long.
         let hint = min(

@@ -41,11 +41,14 @@ public struct Memory: Sendable {
     public var starts = LatestStarts()
 
     public init() {}
+    /// With ``hasForgotten``: the incarnation that told it, or a later one. The asker's place in ``starts`` has it. An earlier release has the
+    /// asking one there, or nothing.
+    var lostAs: Generation { starts[asker.index] == .zero ? generation : min(generation, starts[asker.index]) }
+
     /// Adds what a status reported.
     mutating func join(_ status: @_addressable StatusMessage, members: Int) {
         generation = max(generation, status.number.generation)
         promise = max(promise, status.promise)
-        if status.flags.contains(.hasForgotten) { hasForgotten = true }
         if status.marks.count > 0, marks.ballot <= status.marks.ballot { marks = status.marks }
         for lane in 0..<members { durable[lane] = max(durable[lane], status.durable[lane]) }
     }

@@ -10,6 +10,7 @@ extension FreeMessage {
         case .entries: .entries
         case .handOver: .handOver
         case .members: .members
+        case .memberRequest: .memberRequest
         case .measurements: .measurements
         case .clock: .clock
         case .recall: .recall
@@ -28,6 +29,7 @@ extension FreeMessage {
         case .entries(let first, let count): core.encodeEntries(first: first, count: count, into: &w)
         case .handOver(let handOver): handOver.encode(into: &w)
         case .members: core.encodeMembers(into: &w)
+        case .memberRequest(let request): request.encode(epoch: core.epoch, into: &w)
         case .measurements: core.encodeMeasurements(into: &w)
         case .clock(let reading): reading.encode(into: &w)
         case .recall(let recall): recall.encode(into: &w)
@@ -53,7 +55,7 @@ extension BindingMessage {
     public func parts(from core: borrowing ReplicaCore) -> Int {
         switch self {
         // It may have lost its votes while its promise was on the way to the disk (PROTOCOL §9 ◆).
-        case .prepare: core.isForgetful ? 0 : 1
+        case .prepare: core.isForgetful && !core.isResolving ? 0 : 1
         case .promise(let ballot, let from): core.promiseParts(ballot: ballot, from: from)
         case .readmitAnswer: 1
         }

@@ -39,6 +39,27 @@ public struct SnapshotRequest: Equatable, Sendable {
     }
 }
 
+/// The members at a snapshot's slot, where an entry has named them. From ``Versions/learnerLevel`` on.
+public struct SnapshotMembers: Equatable, Sendable {
+    public let membership: Membership
+    private let founders: Int
+
+    public init(_ membership: Membership, founders: Int) { (self.membership, self.founders) = (membership, founders) }
+
+    public func encode(into w: inout WireWriter) {
+        w.put(membership.slot)
+        w.put(membership, members: founders)
+    }
+    /// `nil` where zeros follow.
+    public static func decode(_ r: inout WireReader) -> Self? {
+        let slot: UInt64 = r.take()
+        guard slot > 0 else { return nil }
+        let (membership, founders) = r.takeMembershipAndFounders(slot: slot)
+        if founders > Limits.members { r.fail() }
+        return Self(membership, founders: founders)
+    }
+}
+
 /// What the sender's snapshot is of, and its size.
 public struct SnapshotOffer: Equatable, Sendable {
     public var name: SnapshotName
@@ -51,6 +72,8 @@ public struct SnapshotOffer: Equatable, Sendable {
     public var cut: Cut
     /// Of the state, from ``Versions/digestLevel`` on.
     public var digest: UInt64?
+    /// They follow the digest.
+    public var members: SnapshotMembers?
     public init(
         name: SnapshotName, lengthBytes: UInt64, blockBytes: UInt32, checksum: UInt32, cut: Cut, digest: UInt64? = nil
     ) {
@@ -68,7 +91,9 @@ public struct SnapshotOffer: Equatable, Sendable {
         w.put(checksum)
         w.put(Entry(cut), members: members)
         if w.level > 1 { w.put(cut.versions) }
-        if w.level >= Versions.digestLevel, let digest { w.put(digest) }
+        guard w.level >= Versions.digestLevel, let digest else { return }
+        w.put(digest)
+        self.members?.encode(into: &w)
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer, members: Int) -> SnapshotOffer? {
         var r = WireReader(bytes)
@@ -77,11 +102,13 @@ public struct SnapshotOffer: Equatable, Sendable {
             cut: r.takeCut(members: members))
         if r.hasMore { offer.cut.versions = r.takeVersions() }
         if r.hasMore { offer.digest = r.take(UInt64.self) }
+        if r.hasMore { offer.members = .decode(&r) }
         return r.isComplete && offer.name.slot > 0 && offer.lengthBytes < 1 << 56 ? offer : nil
     }
 }
 
-/// "Send me these bytes of a block, its header included." Never more is sent than was asked for.
+/// "Send me these bytes of a block, its header included." Never more is sent than was asked for. From ``Versions/learnerLevel`` on they may
+/// reach into the following blocks.
 public struct SnapshotPull: Equatable, Sendable {
     public var name: SnapshotName
     public var block: UInt64

@@ -17,8 +17,15 @@ final class Envelopes {
 
     private static var lookAhead: Int { 8 }
 
-    /// No session expires before this agreed time.
-    var nextCheckAt: UInt64 { table.nextCheckAt }
+    /// The cluster version of the batches that are judged next.
+    @exclusivity(unchecked) var level: UInt8 = 1 {
+        didSet { if oldValue < Versions.sessionDigestLevel, expiresPieces { unfinished.beginExpiry() } }
+    }
+    private var expiresPieces: Bool { level >= Versions.sessionDigestLevel }
+
+    /// No session or unfinished command expires before this agreed time.
+    var nextCheckAt: UInt64 { min(table.nextCheckAt, unfinished.nextCheckAt) }
+    var digest: UInt64 { level >= Versions.sessionDigestLevel ? table.digest : 0 }
     var counts: EnvelopeCounts {
         var counts = tally
         (counts.sessions, counts.keptReplyBytes) = (UInt64(table.count), UInt64(kept.byteCount))
@@ -30,7 +37,7 @@ final class Envelopes {
     /// Leaves the job the commands that are to be executed.
     @inline(__always)
     func judge(_ job: inout ExecutionJob, _ batch: BatchDescriptor) {
-        unfinished.note(batch)
+        unfinished.note(batch, at: job.timestamp)
         if batch.form != .plain || job.timestamp >= table.nextCheckAt { judgeClosely(&job, batch) }
     }
     @inline(never)
@@ -46,7 +53,7 @@ final class Envelopes {
         precondition(batch.isConsistent, "a batch was ordered that no replica takes")
         if batch.form == .piece {
             // The command stands at the place of its last piece, and its envelope is judged there ◆.
-            judged.assembly = unfinished.take(batch, payload: job.payload)
+            judged.assembly = unfinished.take(batch, payload: job.payload, at: expiresPieces ? job.timestamp : nil)
             job.payload = UnsafeRawBufferPointer(judged.assembly?.bytes ?? .init(start: nil, count: 0))
             guard job.count > 0 else { return }
             tally.largeCommands += 1

@@ -26,10 +26,25 @@ final class SessionTable {
 
         /// The first agreed time at which it has expired.
         var expiresAt: UInt64 { min(activeAt, Envelope.numberMaximum) + idleMicroseconds }
+        /// Its share of the table's digest; 0 for a free place.
+        var digest: UInt64 {
+            let words =
+                floor &* 0x9E37_79B9_7F4A_7C15 &+ end &* 0xBF58_476D_1CE4_E5B9 &+ activeAt &* 0x94D0_49BB_1331_11EB
+            return (words &+ idleMicroseconds) &* (session << 1 | 1)
+        }
     }
     private struct Exceptions {
         var unused = RangeSet<UInt64>()
         var expired = RangeSet<UInt64>()
+
+        func digest(of place: Int) -> UInt64 {
+            func fold(_ set: RangeSet<UInt64>) -> UInt64 {
+                set.ranges.reduce(0) {
+                    (($0 ^ $1.lowerBound) &* 0xFF51_AFD7_ED55_8CCD ^ $1.upperBound) &* 0xC4CE_B9FE_1A85_EC53
+                }
+            }
+            return (fold(unused) &+ 3 &* fold(expired)) &* UInt64(2 * place + 1)
+        }
     }
 
     /// A session's number is a count that rises with each opening, above its place ◆. So none is given twice, and finding one takes no search.
@@ -42,11 +57,24 @@ final class SessionTable {
     /// No session expires before this agreed time.
     @exclusivity(unchecked) private(set) var nextCheckAt = UInt64.max
 
+    /// The sum over entries and exceptions. It follows each change, since there may be a million sessions.
+    @exclusivity(unchecked) private var sum: UInt64 = 0
+
+    var digest: UInt64 { sum &+ openings }
     var count: Int { checks.count }
     var places: Int { entries.count }
     var isUnused: Bool { openings == 0 }
 
     static func place(of session: UInt64) -> Int { Int(truncatingIfNeeded: session) & (Limits.sessions - 1) }
+
+    @inline(__always)
+    private func update(_ place: Int, _ body: (inout Entry) -> Void) {
+        var entry = entries[place]
+        let former = entry.digest
+        body(&entry)
+        sum &+= entry.digest &- former
+        entries[place] = entry
+    }
 
     // MARK: Beginning and end
 
@@ -57,15 +85,15 @@ final class SessionTable {
         // With the time in it, a cluster that has lost an opening does not give that number again.
         openings = max(openings + 1, time / 1_000)
         let session = openings &* UInt64(Limits.sessions) | UInt64(place)
-        entries[place] = Entry(session: session, activeAt: time, idleMicroseconds: idleMicroseconds)
+        update(place) { $0 = Entry(session: session, activeAt: time, idleMicroseconds: idleMicroseconds) }
         scheduleCheck(of: place)
         return session
     }
     func end(_ session: UInt64) {
         let place = Self.place(of: session)
         precondition(entries[place].session == session, "a session ended twice")
-        entries[place] = Entry()
-        exceptions[place] = nil
+        update(place) { $0 = Entry() }
+        sum &-= exceptions.removeValue(forKey: place)?.digest(of: place) ?? 0
         freePlaces.append(place)
         checks.cancel(session)
         nextCheckAt = checks.next ?? .max
@@ -104,7 +132,7 @@ final class SessionTable {
         entry.activeAt = time
         entry.floor = max(entry.floor, oldestUnanswered)
         entry.end = max(entry.end, entry.floor)
-        entries[place] = entry
+        update(place) { $0 = entry }
         if entry.hasExceptions { change(place) { _ in } }
         return entry.floor
     }
@@ -114,7 +142,7 @@ final class SessionTable {
     func useNext(_ numbers: Range<UInt64>, of session: UInt64) -> Bool {
         let place = Self.place(of: session)
         guard entries[place].end == numbers.lowerBound else { return false }
-        entries[place].end = numbers.upperBound
+        update(place) { $0.end = numbers.upperBound }
         return true
     }
 
@@ -131,7 +159,7 @@ final class SessionTable {
     func use(_ numbers: Range<UInt64>, of session: UInt64, haveExpired: Bool) {
         let place = Self.place(of: session)
         let end = entries[place].end
-        entries[place].end = max(end, numbers.upperBound)
+        update(place) { $0.end = max(end, numbers.upperBound) }
         change(place) {
             if numbers.lowerBound > end { $0.unused.insert(contentsOf: end..<numbers.lowerBound) }
             $0.unused.remove(contentsOf: numbers)
@@ -143,6 +171,8 @@ final class SessionTable {
     @inline(never)
     private func change(_ place: Int, _ body: (inout Exceptions) -> Void) {
         var known = exceptions.removeValue(forKey: place) ?? Exceptions()
+        sum &-= known.digest(of: place)
+        defer { sum &+= known.digest(of: place) }
         body(&known)
         known.unused.remove(contentsOf: 0..<entries[place].floor)
         known.expired.remove(contentsOf: 0..<entries[place].floor)
@@ -182,6 +212,7 @@ final class SessionTable {
             entries[place] = Entry(
                 session: session, floor: try reader.read(), end: try reader.read(), activeAt: try reader.read(),
                 idleMicroseconds: try reader.read())
+            sum &+= entries[place].digest
             guard Self.place(of: session) == place, entries[place].idleMicroseconds <= Envelope.numberMaximum else {
                 throw .malformed("session \(session) does not fit place \(place)")
             }

@@ -41,7 +41,8 @@ extension ClientGateway {
     public func copied(_ reach: CopyReach) {
         for port in ports {
             guard let port, port.held.count > 0 else { continue }
-            batchesAwaitingCopies -= port.held.release(upTo: reach.reached(by: port.copies)) {
+            let copies = port.copies + (port.addsQuorum ? reach.quorum : 0)
+            batchesAwaitingCopies -= port.held.release(upTo: reach.reached(by: copies)) {
                 answer(port, $0, replies: $1, at: $2)
             }
         }

@@ -93,7 +93,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///   - wantsBuffers: whether `onReplies` is also called for a free buffer, which comes with every batch that is sealed.
     ///   - onReplies: called on the reactor's thread after a turn that brought replies; must not block.
     public func makePort(
-        capacity: Int, copies: Int = 0, replyBytes: Int = 1 << 20, wantsBuffers: Bool = true,
+        capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int = 1 << 20, wantsBuffers: Bool = true,
         onReplies: (@Sendable () -> Void)? = nil
     ) -> ClientPort? {
         guard trm_fetch_add_u64(clients, 1) < UInt64(Self.ports) else {
@@ -101,7 +101,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             return nil
         }
         let port = ClientPort(
-            pool: pool, capacity: capacity, copies: copies, replyBytes: replyBytes,
+            pool: pool, capacity: capacity, copies: copies, addsQuorum: addsQuorum, replyBytes: replyBytes,
             reads: ReadQueue(windowBatches: spare), envelopes: envelopeSignal, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))

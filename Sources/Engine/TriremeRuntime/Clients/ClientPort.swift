@@ -55,6 +55,8 @@ public final class ClientPort: @unchecked Sendable {
     @exclusivity(unchecked) private(set) var taken: UInt64 = 0
     /// Members that hold a batch before its replies are given; 0: a quorum's decision is enough.
     let copies: Int
+    /// Whether ``copies`` counts those beyond the smallest `Q2`, which may change.
+    let addsQuorum: Bool
     /// Replies that wait for so many.
     @exclusivity(unchecked) var held = HeldReplies()
     /// Called on the reactor's thread, at the end of a turn that brought replies.
@@ -64,13 +66,15 @@ public final class ClientPort: @unchecked Sendable {
     private let subscription: UnsafeMutablePointer<UInt64>
 
     init(
-        pool: BufferPool, capacity: Int, copies: Int = 0, replyBytes: Int, reads: ReadQueue, envelopes: EnvelopeSignal,
+        pool: BufferPool, capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int, reads: ReadQueue,
+        envelopes: EnvelopeSignal,
         wake: @escaping @Sendable () -> Void,
         subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
         self.pool = pool
         self.capacity = capacity
         self.copies = copies
+        self.addsQuorum = addsQuorum
         self.reads = reads
         self.envelopes = envelopes
         batchedBytes = pool.payloadBytes - 8

@@ -55,14 +55,20 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if !loss.isQuorumLossTold {
                 note(
                     "so many members have lost what they promised or voted for that the others decide nothing: no command is executed, and "
-                        + "clients are refused. What was executed before is safe. Bring back every member that is down; if that does not help, "
+                        + "clients are refused. One such member alone is readmitted once all others run. Bring back every member that is down; if that does not help, "
                         + "save the state with trireme backup --allow-stale while this replica runs, and restore it as a new cluster"
+                        + (log.device.isDurable ? "" : Self.adviceInMemory)
                 )
             }
             loss.isQuorumLossTold = true
             return true
         }
         return damage.isHopeless && !core.isStranded && cursorIsAtLoss
+    }
+
+    private static var adviceInMemory: String {
+        ". In memory, only a replica that has not restarted has the state. If all have restarted, it is lost: stop them all, empty their "
+            + "directories, and start the founders with --format"
     }
 
     // MARK: one replica alone

@@ -43,9 +43,18 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         log.becomeWhole(at: UInt32(clamping: seconds))
     }
 
+    /// Where the others cannot raise the cluster version without this replica, it is enough that all offer it.
+    private var isReadmissionKnown: Bool {
+        core.versions.level >= Versions.readmissionLevel
+            || core.isIndispensable && settings.core.offers.level >= Versions.readmissionLevel
+                && core.membership.others.allSatisfy {
+                    core.status(of: $0).pointee.knows.level >= Versions.readmissionLevel
+                }
+    }
+
     private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
         // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
-        guard core.versions.level >= Versions.readmissionLevel, retention.damagedBefore == nil else { return false }
+        guard isReadmissionKnown, retention.damagedBefore == nil else { return false }
         // Nobody relies on what a learner remembers of its votes.
         if loss.readmission.isAsked || !core.membership.isAcceptor { return true }
         // A note from far in the future was made by a wrong clock.

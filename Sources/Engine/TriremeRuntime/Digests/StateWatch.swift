@@ -12,7 +12,7 @@ package struct StateWatch {
     private(set) var comparison: StateComparison
     private(set) var resync = Resync()
     /// Digests that other threads compute, oldest first.
-    private var pending: [(slot: UInt64, purpose: Purpose)] = []
+    private var pending: [(slot: UInt64, sessions: UInt64, purpose: Purpose)] = []
     private var dueAt: UInt64 = 0
     /// What the superblock says, or will say.
     private var notedSlot: UInt64
@@ -69,20 +69,21 @@ package struct StateWatch {
     @inline(never)
     private mutating func compute(_ slot: UInt64, for purpose: Purpose) {
         collect()
-        guard let digest = application.beginDigest() else { return pending.append((slot, purpose)) }
-        take(digest, of: slot, for: purpose)
+        let sessions = application.sessionDigest
+        guard let digest = application.beginDigest() else { return pending.append((slot, sessions, purpose)) }
+        take(digest, sessions: sessions, of: slot, for: purpose)
     }
     private mutating func collect() {
         while !pending.isEmpty, let digest = application.takeDigest() {
-            let (slot, purpose) = pending.removeFirst()
-            take(digest, of: slot, for: purpose)
+            let (slot, sessions, purpose) = pending.removeFirst()
+            take(digest, sessions: sessions, of: slot, for: purpose)
         }
     }
-    private mutating func take(_ digest: TimedDigest, of slot: UInt64, for purpose: Purpose) {
+    private mutating func take(_ digest: TimedDigest, sessions: UInt64, of slot: UInt64, for purpose: Purpose) {
         schedule.note(cost: digest.nanoseconds, isCheckpoint: purpose == .checkpoint)
         latest = digest.value
         if purpose == .snapshot { ofSnapshot = digest.value }
-        comparison.addOwn(SlotDigest(slot: slot, value: digest.value), isCheckpoint: purpose == .checkpoint)
+        comparison.addOwn(SlotDigest(slot: slot, value: digest.value &+ sessions), isCheckpoint: purpose == .checkpoint)
     }
 
     // MARK: The others

@@ -92,7 +92,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // Batches fill up when they wait, and a disk that writes all the while is the likely reason.
         var isBottleneck = network.linkBytesPerSecond > 0
         if log.device.isDurable, submission.payloadBytes > settings.batchBytes / 2 {
-            for member in core.membership.all where reporting.disks[member.index].isWriting(now: now) {
+            for member in core.membership.acceptors where reporting.disks[member.index].isWriting(now: now) {
                 isBottleneck = true
             }
         }

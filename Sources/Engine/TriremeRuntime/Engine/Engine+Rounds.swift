@@ -34,7 +34,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func beginRound() {
         if rounds.isByClock { noteDisks() }
         if log.isAlone, !core.membership.isAlone || core.learner.committed.epoch > core.epochs.current.epoch {
-            log.noteOthers()
+            log.noteOthers(acceptsLoss: settings.core.skipsLost && !core.recalling.mayHaveLostVows)
         }
         core.note(.logIsAlone(log.isAlone))
         considerLoss()

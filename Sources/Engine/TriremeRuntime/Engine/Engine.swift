@@ -59,6 +59,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         var recovered = RecoveredState(settings)
         var log = try openLog(&recovered)
         settings.generation = log.generation
+        if let covered = log.currentSnapshot?.members { recovered.core.recover(covered: covered.membership) }
         let total = log.snapshotDescription?.lengthBytes ?? 0
         let damage = try recovered.restoreSnapshot(of: &log, into: application) { (bytes) throws(StorageError) in
             try restored(bytes, total)
@@ -233,7 +234,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .snapshotDurable(let slot): snapshotBecameDurable(slot)
         case .snapshotRead(let reader, let ok): snapshotRead(for: reader, ok: ok)
         case .forgetfulDurable: forgetfulBecameDurable()
-        case .wholeDurable: becameWhole()
+        case .wholeDurable: if loss.readmission.isWritten { becameWhole() }
         case .snapshotRefused(let refusal): snapshotRefused(refusal)
         case .released: break
         case .failed(let error): failure = EngineFailure(error.message)

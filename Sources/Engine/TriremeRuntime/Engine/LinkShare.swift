@@ -24,14 +24,14 @@ struct LinkShare: Sendable {
     }
     /// To be called before bytes are taken.
     mutating func refill<Wire: Network & ~Copyable>(
-        now: UInt64, _ network: borrowing Wire, _ counters: borrowing EngineCounters
+        now: UInt64, _ network: borrowing Wire, _ counters: borrowing EngineCounters, isWhole: Bool = false
     ) {
         measure(now, counters.ownPayloadBytes)
         // The share of what this replica sends; where that is little, of what its link carries at least; never more than the share of a
         // link that is known to be full.
         let link = network.linkBytesPerSecond
         let rate = max(ownRate, leastLinkBytesPerSecond / divisor)
-        bytesPerSecond = max(1, (link > 0 ? min(link, rate) : rate) / 100 * percent)
+        bytesPerSecond = max(1, (link > 0 ? min(link, rate) : rate) / 100 * (isWhole ? 100 : percent))
         budget.refill(bytesPerSecond: bytesPerSecond, now: now)
     }
     /// Takes so many bytes if they are there.

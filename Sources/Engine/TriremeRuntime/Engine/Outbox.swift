@@ -11,6 +11,7 @@ struct Outbox: ~Copyable {
     /// The members of this epoch are reached at their addresses.
     private var addressed = Membership(epoch: 0)
     private var followed: (members: MemberSet, width: Int) = (MemberSet(), 0)
+    private var acceptors: MemberSet = MemberSet()
 
     init() {
         message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
@@ -22,6 +23,10 @@ struct Outbox: ~Copyable {
         if (core.membership.all, core.membership.width) != followed {
             followed = (core.membership.all, core.membership.width)
             network.follow(members: followed.members, seats: followed.width)
+        }
+        if core.membership.acceptors != acceptors {
+            acceptors = core.membership.acceptors
+            network.pace(for: acceptors)
         }
         // A replica that catches up reads epochs that are older than its file.
         guard core.epochs.newestEpoch != addressed.epoch, core.epochs.newestEpoch >= core.configuration.listed.epoch

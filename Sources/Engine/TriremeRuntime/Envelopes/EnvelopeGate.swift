@@ -100,7 +100,7 @@ struct EnvelopeGate {
         return .sealPiece(command.writeNextPiece(into: buffer, of: pool))
     }
 
-    /// Nothing more of a submission is sealed. Every replica drops the pieces that have left when the lane's next large command begins.
+    /// Nothing more of a submission is sealed. Every replica drops the pieces that have left when the lane's next large command begins, or after a minute.
     mutating func discard(_ submission: Submission, of port: Int, pool: BufferPool) {
         guard submission.form == .piece else { return }
         LargeCommand.release(from: pool.payload(submission.buffer))

@@ -9,19 +9,28 @@ public struct Introduction: Equatable, Sendable {
     public var adminAddress: String?
     /// Where remote clients reach it.
     public var clientAddress: String?
+    public var respPort: UInt16?
+    public var site: String?
 
     public init(hostName: String? = nil, adminAddress: String? = nil) {
         self.hostName = hostName
         self.adminAddress = adminAddress
     }
-    /// Three words, any of which may be empty. The reader checks them.
+    /// Three words, any of which may be empty, and then words with names. The reader checks them.
     init(_ bytes: [UInt8]) {
         let words = bytes.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
             .map { $0.isEmpty ? nil : String(decoding: $0, as: UTF8.self) }
         self.init(hostName: words[0], adminAddress: words.count > 1 ? words[1] : nil)
         if words.count > 2 { clientAddress = words[2] }
+        for case let word? in words.dropFirst(3) {
+            if word.hasPrefix("resp=") { respPort = UInt16(word.dropFirst(5)) }
+            if word.hasPrefix("site=") { site = String(word.dropFirst(5)) }
+        }
     }
-    var bytes: [UInt8] { Array("\(hostName ?? "") \(adminAddress ?? "") \(clientAddress ?? "")".utf8) }
+    var bytes: [UInt8] {
+        let named: String = (respPort.map { " resp=\($0)" } ?? "") + (site.map { " site=\($0)" } ?? "")
+        return Array("\(hostName ?? "") \(adminAddress ?? "") \(clientAddress ?? "")\(named)".utf8)
+    }
 }
 
 public final class AddressDesk: Sendable {

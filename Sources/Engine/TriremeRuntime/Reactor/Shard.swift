@@ -142,6 +142,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     private mutating func take(_ request: ShardRequest) {
         switch request {
         case .handOver(let successor): engine.step(.handOver(to: successor))
+        case .nominate(let successor): engine.step(.nominate(successor))
         case .retire: engine.step(.retire)
         case .snapshot(let number): snapshotRequest = number
         case .readmit: engine.allowReadmission()

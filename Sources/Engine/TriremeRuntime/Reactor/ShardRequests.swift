@@ -5,6 +5,8 @@ import TriremeCore
 public enum ShardRequest: Sendable, Equatable {
     /// The sequencer hands over to this member.
     case handOver(to: ReplicaID)
+    /// This member takes over, whoever orders.
+    case nominate(ReplicaID)
     /// This replica will end soon. It hands over if it is the sequencer, and avoids the next term.
     case retire
     /// See ``ShardRequests/askForSnapshot()``.

@@ -91,6 +91,10 @@ final class Reads: AnswerSink {
 
     /// Each turn.
     func noteRecovery(core: borrowing ReplicaCore, isDurable: Bool) {
+        guard !core.isUnanswered else {
+            rules.hasRecovered = false
+            return
+        }
         guard !rules.hasRecovered, !core.isForgetful, isDurable || core.recalling.isProven else { return }
         let slot = recoveredSlot ?? core.learner.commitIndex
         recoveredSlot = slot

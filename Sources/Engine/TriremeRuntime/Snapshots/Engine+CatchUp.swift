@@ -48,8 +48,17 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
     }
     mutating func serveSnapshot() {
+        var whole = core.membership.acceptors
+        for member in core.membership.otherAcceptors where transfer.server.isActive {
+            if !isHeard(member, within: hearingNanoseconds) || core.status(of: member).pointee.flags.contains(.stranded)
+            {
+                whole.remove(member)
+            }
+        }
+        let isUrgent = !core.membership.quorums.isClassic(whole)
         transfer.server.turn(
-            now: now, members: .first(core.membership.width), log: &log, network: &network, counters: &tally.counters)
+            now: now, members: .first(core.membership.width), isUrgent: isUrgent, log: &log, network: &network,
+            counters: &tally.counters)
     }
 
     /// A replica without a disk keeps a snapshot only while another one may fetch it.

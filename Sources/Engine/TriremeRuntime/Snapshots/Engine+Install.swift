@@ -23,7 +23,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         // The promise, which is appended again, may join the last record that there is (◆).
         let end = log.lastOffset
-        step(.snapshotInstalled(slot: slot, cut: cut))
+        step(.snapshotInstalled(slot: slot, cut: cut, members: transfer.fetcher.file.members?.membership))
         forgetCovered(by: cut)
         retention.note(snapshotSlot: slot)
         snapshots.forgetWishes()

@@ -23,6 +23,9 @@ struct SnapshotFetcher: ~Copyable {
     /// Which bytes of the present block are here, and which were asked for last.
     private var pieces: PieceMap
     private var asked = 0..<0
+    /// The last pull has asked for the whole blocks up to this one, too.
+    private var askedThrough: UInt64 = 0
+    private var window: PullWindow = PullWindow()
     /// Bytes of the donor's pieces.
     private var pieceBytes = 0
     /// When to ask again.
@@ -77,8 +80,6 @@ struct SnapshotFetcher: ~Copyable {
     /// Attempts with a donor that has given nothing yet: its disk may stand still, and going to another one loses nothing.
     private static var firstAttemptsMaximum: UInt64 { 2 }
     private static var replacedUntilNotice: Int { 3 }
-    /// Pieces asked for at a time: fewer than any receiver has buffers for.
-    private static var piecesPerPull: Int { 8 }
 
     /// The slot above which a snapshot is of use: the last one executed; where the own snapshot is lost, one as new as that (§9 ◆).
     private func wantedAbove(_ core: borrowing ReplicaCore) -> UInt64 {
@@ -227,6 +228,8 @@ struct SnapshotFetcher: ~Copyable {
                 file: log.writtenSnapshot.description.file, slot: offer.name.slot, cut: offer.cut,
                 lengthBytes: offer.lengthBytes, checksum: offer.checksum),
             name: offer.name, blockBytes: Int(offer.blockBytes), digest: offer.digest)
+        file.members = offer.members
+        (askedThrough, window) = (0, PullWindow())
         pieces.clear()
         pieceBytes = settings.pieceBytes
         asked = 0..<0
@@ -311,17 +314,32 @@ struct SnapshotFetcher: ~Copyable {
         if pieces.firstMissing(in: asked) != nil {
             guard dueAt <= now else { return }
             attempts += 1
+            window.noteLoss()
             pace.requestedAgain(attempts: attempts)
             let isSilent = now - core.heardAt(donor) > 4 * core.timeouts.absence
             let maximum = hasGiven ? Self.attemptsMaximum : Self.firstAttemptsMaximum
             guard attempts <= maximum, !isSilent else { return askAnother(now, &core, &log) }
+        } else if hasGiven {
+            window.noteWhole()
         }
         let block = log.snapshotBlocks.taken
         let total = file.bytes(block)
         guard let first = pieces.firstMissing(in: 0..<total) else { return }
-        let most = min(first + Self.piecesPerPull * pieceBytes, total)
+        let wanted = window.nextBytes(
+            pieceBytes: pieceBytes, linkBytesPerSecond: settings.catchUpLinkBytesPerSecond,
+            roundTripNanoseconds: core.timeouts.roundTrip(to: donor))
+        let most = min(first + wanted, total)
         asked = first..<(pieces.firstHeld(in: first..<most) ?? most)
-        let pull = SnapshotPull(name: file.name, block: block, offset: UInt32(first), bytes: UInt32(asked.count))
+        var bytes = asked.count
+        askedThrough = block
+        // Later blocks need no buffers, since their pieces come in order. After a loss they are asked for again.
+        if core.versions.level >= Versions.learnerLevel, window.isWide, asked.upperBound == total {
+            while askedThrough + 1 < file.blocks, bytes + file.bytes(askedThrough + 1) <= wanted {
+                askedThrough += 1
+                bytes += file.bytes(askedThrough)
+            }
+        }
+        let pull = SnapshotPull(name: file.name, block: block, offset: UInt32(first), bytes: UInt32(bytes))
         network.send(.snapshotPull, to: donor) { pull.encode(into: &$0) }
         dueAt = now + pullTimeout(core) << min(attempts, 4)
     }
@@ -349,7 +367,7 @@ struct SnapshotFetcher: ~Copyable {
         }
         guard pieces.firstMissing(in: 0..<total) == nil else { return true }
         pieces.clear()
-        asked = 0..<0
+        asked = 0..<(piece.block < askedThrough ? file.bytes(piece.block + 1) : 0)
         // Each block is verified before it goes to the disk.
         if !log.takeSnapshotBlock(contentBytes: file.contentBytes(piece.block)) {
             askAnother(now, &core, &log)
@@ -367,7 +385,7 @@ struct SnapshotFetcher: ~Copyable {
     ) {
         guard log.writtenSnapshot.description == file.description else { return askAnother(now, &core, &log) }
         phase = .naming
-        log.finishSnapshot(digest: file.digest)
+        log.finishSnapshot(digest: file.digest, members: file.members)
     }
 
     // MARK: For others

@@ -28,6 +28,7 @@ struct SnapshotServer: ~Copyable {
         var name = SnapshotName(origin: ReplicaID(0), generation: .zero, slot: 0)
         var block: UInt64 = 0
         var offset = 0
+        /// Beyond the block, where later ones were asked for.
         var end = 0
     }
     private let pinned = Pinned()
@@ -88,9 +89,10 @@ struct SnapshotServer: ~Copyable {
         above slot: UInt64, to member: ReplicaID, founders: Int, log: borrowing Log<Device>, network: inout Wire
     ) -> Bool {
         guard let file = log.currentSnapshot, file.name.slot > slot else { return false }
-        let offer = SnapshotOffer(
+        var offer = SnapshotOffer(
             name: file.name, lengthBytes: file.description.lengthBytes, blockBytes: UInt32(file.blockBytes),
             checksum: file.description.checksum, cut: file.description.cut, digest: file.digest)
+        offer.members = file.members
         network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: founders) }
         return true
     }
@@ -116,7 +118,7 @@ struct SnapshotServer: ~Copyable {
             if mayOffer { _ = offer(above: 0, to: member, founders: founders, log: log, network: &network) }
             return
         }
-        guard pull.block < file.blocks, Int(pull.offset) + Int(pull.bytes) <= file.bytes(pull.block) else { return }
+        guard pull.block < file.blocks, Int(pull.offset) < file.bytes(pull.block) else { return }
         if !jobs[member.index].isActive { active += 1 }
         jobs[member.index] = Job(
             isActive: true, name: pull.name, block: pull.block, offset: Int(pull.offset),
@@ -140,12 +142,16 @@ struct SnapshotServer: ~Copyable {
     // MARK: The turn
 
     /// Sends what was asked for, as far as the share goes.
+    ///
+    /// - Parameter isUrgent: too few members have the state to decide, so there is no load to leave room for.
     mutating func turn<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        now: UInt64, members: MemberSet, log: inout Log<Device>, network: inout Wire, counters: inout EngineCounters
+        now: UInt64, members: MemberSet, isUrgent: Bool, log: inout Log<Device>, network: inout Wire,
+        counters: inout EngineCounters
     ) {
         dueAt = .max
         guard active > 0 else { return }
-        share.refill(now: now, network, counters)
+        share.refill(now: now, network, counters, isWhole: isUrgent)
+        if isUrgent { resumeAt = now }
         for member in members where jobs[member.index].isActive {
             let job = jobs[member.index]
             guard let file = log.snapshot(named: job.name) else {
@@ -157,7 +163,7 @@ struct SnapshotServer: ~Copyable {
                 continue
             }
             guard !blocks[i].isReading else { continue }
-            send(member.index, from: i, now, &network, &counters)
+            send(member.index, from: i, of: file, now, &network, &counters)
         }
     }
     private mutating func load<Device: StorageDevice & ~Copyable>(
@@ -174,12 +180,14 @@ struct SnapshotServer: ~Copyable {
         log.readSnapshotBlock(job.block, of: file, into: base(i), for: .server(place: i))
     }
     private mutating func send<Wire: Network & ~Copyable>(
-        _ member: Int, from i: Int, _ now: UInt64, _ network: inout Wire, _ counters: inout EngineCounters
+        _ member: Int, from i: Int, of file: SnapshotFile, _ now: UInt64, _ network: inout Wire,
+        _ counters: inout EngineCounters
     ) {
         blocks[i].usedAt = now
-        while jobs[member].offset < jobs[member].end {
+        let total = file.bytes(jobs[member].block)
+        while jobs[member].offset < min(total, jobs[member].end) {
             let job = jobs[member]
-            let bytes = min(settings.pieceBytes, job.end - job.offset)
+            let bytes = min(settings.pieceBytes, min(total, job.end) - job.offset)
             guard share.take(bytes) else {
                 dueAt = min(dueAt, now + share.wait(for: bytes))
                 return
@@ -194,7 +202,11 @@ struct SnapshotServer: ~Copyable {
                 piece.frame(payloadBytes: bytes, checksum: trm_crc32c(0, payload, bytes)), payload: payload,
                 to: ReplicaID(member), token: SendToken.snapshotBlock(i).word)
         }
-        end(member)
+        guard jobs[member].end > total, jobs[member].block + 1 < file.blocks else { return end(member) }
+        (jobs[member].block, jobs[member].offset, jobs[member].end) = (
+            jobs[member].block + 1, 0, jobs[member].end - total
+        )
+        (servedAt, dueAt) = (now, now)
     }
     /// A piece has left.
     mutating func sent(block: Int) { blocks[block].sends -= 1 }

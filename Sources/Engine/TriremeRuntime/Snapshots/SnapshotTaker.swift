@@ -30,6 +30,7 @@ package struct SnapshotTaker {
     package private(set) var inFlight: (slot: UInt64, cut: Cut)?
     /// The state machine has more of it to give.
     package private(set) var isTaking = false
+    private var members: SnapshotMembers?
     private var schedule = SnapshotSchedule()
     /// When the next block may be filled, so that the log's writes have the disk.
     private var resumeAt: UInt64 = 0
@@ -201,6 +202,10 @@ package struct SnapshotTaker {
         // Without a disk no pace goes on from there.
         core.note(.limitsRelease(log.device.isDurable))
         states.beginSnapshot(slot: slot, versions: cut.versions)
+        members = core.members(of: cut).map { SnapshotMembers($0, founders: settings.core.members) }
+        if members == nil, let former = log.currentSnapshot?.members, former.membership.epoch == cut.epoch {
+            members = former
+        }
         settleEntries(tally: &tally)
         do {
             try application.beginSnapshot()
@@ -285,7 +290,7 @@ package struct SnapshotTaker {
                 estimate.took(
                     length: takenStateBytes, former: stateBytes(log),
                     appended: takenAt - min(takenAt, takenBefore))
-                return log.finishSnapshot(digest: states.endSnapshot())
+                return log.finishSnapshot(digest: states.endSnapshot(), members: members)
             }
             noteBlocks(now, core, store, log)
             guard bytes > 0, now >= resumeAt else { return }

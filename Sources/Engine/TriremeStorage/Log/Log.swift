@@ -299,9 +299,11 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
         beginSuperblock()
     }
     /// Makes it durable that the cluster has other members. ``isAlone`` then becomes false.
-    public mutating func noteOthers() {
+    ///
+    /// - Parameter acceptsLoss: the operator has accepted what the log lost while it was alone. Nobody else has depended on that.
+    public mutating func noteOthers(acceptsLoss: Bool = false) {
         guard !superblock.isBusy else { return }
-        superblock.want { $0.hasHadOthers = true }
+        superblock.want { ($0.hasHadOthers, $0.isForgetful) = (true, $0.isForgetful && !acceptsLoss) }
         beginSuperblock()
     }
 

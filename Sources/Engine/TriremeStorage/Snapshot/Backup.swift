@@ -181,7 +181,7 @@ public enum Backup {
         copy.name = SnapshotName(
             origin: ReplicaID(0), generation: Generation(epoch: epoch, counter: 0), slot: source.name.slot)
         copy.description.file = 0
-        copy.description.cut = Cut(epoch: epoch)
+        (copy.description.cut, copy.members) = (Cut(epoch: epoch), nil)
         copy.description.cut.timestamp = source.description.cut.timestamp
         copy.description.cut.versions = source.description.cut.versions
         copy.description.checksum = 0

@@ -48,11 +48,11 @@ extension Log where Device: ~Copyable {
     /// ``LogEvent/snapshotDurable(slot:)``.
     ///
     /// - Parameter digest: of the state.
-    public mutating func finishSnapshot(digest: UInt64? = nil) {
-        snapshot.finish(digest: digest)
+    public mutating func finishSnapshot(digest: UInt64? = nil, members: SnapshotMembers? = nil) {
+        snapshot.finish(digest: digest, members: members)
         pumpSnapshot()
     }
-    /// Gives it up before ``finishSnapshot(digest:)``. ``isWritingSnapshot`` holds until the writes in flight have ended.
+    /// Gives it up before ``finishSnapshot(digest:members:)``. ``isWritingSnapshot`` holds until the writes in flight have ended.
     public mutating func abandonSnapshot() { snapshot.abandon() }
 
     mutating func pumpSnapshot() {

@@ -10,6 +10,8 @@ public struct SnapshotFile: Equatable, Sendable {
     public var blockBytes: Int
     /// Of the state that it holds; `nil` below ``Versions/digestLevel``.
     public var digest: UInt64?
+    /// They follow the digest.
+    public var members: SnapshotMembers?
 
     public init(description: SnapshotDescription, name: SnapshotName, blockBytes: Int, digest: UInt64? = nil) {
         self.digest = digest
@@ -147,6 +149,7 @@ public enum SnapshotHeader {
         if file.description.cut.versions.level >= Versions.digestLevel, let digest = file.digest {
             out.put(UInt8(1))
             out.put(digest)
+            file.members?.encode(into: &out)
         }
         page.put(trm_crc32c(0, page, Limits.pageBytes), at: 8)
     }
@@ -185,14 +188,16 @@ public enum SnapshotHeader {
         var snapshot = snapshot
         snapshot.cut.versions = reader.takeVersions()
         let digest = reader.take(UInt8.self) == 0 ? nil : reader.take(UInt64.self)
+        let members = SnapshotMembers.decode(&reader)
         guard !reader.failed, blockBytes >= UInt32(Limits.pageBytes), blockBytes < 1 << 24, origin < Limits.members,
             Int(blockBytes) % Limits.pageBytes == 0
         else { return nil }
-        let file = SnapshotFile(
+        var file = SnapshotFile(
             description: snapshot,
             name: SnapshotName(
                 origin: ReplicaID(Int(origin)), generation: Generation(rawValue: generation), slot: snapshot.slot),
             blockBytes: Int(blockBytes), digest: digest)
+        file.members = members
         return withUnsafeTemporaryAllocation(byteCount: Limits.pageBytes, alignment: 16) { expected in
             encode(file, identity, to: expected.baseAddress!)
             return UnsafeRawBufferPointer(expected).elementsEqual(

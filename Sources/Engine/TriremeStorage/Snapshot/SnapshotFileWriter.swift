@@ -112,9 +112,10 @@ struct SnapshotFileWriter: ~Copyable {
         return true
     }
     /// Nothing more comes.
-    mutating func finish(digest: UInt64?) {
+    mutating func finish(digest: UInt64?, members: SnapshotMembers? = nil) {
         // An earlier program compares the whole header, and would take the file for damaged.
         if file.description.cut.versions.level >= Versions.digestLevel { file.digest = digest }
+        if file.description.cut.versions.level >= Versions.learnerLevel, digest != nil { file.members = members }
         precondition(phase == .open)
         if filled > 0 { sealBlock() }
         phase = .closing

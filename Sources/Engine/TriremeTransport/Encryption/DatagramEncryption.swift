@@ -76,6 +76,11 @@ package final class DatagramEncryption {
         return nil
     }
 
+    /// A machine that has left may not know this replica, and reads nothing of it before they have greeted each other.
+    package func greeting(toFormer member: ReplicaID) -> DueGreeting? {
+        sending.map { DueGreeting(member: member, channel: $0, echo: $0.challenge(of: member)) }
+    }
+
     func greeting(_ due: DueGreeting) -> Greeting {
         due.channel.greeting(to: due.member, echo: due.echo, keys: own, now: now)
     }

@@ -24,6 +24,7 @@ public struct Pacer: Sendable {
     private var expiresAt = UInt64.max
     /// Whom the last frame went to, one bit each. Along a ring that is one member, and a repair for another one slows nothing else down.
     private var receivers = UInt16.max
+    private var heeded: MemberSet = .first(Limits.members)
     /// When everything that was sent would have left at the advised rate.
     private var freeAt: UInt64 = 0
 
@@ -44,11 +45,18 @@ public struct Pacer: Sendable {
 
     /// A receiver advises a rate, or with 0 takes its advice back.
     public mutating func advised(_ rate: UInt64, by peer: ReplicaID, now: UInt64) {
+        guard heeded.contains(peer) else { return }
         rates[peer.index] = rate
         until[peer.index] = now &+ Self.validNanoseconds
         review(now: now)
     }
 
+    /// Only these members' advice counts from now on. All frames share one queue, so not even a repair waits for another member.
+    public mutating func heed(_ members: MemberSet, now: UInt64) {
+        for peer in heeded.subtracting(members) { rates[peer.index] = 0 }
+        heeded = members
+        choose(now: now)
+    }
     /// Drops advice that has run out.
     public mutating func tick(now: UInt64) { if now >= expiresAt { review(now: now) } }
 

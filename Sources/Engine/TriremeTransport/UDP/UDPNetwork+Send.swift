@@ -17,6 +17,11 @@ extension UDPNetwork {
     public mutating func send(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to peer: ReplicaID) {
         // A machine that has left is still told who the members are.
         let receivers = kind == .members && peer != options.origin.me && address(of: peer) != 0 ? framing.seats : others
+        if (receivers & ~others) >> UInt16(peer.rawValue) & 1 != 0,
+            let greeting = framing.encryption?.greeting(toFormer: peer)
+        {
+            send(greeting, to: address(of: peer))
+        }
         sendControl(kind, body, to: receivers & 1 << UInt16(peer.rawValue))
     }
 
@@ -165,6 +170,8 @@ extension UDPNetwork {
     }
 
     // MARK: pacing
+
+    public mutating func pace(for members: MemberSet) { pacer.heed(members, now: now) }
 
     mutating func send(_ advice: RateAdvice) {
         counters.advicesSent &+= 1

@@ -70,7 +70,7 @@ function card(member) {
   // A replica that has just started, or another version's, may have no figures.
   if (!status?.answerMicroseconds) {
     box.append(element("h3", `Replica ${member.id}` + (isVoter ? "" : `: ${member.role}`)));
-    box.append(element("p", status?.reason ?? member.reason, "bad"));
+    box.append(element("p", status?.reason ?? member.reason, !status && member.isHeard ? "dim" : "bad"));
     return box;
   }
   let role = status.role === "observer" ? "non-voting" : status.role;
@@ -129,12 +129,14 @@ function show(cluster) {
   const ready = members.filter((member) => member.status?.isReady).length;
   // A witness has no clients.
   const state = members.some((member) => member.role === "witness") ? "are ready" : "serve their clients";
+  const unasked = members.filter((member) => !member.status && member.isHeard).length;
   byId("headline").textContent =
     (base ? `Shard ${shard}: ` : "") +
-    (ready === members.length ? `All ${members.length} replicas ${state}` : `${ready} of ${members.length} replicas ${state}`);
+    (ready === members.length ? `All ${members.length} replicas ${state}` : `${ready} of ${members.length} replicas ${state}`) +
+    (unasked ? `; ${unasked} more ${unasked === 1 ? "runs" : "run"}, but could not be asked` : "");
   byId("survival").textContent = cluster.survival;
   byId("source").textContent = `Cluster ${cluster.clusterID}, as replica ${cluster.replica} sees it at ${clock(Date.now() / 1000)}`;
-  document.title = `${ready}/${members.length} Trireme`;
+  document.title = `${ready}${unasked ? `+${unasked}?` : ""}/${members.length} Trireme`;
   for (const member of members) {
     const points = history.get(member.id) ?? [];
     points.push((member.status?.executedCommandsPerSecond ?? 0) + (member.status?.readsPerSecond ?? 0));

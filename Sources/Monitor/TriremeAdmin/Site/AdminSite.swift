@@ -241,7 +241,7 @@ package final class AdminSite: AdminPages {
                 "page": address(member).map { .string("\(gate.scheme)://\($0)\(AdminProtocol.prefix(ofShard: shard))") }
                     ?? .null,
                 "reason": .string(status == nil ? reason(member, isHeard: isHeard, failure: failure) : "it answers"),
-                "status": status ?? .null,
+                "isHeard": .bool(isHeard), "status": status ?? .null,
             ])
         }
         return .members([

@@ -1,12 +1,16 @@
 // A change of the members as one line of the control protocol: VERB MEMBER VALUE FORCE [MORE], with "-" for what is absent.
+import CTrireme
 import Trireme
 import TriremeTerminal
 
 struct ChangeWords: CustomStringConvertible {
+    /// A member that was heard this recently may only be pausing.
+    private static let healthyNanoseconds: UInt64 = 2_000_000_000
+
     let verb: String
     var member: Int?
     /// An address, or for "role" the role.
-    private let value: String?
+    let value: String?
     /// The quorums as JSON, or for "add" the role.
     private let more: String?
     var force: Bool = false
@@ -40,7 +44,9 @@ struct ChangeWords: CustomStringConvertible {
             return .seat(try host.seatChange(id, address: value, keepsData: verb == "move"))
         case ("add", let id):
             return .add(address: try ReplicaHost.address(value ?? ""), role: try role(more), id: id)
-        case ("remove", let id?): return .assign(nil, to: id, quorums: try quorums(at: host, without: id))
+        case ("remove", let id?):
+            try checkIsMeant(id, at: host)
+            return .assign(nil, to: id, quorums: try quorums(at: host, without: id))
         case ("role", let id?):
             let role = try role(value)
             return .assign(role, to: id, quorums: try quorums(at: host, without: id, with: role == .learner ? nil : id))
@@ -49,6 +55,25 @@ struct ChangeWords: CustomStringConvertible {
         default: break
         }
         throw CLIError("\"\(self)\" is not understood by this program")
+    }
+
+    /// A script that removes a member and adds another one may be run twice. The new machine has the number by then.
+    private func checkIsMeant(_ id: Int, at host: ReplicaHost) throws {
+        let report = host.board.report
+        guard report.ids.contains(id) else { return }
+        let member = report.members[id]
+        let place = IPv4.description(member.address)
+        if let value {
+            guard try ReplicaHost.address(value) != member.address else { return }
+            throw CLIError("member \(id) is at \(place) by now, and not at \(value), so nothing was changed: try again")
+        }
+        guard !force, member.silentNanoseconds < Self.healthyNanoseconds, member.nextRole != .vacant,
+            member.seat.arrival.isReused(near: host.agreedTime ?? trm_realtime_nanoseconds() / 1_000)
+        else { return }
+        let isShared = report.ids.count { report.members[$0].address == member.address } > 1
+        throw CLIError(
+            "member \(id) runs at \(place), and got a removed member's number within the last day, so nothing was changed: if you mean that "
+                + "machine, \(isShared ? "" : "run trireme member remove \(place), or ")add --force")
     }
 
     private func role(_ word: String?) throws -> MemberRole {

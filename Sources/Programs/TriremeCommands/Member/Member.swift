@@ -103,22 +103,29 @@ struct MemberHandOver: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "hand-over",
         abstract: "Have another member order, as before the sequencer's machine is worked on.",
-        discussion: "Ask the replica that orders; trireme member list says which one that is.")
+        discussion: "Ask any member. Without --to, that one takes over only if no other can.")
 
     @OptionGroup var replica: RunningReplica
-    @Option(help: ArgumentHelp("Who takes over (default: the member that is least behind).", valueName: "id"))
-    var to: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Who takes over (default: the member that is least behind).", valueName: MemberName.valueName))
+    var to: MemberName?
     private static let timeout: Duration = .seconds(5)
 
     func run() throws {
         do {
             let replica = try replica.link()
-            let chosen = try replica.ask("hand-over" + (to.map { " \($0)" } ?? ""))
+            let chosen = try replica.ask("hand-over" + (to.map { " \(try $0.number(at: replica))" } ?? ""))
             let deadline = ContinuousClock.now + Self.timeout
+            var askedAt = ContinuousClock.now
             while ContinuousClock.now < deadline {
-                // During an election a report still names the former sequencer.
-                if let report = try replica.page().report, let sequencer = report.sequencer, sequencer != report.me {
+                if let sequencer = try replica.page().report?.sequencer, sequencer == Int(chosen) {
                     return Terminal.say("replica \(sequencer) orders now")
+                }
+                // A member other than the sequencer sends one datagram, which may be lost.
+                if ContinuousClock.now > askedAt + .seconds(1) {
+                    _ = try? replica.ask("hand-over \(chosen)")
+                    askedAt = .now
                 }
                 usleep(10_000)
             }

@@ -15,8 +15,8 @@ struct MemberReplace: ParsableCommand {
             A machine that has lost its disk and keeps its address needs no such command: start it with --join.
             """)
 
-    @Argument(help: ArgumentHelp("The member whose place it is.", valueName: "id"))
-    var member: Int
+    @Argument(help: ArgumentHelp("The member whose place it is.", valueName: MemberName.valueName))
+    var member: MemberName
     @Option(
         help: ArgumentHelp(
             "IPv4 address or host name of the new machine (default: that of the former one).", valueName: "address"))
@@ -24,7 +24,7 @@ struct MemberReplace: ParsableCommand {
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run(.init("replace", member, try change.word(address: address))) { replica, _ in
+        try change.run(.init("replace", nil, try change.word(address: address)), of: member) { replica, member in
             let done = "Member \(member) was replaced: all others refuse its former data directory from now on.\n\n"
             if let file = try? ClusterFile.parse(replica.ask("file").utf8),
                 let start = change.replica.startOfHost(member: member, in: file)
@@ -49,14 +49,14 @@ struct MemberMove: ParsableCommand {
             A member that was added keeps that copy in its directory, as cluster.json. Ask any other member.
             """)
 
-    @Argument(help: ArgumentHelp("The member that moves.", valueName: "id"))
-    var member: Int
+    @Argument(help: ArgumentHelp("The member that moves.", valueName: MemberName.valueName))
+    var member: MemberName
     @Option(help: ArgumentHelp("Its new IPv4 address or host name.", valueName: "address"))
     var address: String
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run(.init("move", member, try change.word(address: address))) { _, _ in
+        try change.run(.init("move", nil, try change.word(address: address)), of: member) { _, member in
             Terminal.say("All members reach member \(member) at \(address) from now on.")
         }
     }
@@ -85,13 +85,30 @@ struct ChangeOptions: ParsableArguments {
         return address
     }
 
+    func run(_ words: ChangeWords, of name: MemberName, tellDone: (any ReplicaLink, Int) throws -> Void) throws {
+        try run(words, name) { replica, member in try member.map { try tellDone(replica, $0) } }
+    }
+
+    /// Whether the change holds because no member has the address any more.
+    private func hasLeft(_ name: MemberName, _ words: ChangeWords, at replica: any ReplicaLink) throws -> Bool {
+        guard try name.find(at: replica) == nil else { return false }
+        guard words.isOfSeat, let next = words.value else { return words.verb == "remove" }
+        return try MemberName.address(next).find(at: replica) != nil
+    }
+
     /// - Parameter tellDone: gets the replica, and the member that was changed.
-    func run(_ words: ChangeWords, tellDone: (any ReplicaLink, Int?) throws -> Void) throws {
+    func run(_ words: ChangeWords, _ name: MemberName? = nil, tellDone: (any ReplicaLink, Int?) throws -> Void) throws {
         var words = words
         words.force = force
         do {
             let replica = try replica.link()
             RunningReplica.awaitSettling()
+            if let name {
+                guard try !hasLeft(name, words, at: replica) else {
+                    return Terminal.say("No member is at \(name.address ?? ""), so nothing has to change.")
+                }
+                words.member = try name.number(at: replica)
+            }
             var plan = try replica.ask("plan \(words)").split(separator: " ", maxSplits: 1).map(String.init)
             guard plan.count == 2 else { throw CLIError("the replica's answer makes no sense: check its release") }
             guard plan[0] != "unknown" else { throw Unknown(description: plan[1]) }
@@ -165,14 +182,15 @@ struct MemberOkToStop: ParsableCommand {
         discussion: "At a host with shards and without --shard, the number is that of a host, and all its shards count."
     )
 
-    @Argument(help: ArgumentHelp("The member that is to be stopped.", valueName: "id"))
-    var member: Int
+    @Argument(help: ArgumentHelp("The member that is to be stopped.", valueName: MemberName.valueName))
+    var member: MemberName
     @OptionGroup var replica: RunningReplica
 
     func run() throws {
         do {
             let replica = try replica.link()
             RunningReplica.awaitSettling()
+            let member = try member.number(at: replica)
             _ = try replica.ask("ok-to-stop \(member)")
             Terminal.say("The others go on without member \(member).")
         } catch {

@@ -8,7 +8,7 @@ struct MemberAdd: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "add", abstract: "Add a member to the running cluster.",
         discussion: """
-            Ask any voter or witness. It prints the command that starts the new machine. That one begins as a learner, catches up, and \
+            Ask any member. It prints the command that starts the new machine. That one begins as a learner, catches up, and \
             then gets its role by itself.
 
             A voter stores, votes and serves clients. A learner never votes. A witness has no state machine and no clients.
@@ -61,17 +61,19 @@ struct MemberRemove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove", abstract: "Remove a member for good.",
         discussion: """
-            Ask any voter or witness. The member may be down, the sequencer, or the one that is asked. Its replica ends once it hears of \
+            Ask any member. The member may be down, the sequencer, or the one that is asked. Its replica ends once it hears of \
             that. Name the next quorums where the present ones are not majorities.
+
+            In a script, name the member by its address: the next new member gets its number.
             """)
 
-    @Argument(help: ArgumentHelp("The member to remove.", valueName: "id"))
-    var member: Int
+    @Argument(help: ArgumentHelp("The member to remove.", valueName: MemberName.valueName))
+    var member: MemberName
     @OptionGroup var quorums: NextQuorums
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run(.init("remove", member, nil, more: try quorums.json())) { _, _ in
+        try change.run(.init("remove", nil, member.address, more: try quorums.json()), of: member) { _, member in
             Terminal.say("Member \(member) was removed. Its data directory is of no more use.")
         }
     }
@@ -81,19 +83,19 @@ struct MemberSetRole: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "role", abstract: "Make a voter of a learner, or a learner of a voter.",
         discussion: """
-            Ask any voter or witness. A learner has to be close behind. A witness stays one until it is removed. Name the next quorums \
+            Ask any member. A learner has to be close behind. A witness stays one until it is removed. Name the next quorums \
             where the present ones are not majorities.
             """)
 
-    @Argument(help: ArgumentHelp("The member.", valueName: "id"))
-    var member: Int
+    @Argument(help: ArgumentHelp("The member.", valueName: MemberName.valueName))
+    var member: MemberName
     @Argument(help: "Its new role.")
     var role: MemberRole
     @OptionGroup var quorums: NextQuorums
     @OptionGroup var change: ChangeOptions
 
     func run() throws {
-        try change.run(.init("role", member, role.rawValue, more: try quorums.json())) { _, _ in
+        try change.run(.init("role", nil, role.rawValue, more: try quorums.json()), of: member) { _, member in
             Terminal.say("Member \(member) is a \(role.rawValue) from now on.")
         }
     }
@@ -103,7 +105,7 @@ struct MemberQuorums: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "quorums", abstract: "Change the quorums of the running cluster.",
         discussion: """
-            Ask any voter or witness. Grids and groups are filled with the voters and witnesses in the order of their numbers.
+            Ask any member. Grids and groups are filled with the voters and witnesses in the order of their numbers.
 
             Examples:
               trireme member quorums 4,2,4 --data DIR

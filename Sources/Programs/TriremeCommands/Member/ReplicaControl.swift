@@ -142,6 +142,8 @@ final class ReplicaControl: @unchecked Sendable {
             } catch {
                 return "\(error.code == .outcomeUnknown ? "unknown" : "failed") \(error)"
             }
+        case "number" where words.count == 2:
+            return try MemberName.member(at: words[1], of: host).map(String.init) ?? "-"
         case "changes": return report.ids.map { place(of: $0, report) }.joined(separator: "\t")
         case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, report))"
         default: break
@@ -192,27 +194,29 @@ final class ReplicaControl: @unchecked Sendable {
 
     /// Returns who was asked to take the order over.
     private func handOver(to wanted: Int?, _ report: ReplicaReport) throws -> Int {
-        guard report.role == .sequencer else {
-            throw CLIError(
-                "this replica does not order"
-                    + (report.sequencer.map { ": replica \($0) does, so ask there" } ?? ", and nobody does at present"))
+        guard let sequencer = report.sequencer else {
+            throw CLIError("this replica hears no sequencer: ask another one, or wait for the election")
         }
+        guard wanted != sequencer else { return sequencer }
         let others = report.ids.filter {
-            $0 != report.me && report.members[$0].isHeard && report.members[$0].isAcceptor
+            $0 != sequencer && report.members[$0].isHeard && report.members[$0].isAcceptor
         }
         if let wanted, !others.contains(wanted) {
             throw CLIError(
-                report.ids.contains(wanted) && wanted != report.me
+                report.ids.contains(wanted)
                     ? "replica \(wanted) is \(report.members[wanted].isAcceptor ? "not heard" : "a learner"), so it cannot order"
                     : "\(wanted) is not one of the other members, which are \(others.map(String.init).joined(separator: ", "))"
             )
         }
         func rank(_ id: Int) -> (Int, UInt64) {
-            (report.members[id].isSlow || report.members[id].isDeaf ? 1 : 0, report.members[id].slotsBehind)
+            let member = report.members[id]
+            return (
+                member.isSlow || member.isDeaf || !member.isVoting ? 2 : id == report.me ? 1 : 0, member.slotsBehind
+            )
         }
         guard let chosen = wanted ?? others.min(by: { rank($0) < rank($1) })
         else { throw CLIError("no other replica is heard, so nobody can take over") }
-        host.handOver(to: chosen)
+        if sequencer == report.me { host.handOver(to: chosen) } else { host.nominate(chosen) }
         return chosen
     }
 }
@@ -225,7 +229,7 @@ extension ReplicaControl: AdminControl {
     private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
 
     func onlyReads(_ request: String) -> Bool {
-        ["survival", "changes", "ok-to-stop", "file"].contains(Self.words(request).first)
+        ["survival", "changes", "ok-to-stop", "file", "number"].contains(Self.words(request).first)
     }
 
     func answer(_ request: String, from caller: String) async -> AdminAnswer {

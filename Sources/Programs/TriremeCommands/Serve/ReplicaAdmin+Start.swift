@@ -12,7 +12,9 @@ extension ReplicaAdmin {
             return try blocking { try await ReplicaAdmin(site, at: address) }
         } catch {
             let message =
-                "nothing can listen at adminAddress \(address) (\(error)): free the port, or change it in the cluster file"
+                address.address == 0 || Configuration.isHostAddress(address.address)
+                ? "nothing can listen at adminAddress \(address) (\(error)): free the port, or change it in the cluster file"
+                : "adminAddress is \(address), and this machine lacks that address: check --replica, or correct the cluster file"
             guard mustListen else {
                 Terminal.complain("trireme serve: \(message)")
                 return nil

@@ -26,7 +26,9 @@ struct ServedMember: Sendable {
 
     private init(_ configuration: Configuration, id: Int, source: String) throws {
         guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
-            throw CLIError("--replica is \(id); the members in \(source) are \(configuration.memberIDs)")
+            throw CLIError(
+                "--replica is \(id); the members in \(source) are \(configuration.memberIDs). Give a member that was added its first start with the command that trireme member add prints"
+            )
         }
         (self.configuration, self.id, self.source) = (configuration, id, source)
         // The cluster does not record the ports of a member that was added.
@@ -52,16 +54,33 @@ struct ServedMember: Sendable {
         if id == kept { Self.restoreOwnSettings(of: id, in: &configuration, directory: directory) }
         try self.init(configuration, id: id, source: source)
         keepsFile = joins && configuration.founded != nil
+        guard keepsFile else { return }
+        try checkAddress()
+        takeAdminPort(of: configuration.members.first { $0.adminAddress != nil })
     }
 
     /// The cluster does not record what is local to a member that was added, so a file from another member lacks it.
     private static func restoreOwnSettings(of id: Int, in configuration: inout Configuration, directory: String) {
         guard let kept = try? ClusterFile.load(keptFile(in: directory)), kept.clusterID == configuration.clusterID,
-            let own = kept.member(id), let place = configuration.members.firstIndex(where: { $0.id == id })
+            let own = kept.member(id)
         else { return }
+        // The systemd unit names the founders' file on every host. It may lack this member, or list a former one with its number.
+        let isFormer = configuration.member(id).map {
+            configuration.epoch < kept.epoch && (!isHere($0) || ($0.role == .witness) != (own.role == .witness))
+        }
+        guard isFormer == false, let place = configuration.members.firstIndex(where: { $0.id == id }) else {
+            (configuration.members, configuration.quorums, configuration.shards) = (
+                kept.members, kept.quorums, kept.shards
+            )
+            (configuration.founded, configuration.epoch, configuration.interface) = (
+                kept.founded, kept.epoch, kept.interface
+            )
+            return
+        }
         var entry = configuration.members[place]
         entry.respPort = entry.respPort ?? own.respPort
         entry.adminAddress = entry.adminAddress ?? own.adminAddress
+        entry.site = entry.site ?? own.site
         entry.logDevice = entry.logDevice ?? own.logDevice
         configuration.members[place] = entry
     }
@@ -81,7 +100,9 @@ struct ServedMember: Sendable {
         }
         try self.init(configuration, id: id, source: source)
         keepsFile = true
-        adaptToThisMachine(model: report.flatMap { configuration.member($0.me) })
+        try checkAddress()
+        takeAdminPort(of: report.flatMap { configuration.member($0.me) })
+        takeOwnInterface()
     }
 
     /// Refuses a directory of another cluster than the one at this admin address, and takes the shards that have changed since the kept file.
@@ -144,10 +165,7 @@ struct ServedMember: Sendable {
     private static func ownNumber(_ configuration: Configuration, source: String, _ report: ReplicaReport? = nil) throws
         -> Int
     {
-        let own = Configuration.hostAddresses
-        let here = configuration.members.filter { member in
-            (try? HostName.onlyAddress(member.address, "")).map { $0 >> 24 == 127 || own.contains($0) } ?? false
-        }.map(\.id)
+        let here = configuration.members.filter(isHere).map(\.id)
         let waiting = here.filter { id in
             report?.members.dropFirst(id).first.map { !$0.isHeard && !$0.isAcceptor } ?? false
         }
@@ -163,13 +181,30 @@ struct ServedMember: Sendable {
                 + (report != nil && waiting.isEmpty ? ", or run trireme member add for a new one" : ""))
     }
 
-    /// Takes the admin port of the member that was asked, and the interface that has this member's address.
-    private mutating func adaptToThisMachine(model: Configuration.Member?) {
-        guard let address = try? HostName.onlyAddress(entry.address, "") else { return }
-        if entry.adminAddress == nil, let model {
-            let admin = model.adminAddress(at: IPv4.description(address)) { port(like: $0, of: model) }
-            configuration.members[place].adminAddress = admin
+    private static func isHere(_ member: Configuration.Member) -> Bool {
+        (try? HostName.onlyAddress(member.address, "")).map(Configuration.isHostAddress) ?? false
+    }
+
+    private func checkAddress() throws {
+        guard IPv4.parse(entry.address) != nil, !Self.isHere(entry) else { return }
+        let own = Configuration.hostAddresses.filter { $0 >> 24 != 127 }.sorted().map(IPv4.description)
+        throw CLIError(
+            "member \(id) is at \(entry.address), and this machine has \(own.isEmpty ? "only loopback" : own.joined(separator: ", ")): start it on that "
+                + "machine. If that address was mistyped, run trireme member remove \(entry.address), and add the right one"
+        )
+    }
+
+    private mutating func takeAdminPort(of model: Configuration.Member?) {
+        guard entry.adminAddress == nil, let model, let address = try? HostName.onlyAddress(entry.address, "") else {
+            return
         }
+        let admin = model.adminAddress(at: IPv4.description(address)) { port(like: $0, of: model) }
+        configuration.members[place].adminAddress = admin
+    }
+
+    /// The one that has this member's address.
+    private mutating func takeOwnInterface() {
+        guard let address = try? HostName.onlyAddress(entry.address, "") else { return }
         var found = trm_interface()
         var message = [CChar](repeating: 0, count: 512)
         guard trm_interface_find(IPv4.description(address), &found, &message, message.count) == 0 else { return }

@@ -41,13 +41,13 @@ final class MemberOperator {
         }
     }
 
-    /// Repeats the request at an acceptor, or takes back one that has ended. Returns the replica that has something new to do.
-    func pursue(among acceptors: [Node], now: UInt64) -> Node? {
+    /// Repeats the request at a member, or takes back one that has ended. Returns the replica that has something new to do.
+    func pursue(among members: [Node], now: UInt64) -> Node? {
         guard request == nil || now >= askAt else { return nil }
-        let stays = request != nil && acceptors.contains { $0 === asked } && random.below(2) == 0
+        let stays = request != nil && members.contains { $0 === asked } && random.below(2) == 0
         if !stays { exchange(&asked, with: nil)?.participant?.withdrawChange() }
-        guard let request, !acceptors.isEmpty else { return nil }
-        let node = asked ?? random.pick(acceptors)
+        guard let request, !members.isEmpty else { return nil }
+        let node = asked ?? random.pick(members)
         node.participant?.reshape(request)
         (asked, askAt) = (node, now + repeatNanoseconds)
         return node

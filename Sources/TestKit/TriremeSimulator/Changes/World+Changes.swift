@@ -14,8 +14,7 @@ extension World {
         for node in nodes where node.place != .member && epoch.shape.members.contains(node.replica) {
             if phase != .faults || random.below(4) > 0 { bringMachine(to: node) }
         }
-        let acceptors = members.filter { $0.isUp && epoch.shape.acceptors.contains($0.replica) }
-        if let asked = memberOperator.pursue(among: acceptors, now: queue.now) { wake(asked, after: 0) }
+        if let asked = memberOperator.pursue(among: members.filter(\.isUp), now: queue.now) { wake(asked, after: 0) }
         guard phase == .faults, entries.cut(entries.highest).versions.level >= Versions.shapeLevel else { return }
         if random.below(4) == 0 { restartRemoved(random.pick(nodes)) }
         let aimedAt = MemberSet(members.filter { !$0.isUp || $0.role == .sequencer }.map(\.replica.index))
@@ -167,9 +166,7 @@ extension World {
                 return node.place == .member && node.participant?.epoch == epoch.number
                     && node.executedSlot >= ledger.items.last?.slot ?? 0
             }
-            guard node.place == .removed else { return true }
-            // A machine that knows none of the present members asks none of them, so it may never be told.
-            return node.endpoint?.others.intersection(epoch.shape.members).isEmpty == true
+            return node.place != .removed
         }
     }
 }

@@ -68,10 +68,6 @@ package final class EpochBook {
         guard epochs.count > 1 || status.epoch > 1 || replica.index >= founding.members else { return }
         if !status.votes.isEmpty { noteAcceptor(replica, in: status.votes.ballot.epoch, "votes") }
         if status.marks.count > 0 { noteAcceptor(replica, in: status.marks.ballot.epoch, "votes or vows") }
-        // With a counter of 0 it only names a member's latest incarnation.
-        if (0..<Limits.members).contains(where: { status.echoes[$0].counter > 0 }) {
-            noteAcceptor(replica, in: status.epoch, "echoes")
-        }
     }
 
     /// A replica has done in an epoch what only its voters and witnesses may do ◆.

@@ -17,7 +17,7 @@ package final class Witness {
     private let referee: Referee
     private let members: Int
     private let founders: Int
-    /// Says who may promise, vote and echo.
+    /// Says who may promise and vote.
     package var epochs: EpochBook?
     @exclusivity(unchecked) private var told: [Told]
     /// Their disks may lose batches that they reported.
@@ -143,8 +143,10 @@ package final class Witness {
     private func checkObserver(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID) {
         let status = kind == .status ? StatusMessage.decode(body, members: founders) : nil
         let echoes = status.map { status in (0..<members).contains { status.echoes[$0] != .none } } ?? false
+        // Where the others cannot decide without it, it runs a ballot of its own for the open slots.
+        let isNeeded = epochs?.quorums(from: 1).contains { !$0.mayLose(MemberSet([from.index])) } ?? false
         referee.demand(
-            kind != .promise && kind != .prepare && status?.votes.isEmpty != false && !echoes
+            kind != .promise && (kind != .prepare || isNeeded) && status?.votes.isEmpty != false && !echoes
                 && status?.marks.count ?? 0 == 0,
             "replica \(from) has forgotten what it said, and \(status == nil ? "takes part in a ballot" : "votes or echoes")"
         )

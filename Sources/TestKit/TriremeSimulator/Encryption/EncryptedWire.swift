@@ -65,6 +65,10 @@ final class EncryptedWire {
         while let due = endpoint.process?.greetingDue(now: now) { send(due, from: endpoint) }
     }
 
+    func greet(former member: ReplicaID, from endpoint: Endpoint) {
+        if let due = endpoint.process?.greeting(toFormer: member) { send(due, from: endpoint) }
+    }
+
     private func send(_ greeting: DueGreeting, from endpoint: Endpoint) {
         wire.sendGreeting(from: endpoint, to: greeting.member) {
             record(

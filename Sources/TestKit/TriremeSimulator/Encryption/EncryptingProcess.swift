@@ -55,6 +55,7 @@ final class EncryptingProcess {
 
     var encrypts: Bool { framing.encrypts }
     func follow(others: MemberSet) { framing.encryption?.follow(others: others.bits) }
+    func greeting(toFormer member: ReplicaID) -> DueGreeting? { framing.encryption?.greeting(toFormer: member) }
     func greetingDue(now: UInt64) -> DueGreeting? { framing.encryption?.greetingDue(now: now) }
 
     func datagram(_ greeting: DueGreeting) -> [UInt8] {

@@ -166,6 +166,9 @@ package struct SimulatedNetwork: Network, ~Copyable {
         endpoint.wire.send(kind, body, from: endpoint, to: nil)
     }
     package mutating func send(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to: ReplicaID) {
+        if kind == .members, !endpoint.others.contains(to) {
+            endpoint.wire.encryption?.greet(former: to, from: endpoint)
+        }
         endpoint.wire.send(kind, body, from: endpoint, to: to)
     }
     package mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32) {
@@ -179,5 +182,6 @@ package struct SimulatedNetwork: Network, ~Copyable {
         endpoint.process?.follow(others: endpoint.others)
         if endpoint.others.isEmpty { endpoint.wire.names.isAlone(endpoint.replica) }
     }
+    package mutating func pace(for members: MemberSet) { endpoint.link?.heed(members, now: endpoint.wire.queue.now) }
     package mutating func next() -> Arrival? { endpoint.next() }
 }

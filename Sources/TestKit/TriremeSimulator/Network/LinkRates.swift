@@ -45,6 +45,8 @@ final class PacedLink {
     /// The members whose advice is the rate in force.
     var brakes: MemberSet { MemberSet(advised.indices.filter { advised[$0] > 0 && advised[$0] == pacer.advice }) }
 
+    func heed(_ members: MemberSet, now: UInt64) { pacer.heed(members, now: now) }
+
     func send(_ frame: Frame, from endpoint: Endpoint) {
         waiting.append(frame)
         pump(endpoint)

@@ -112,7 +112,9 @@ final class SessionExecution: DrivenExecution {
         guard !isBusy, let batch = last.take() else { return }
         let counts = host.execution.envelopes
         book.compare(
-            .init(digest: host.stateDigest, sessions: counts.sessions, keptReplyBytes: counts.keptReplyBytes),
+            .init(
+                digest: host.stateDigest &+ host.sessionDigest, sessions: counts.sessions,
+                keptReplyBytes: counts.keptReplyBytes),
             after: batch, by: recording.replica)
     }
     func takeExecuted() -> Int {

@@ -5,7 +5,6 @@ package enum Excuse: String, CaseIterable, Sendable {
     case unreadableDisk = "a damaged disk gave no start"
     case unrememberedLoss = "a disk forgot what nobody remembers"
     case tooFewDisks = "no quorum of disks was left"
-    case strangers = "a removed machine knew no member"
 }
 
 extension Quorums {

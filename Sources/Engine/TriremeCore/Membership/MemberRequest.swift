@@ -1,0 +1,39 @@
+// What an operator has asked of one replica, and how a learner passes that on (PROTOCOL §10, roles).
+
+public enum MemberRequest: Equatable, Sendable {
+    case seat(SeatChange)
+    case shape(ShapeChange)
+
+    /// - Parameter epoch: the only one in which it counts, so that a late copy changes nothing.
+    func encode(epoch: UInt32, into w: inout WireWriter) {
+        w.put(epoch)
+        switch self {
+        case .seat(let change):
+            w.put(change.member.rawValue)
+            w.put(change.address)
+            w.put(UInt8(change.keepsData ? 1 : 0))
+        case .shape(let change):
+            w.put(change.member.rawValue)
+            w.put(change.address)
+            w.put(change.action.rawValue)
+            w.put(change.role.rawValue)
+            w.put(change.acceptors.bits)
+            if let quorums = change.quorums { w.put(quorums) }
+        }
+    }
+
+    static func decode(_ bytes: UnsafeRawBufferPointer, epoch: UInt32) -> Self? {
+        var r = WireReader(bytes)
+        guard r.take() == epoch else { return nil }
+        let (member, address, kind): (ReplicaID, UInt32, UInt8) = (r.takeReplica(), r.take(), r.take())
+        if r.isComplete { return .seat(SeatChange(member, address: address, keepsData: kind != 0)) }
+        guard let action = ShapeChange.Action(rawValue: kind), let role = SeatRole(rawValue: r.take()) else {
+            return nil
+        }
+        let acceptors = MemberSet(bits: r.take())
+        let change = ShapeChange(
+            action: action, member: member, role: role, address: address, quorums: r.hasMore ? r.takeQuorumCode() : nil,
+            acceptors: acceptors)
+        return r.isComplete ? .shape(change) : nil
+    }
+}
