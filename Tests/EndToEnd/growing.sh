@@ -59,6 +59,21 @@ pause() {
     client mark
 }
 
+# An old copy of a founder must not serve alone, not even once the others are out of reach.
+found copied 1 '"log": {"segmentMebibytes": 1, "segments": 8}, "encryption": "off"'
+start 0 --config "$DIR/founding.json" --format
+eventually 60 sets 0 founded || die "the founder takes no write"
+kill_it 0
+cp -r "$DIR/0" "$DIR/new-0"
+start 0 --config "$DIR/founding.json"
+add 0 1 voter
+for id in 0 1; do
+    kill_it "$id"
+    start new-0 --config "$DIR/founding.json"
+    eventually 30 is_gone 0 || die "an old copy of the founder runs on"
+    tail -n 1 "$(log_of new-0)" | grep -q "old copy" || die "an old copy is not told why it ends"
+done
+
 found growing 1 '"log": {"segmentMebibytes": 4, "segments": 8}, "encryption": "off"'
 start 0 --config "$DIR/founding.json" --format
 eventually 60 sets 0 founded || die "the founder takes no write"

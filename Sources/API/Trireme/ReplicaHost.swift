@@ -80,6 +80,7 @@ package final class ReplicaHost: Sendable {
         if !joins, let refusal = chosen.identity.refusalOfEmptyStart(at: dataDirectory, format: format) {
             throw TriremeError(RuntimeError(refusal))
         }
+        try OutgrownMark(in: dataDirectory).check()
         chosen.joins = joins
         chosen.beforeVoting = beforeVoting
         if let placement { chosen.placement = placement }
@@ -109,6 +110,7 @@ package final class ReplicaHost: Sendable {
             let reactor = try Reactor(
                 options, observer: ReplicaNarrator(members: options.engine.core.members, tell: log.tell),
                 onEnd: {
+                    OutgrownMark(in: dataDirectory).note(failure: $0?.description)
                     made.clients?.shut()
                     relay.post { feeds.close() }
                     calls.close()

@@ -118,7 +118,9 @@ import TriremeCore
         let alone = Shape(founders: 1)
         let members = try ShapeChange.add(ReplicaID(1), as: .voter, at: 0, to: alone)
             .applied(to: alone, quorums: .standard(members: 1)).inEpoch(2)
-        let single = Single(members: 1) { $0(.item(.vote(slot: 1, ballot: b(1, 0), half: .classic, entry: Entry(members)))) }
+        let single = Single(members: 1) {
+            $0(.item(.vote(slot: 1, ballot: b(1, 0), half: .classic, entry: Entry(members))))
+        }
         single.core.note(.logIsAlone(true))
         single.tell(members, founders: 1)
         single.entries(from: 1, [Entry(members)])

@@ -203,6 +203,17 @@ extension [Effect] {
         #expect(single.core.isForgetful == (lost > 2))
     }
 
+    // ◆ That member has dropped the vote which would expose it.
+    @Test func aLossExposesItAlthoughTheAnswerLagsByAnEpoch() {
+        var members = Shape.three.inEpoch(2)
+        members.seats[0].since = g1
+        let single = Single(isAnswered: false)
+        single.entries(from: 1, [Entry(members)])
+        single.catchUp()
+        single.memory(from: 1) { ($0.hasForgotten, $0.generation, $0.starts[0], $0.starts[1]) = (true, g2, g2, g1) }
+        #expect(single.core.epochs.current.epoch == 2 && single.core.isForgetful == true)
+    }
+
     // MARK: The others cannot decide without it
 
     /// All others have answered twice, and slot 1 is open. It has tried to take a ballot, and its log is durable.
@@ -221,6 +232,18 @@ extension [Effect] {
 
     @Test func itTakesNoBallotWhereTheOthersDecide() {
         #expect(resolving(members: 3, q1: 2, q2: 2).core.election.role == .follower)
+    }
+
+    // They decide, and could elect no next sequencer.
+    @Test func itDeposesNobodyWhileItHearsNothing() {
+        let single = forgetful(q1: 3, q2: 2)
+        single.turn()
+        for question in [Readmit.Question.close, .tell] {
+            for member in 1...2 { answer(single, question, from: member, slot: 1) }
+        }
+        #expect((0..<300).allSatisfy { _ in single.turn(milliseconds: 10).prepares.isEmpty })
+        single.hear(1, 2)
+        #expect(single.turn(milliseconds: 1).prepares.count == 1)
     }
 
     // ◆ It would make a Q1 with either of them.
@@ -247,7 +270,8 @@ extension [Effect] {
         #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .learning)
     }
 
-    @Test(arguments: [Ordering.classic, .fast]) func ofTwoVotersOneReturnsAlthoughASlotIsOpen(ordering: Ordering) throws {
+    @Test(arguments: [Ordering.classic, .fast]) func ofTwoVotersOneReturnsAlthoughASlotIsOpen(ordering: Ordering) throws
+    {
         let cluster = Cluster(2, q1: 2, q2: 2, orderings: [ordering])
         cluster.traces = false
         cluster.run(milliseconds: 200)

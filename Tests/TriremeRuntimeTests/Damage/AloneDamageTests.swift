@@ -200,7 +200,9 @@ import TriremeStorage
         let damaged = try written()
         let batch = try #require(
             damaged.files[.segment(0)]?.withUnsafeBytes { bytes in
-                stride(from: 0, to: bytes.count, by: Limits.pageBytes).first { RecordHeader(bytes.baseAddress! + $0)?.kind == .batch }
+                stride(from: 0, to: bytes.count, by: Limits.pageBytes).first {
+                    RecordHeader(bytes.baseAddress! + $0)?.kind == .batch
+                }
             })
         for page in 0..<3 { damaged.flip(.segment(0), at: batch + page * Limits.pageBytes + 40) }
         let life = try Life(damaged, Service(after: 8), skipsLost: true, mayGrow: true)

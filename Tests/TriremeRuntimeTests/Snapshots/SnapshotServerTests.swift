@@ -96,7 +96,8 @@ import TriremeTransport
         var window = PullWindow()
         let pieces = [true, true, true, true, false, false, false, false].map { isWhole in
             if isWhole { window.noteWhole() } else { window.noteLoss() }
-            return window.nextBytes(pieceBytes: 1_000, linkBytesPerSecond: 1_000_000, roundTripNanoseconds: 100_000_000) / 1_000
+            return window.nextBytes(pieceBytes: 1_000, linkBytesPerSecond: 1_000_000, roundTripNanoseconds: 100_000_000)
+                / 1_000
         }
         #expect(pieces == [16, 32, 64, 100, 50, 25, 12, 8])
     }

@@ -28,7 +28,9 @@ extension TriremeError {
         "the command's number is below an oldestUnanswered that its session has sent, so its outcome is forgotten: give a new command a new number"
     )
     static let malformedEnvelope = TriremeError(
-        .internal, "the command was not executed, since its envelope or its pieces were malformed: report this")
+        .internal,
+        "the command was not executed, since its pieces were a minute apart, or malformed: submit it again, and report this if its replica was not cut off"
+    )
     static let sessionWindowIsFull = TriremeError(
         .overloaded,
         "the session's oldest request is \(Limits.sessionWindow) commands back: release prepared requests once they have their outcome"

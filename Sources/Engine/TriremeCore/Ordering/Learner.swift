@@ -10,7 +10,7 @@ public struct Learner: ~Copyable {
     var notedVersions = Versions.first
     var versionsIndex: LogIndex = 0
     var isNoteAwaited = false
-    var history: EntryHistory
+    package internal(set) var history: EntryHistory
     public internal(set) var oldestEntry: UInt64 = 1
     var lastCommitAt: UInt64 = 0
     /// Slots up to here are noted in the log as decided.

@@ -267,7 +267,8 @@ extension ReplicaCore {
         }
         if election.role == .candidate, isResolving {
             // Its own answer would lack what it has forgotten. The others together meet every quorum that decides ◆.
-            if acceptor.promiseIndex <= durable, membership.otherAcceptors.isSubset(of: candidacy.promised) {
+            let unheard = membership.acceptors.subtracting(candidacy.promised)
+            if acceptor.promiseIndex <= durable, unheard.allSatisfy({ $0 == me }) {
                 election.role = .learning
             }
         } else if election.role == .candidate {

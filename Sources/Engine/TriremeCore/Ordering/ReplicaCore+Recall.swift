@@ -44,7 +44,9 @@ extension ReplicaCore {
     }
     /// Whether it may answer a member that asks to be readmitted. A learner is asked too, since it counts votes ◆. It has no votes to
     /// forget, and the epoch that would make it whole may need the asker.
-    var mayAnswerForHeard: Bool { membership.isAcceptor ? mayPromise : recalling.isProven && membership.isLatest }
+    var mayAnswerForHeard: Bool {
+        membership.isAcceptor ? mayPromise : recalling.isProven && (membership.isLatest || isOneEpochBehind)
+    }
     /// Promises of a later epoch are adopted with that.
     private var hasToAdopt: Bool {
         membership.isAcceptor && recalling.adopted > acceptor.promise && recalling.adopted.epoch <= epoch
@@ -85,9 +87,10 @@ extension ReplicaCore {
             return
         }
         let isComplete = recalling.answered == membership.all
+        let wait = max(timing.recallNanoseconds, membership.acceptors.count == 1 ? timing.listenNanoseconds : 0)
         if !recalling.isProven, usedGeneration == nil, fatal == nil,
             membership.quorums.isClassic(recalling.answered), membership.isLatest || recalling.answered.count > 1,
-            isComplete || now - startedAt >= timing.recallNanoseconds, isForgetful || adoptPromise(into: &effects)
+            isComplete || now - startedAt >= wait, isForgetful || adoptPromise(into: &effects)
         {
             recalling.isProven = true
             statusDue(in: 0)
@@ -178,6 +181,7 @@ extension ReplicaCore {
         // A member in an earlier epoch does not know that an entry let this one begin again. It may still hold votes of this epoch ◆.
         if memory.epoch < epoch, epochs.current.seats[me.index].since > .zero { memory.keepOnly(from: epoch) }
         // The member may have missed the readmission that followed.
+        let readmittedAs = max(readmittedAs, epochs.current.seats[me.index].since)
         let isSettled = readmittedAs > .zero && memory.lostAs <= readmittedAs
         if memory.hasForgotten, !isSettled, !recalling.mayHaveLostVows {
             return

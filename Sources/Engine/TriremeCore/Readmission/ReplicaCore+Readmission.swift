@@ -7,7 +7,7 @@ extension ReplicaCore {
     mutating func pursueReadmission(into effects: inout Effects) {
         if readmission.step == .opening { openRoundOfReturn(into: &effects) }
         guard isForgetful, readmission.isAllowed || readmission.isByEpoch, recalling.isProven, usedGeneration == nil,
-            !bindsAlone, membership.isLatest
+            !bindsAlone, membership.isLatest || mayEndEpoch
         else { return }
         // A snapshot may end the epoch before the next members are known. The answers say nothing of what it has promised to those ◆.
         guard !isEpochOver else { return }
@@ -18,7 +18,7 @@ extension ReplicaCore {
             readmission.begin(.closing, me)
         case .catchingUp where readmission.isByEpoch:
             if knowsClosedStarts, logHasRoom { recordClosedStarts(into: &effects) }
-        case .catchingUp where holdsWhatMayDepend: recordReturn(into: &effects)
+        case .catchingUp where holdsWhatMayDepend && membership.isLatest: recordReturn(into: &effects)
         case .catchingUp: if isResolutionDue { takeBallot(into: &effects) }
         case .recording where readmission.index <= durable: readmission.step = .recorded
         case .closing, .asking, .recording, .recorded: break
@@ -58,11 +58,16 @@ extension ReplicaCore {
     mutating func receivedReadmitAnswer(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         guard let answer = ReadmitAnswer.decode(body, members: founders), answer.asker == me,
             answer.asked.generation == generation, answer.asked.epoch == epoch,
-            answer.asked.attempt == readmission.attempt, membership.isLatest, !readmission.answered.contains(from),
+            answer.asked.attempt == readmission.attempt, membership.isLatest || mayEndEpoch,
+            !readmission.answered.contains(from),
             answer.generation >= peers[from.index].startedAs, isLatest(answer.starts[from.index], of: from)
         else { return }
         peers[from.index].learn(start: answer.generation, members: width)
         learn(answer.starts)
+        // The member would refuse a prepare below that level, and the entry that raised it may be among the open slots.
+        if answer.starts[from.index] > .zero {
+            learner.versions.join(Versions(level: Versions.incarnationLevel, machine: 1))
+        }
         switch (readmission.step, answer.asked.question) {
         case (.closing, .close):
             readmission.starts[from.index] = answer.generation
@@ -115,19 +120,26 @@ extension ReplicaCore {
             || !membership.quorums.isClassic(membership.otherAcceptors)
     }
 
+    /// Whether only its lost disk may know that the entry of the next epoch is decided. It decides that again, and is readmitted there.
+    private var mayEndEpoch: Bool {
+        isIndispensable && !readmission.isByEpoch && isOneEpochBehind
+    }
+
     /// Whether it may take a ballot for the open slots, which nobody else can decide. All members have closed its earlier incarnations, and
     /// have told it their promises ◆.
     var mayResolve: Bool {
         readmission.step == .catchingUp && !readmission.isByEpoch && isIndispensable && isInEpoch && !snapshot.isLost
-            && learner.commitIndex < lastDependentSlot
+            && learner.commitIndex < lastDependentSlot && membership.acceptors.isSubset(of: membership.all)
     }
 
     /// Whether it runs such a ballot. It votes in no other one ◆, and only this replica counts those votes.
     var isResolving: Bool { recalling.mayHaveLostVows && election.role != .follower }
 
-    /// Once it has learnt what the others know, and nothing more is being decided.
+    /// Once it has learnt what the others know, and nothing more is being decided. It must not depose a sequencer that it merely fails to hear:
+    /// the others could elect no next one.
     private var isResolutionDue: Bool {
-        guard election.role == .follower, now > learner.lastCommitAt + timeouts.absence,
+        let wait = membership.quorums.isClassic(membership.otherAcceptors) ? timeouts.stuck : timeouts.absence
+        guard election.role == .follower, now > learner.lastCommitAt + wait, voters == membership.acceptors,
             election.failures == 0 || now > election.heardSequencerAt + timeouts.election
         else { return false }
         return !membership.others.contains { isPresent($0) && status(of: $0).pointee.commitIndex > learner.commitIndex }

@@ -57,7 +57,8 @@ public struct Memory: Sendable {
         if promise.epoch < epoch { promise = .none }
         if votes.ballot.epoch < epoch { votes = .none }
         if marks.ballot.epoch < epoch { marks.clear() }
-        hasForgotten = false
+        // An answer that names the incarnation is judged by that ◆: its sender has dropped the votes.
+        if starts[asker.index] == .zero || starts[asker.index] == asked { hasForgotten = false }
         durable = InlineArray(repeating: .empty)
     }
     /// - Parameter members: the founders. Further lanes come last.

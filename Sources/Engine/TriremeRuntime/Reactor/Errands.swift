@@ -49,11 +49,12 @@ public final class MemberErrand: Sendable {
     /// Whether a report is as new as the outcome.
     public func isShown(in report: ReplicaReport) -> Bool { state.withLock { report.epoch >= $0.end.epoch } }
 
-    /// Whether its proposal may still be decided: the order has not passed the slots that it could have.
+    /// Whether its proposal may still be decided: the order has not passed the slots that it could have. A learner cannot know those.
     public func mayStillTakeEffect(_ report: ReplicaReport) -> Bool {
         state.withLock {
             $0.outcome == .unknown && report.epoch == $0.end.epoch
-                && report.commitIndex <= $0.end.commitIndex + UInt64(Limits.undecidedSlots)
+                && (report.commitIndex <= $0.end.commitIndex + UInt64(Limits.undecidedSlots)
+                    || !report.members[report.me].isAcceptor)
         }
     }
 

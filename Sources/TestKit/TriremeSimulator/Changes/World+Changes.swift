@@ -166,7 +166,7 @@ extension World {
                 return node.place == .member && node.participant?.epoch == epoch.number
                     && node.executedSlot >= ledger.items.last?.slot ?? 0
             }
-            return node.place != .removed
+            return node.place != .removed || wire.encryption?.keys.lacksNewestSecret(node.replica.index) == true
         }
     }
 }

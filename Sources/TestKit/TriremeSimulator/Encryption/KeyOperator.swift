@@ -45,6 +45,8 @@ final class KeyOperator {
         #endif
     }
 
+    func lacksNewestSecret(_ host: Int) -> Bool { files.contains { $0.last!.number > files[host].last!.number } }
+
     /// Takes the manual's next step.
     ///
     /// - Parameter running: nil for a replica that is down.

@@ -36,6 +36,7 @@ final class SessionExecution: DrivenExecution {
     private var level: UInt8 = 1
     /// The last batch, until the state after it is compared.
     private var last: BatchDescriptor?
+    private var lastSessions: UInt64 = 0
     /// Lanes of which a piece was executed since the last restore.
     private var lanesWithPieces = MemberSet()
     private var isRecordingWritten = false
@@ -89,7 +90,11 @@ final class SessionExecution: DrivenExecution {
     private func run(_ batch: BatchDescriptor, _ timestamp: UInt64, _ execute: () -> Bool) -> Bool {
         book.noteBatch(at: timestamp)
         last = batch
-        defer { compare() }
+        defer {
+            // The cluster version may rise before the workers have finished.
+            lastSessions = host.sessionDigest
+            compare()
+        }
         return execute()
     }
     private func checkEnvelopes(_ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer) {
@@ -113,7 +118,7 @@ final class SessionExecution: DrivenExecution {
         let counts = host.execution.envelopes
         book.compare(
             .init(
-                digest: host.stateDigest &+ host.sessionDigest, sessions: counts.sessions,
+                digest: host.stateDigest &+ lastSessions, sessions: counts.sessions,
                 keptReplyBytes: counts.keptReplyBytes),
             after: batch, by: recording.replica)
     }

@@ -81,7 +81,10 @@ package final class EngineParticipant: Participant {
         return hasWork ? now : min(due, arrival)
     }
     package var commitIndex: UInt64 { engine.core.learner.commitIndex }
-    package func decidedEntry(_ slot: UInt64) -> Entry? { engine.core.decidedEntry(slot) }
+    /// Without a disk it may let a slot go in the turn that decides it.
+    package func decidedEntry(_ slot: UInt64) -> Entry? {
+        keepsLog ? engine.core.decidedEntry(slot) : engine.core.learner.history.entry(slot)
+    }
     /// While another replica's state is on its way in, that of the last time.
     package var executedSlot: UInt64 {
         if let slot = engine.restoredSlot { lastExecuted = slot }

@@ -5,6 +5,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case unreadableDisk = "a damaged disk gave no start"
     case unrememberedLoss = "a disk forgot what nobody remembers"
     case tooFewDisks = "no quorum of disks was left"
+    case oldKey = "a removed machine lacked the key"
 }
 
 extension Quorums {

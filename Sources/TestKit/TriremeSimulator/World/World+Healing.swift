@@ -243,6 +243,7 @@ extension World {
 
     private func endRun() {
         if let lost = book.firstLost { referee.report("command \(lost) was acknowledged and is not in the order") }
+        if nodes.contains(where: { $0.place == .removed }) { excuses.insert(.oldKey) }
         phase = .done
     }
 }

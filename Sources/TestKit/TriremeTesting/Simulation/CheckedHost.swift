@@ -67,6 +67,7 @@ final class CheckedHost: Application {
 
     // The host's `beginDigest` measures real time, which would change the run. The protocol's default does not.
     var stateDigest: UInt64 { host.stateDigest }
+    var sessionDigest: UInt64 { host.sessionDigest }
     var nextTimer: UInt64 { host.nextTimer }
     func use(version: UInt16) { host.use(version: version) }
     func use(level: UInt8) { host.use(level: level) }
