@@ -65,6 +65,7 @@ explore: simulator
 	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 1 --crashes 1 --batches 2 --states 5000000
 	$(BINARY) explore --replicas 3 --quorums 2,2,3 --candidacies 1 --crashes 0 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --losses 1 --batches 1
+	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --losses 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 1 --replacements 1 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 1 --replacements 2 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --replacements 1 --batches 1 --ordering fast --states 5000000

@@ -64,6 +64,16 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
         #expect(exploration.states > 500_000 && exploration.decisions > 0)
     }
 
+    /// Replica 0 has voted for a slot, and only a ballot of the returning replica can decide it.
+    @Test func oneOfTwoVotersResolvesAnOpenSlotInEveryWay() throws {
+        let bounds = try Bounds(quorums: try quorums(2, 2, 2), candidacies: 2, crashes: 0, batches: 1, losses: 1)
+        let explorer = Explorer(bounds)
+        try explorer.begin(after: "batch@0 durable@0 0>1 durable@1 candidacy@0 durable@0 1>1 durable@1 2>0 durable@0 loss@1")
+        let exploration = explorer.run()
+        #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
+        #expect(exploration.isComplete && exploration.decisions > 0)
+    }
+
     /// A member moves: either replica may go on to the next epoch first, and another ballot may be taken at any moment.
     @Test func aNewEpochBeginsInEveryWay() throws {
         let bounds = try Bounds(quorums: try quorums(2, 2, 1), candidacies: 1, crashes: 0, batches: 1, replacements: 1)

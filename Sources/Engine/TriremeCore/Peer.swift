@@ -48,6 +48,14 @@ struct Peer {
         memory.generation = startedAs
     }
 
+    /// A status names the incarnation that was readmitted last. This replica may have missed even the loss.
+    mutating func noteReadmission(of start: Generation) {
+        guard start > .zero else { return }
+        readmittedAs = max(readmittedAs, start)
+        guard memory.generation > .zero, memory.generation < start else { return }
+        memory = Memory()
+    }
+
     /// The member has left. Its incarnations stay closed.
     mutating func vacate() {
         let (start, closed) = (startedAs, closed)
@@ -57,6 +65,7 @@ struct Peer {
     @inline(never)
     private mutating func supersede(by start: Generation, members: Int) {
         if isStatusCurrent { memory.join(status, members: members) }
+        if !votes.isEmpty { memory.generation = max(memory.generation, startedAs) }
         memory.votes.join(votes)
         votes = .none
         status.votes = .none

@@ -157,6 +157,8 @@ extension ReplicaCore {
                 echoes && lane != me.index && membership.named.contains(ReplicaID(lane))
                 ? peers[lane].echo(isWhole: isWhole) : .none
         }
+        // Its own place names the incarnation that was readmitted last.
+        if !isForgetful { status.pointee.echoes[me.index].generation = readmittedAs }
     }
 
     private var flags: StatusMessage.Flags {

@@ -224,6 +224,20 @@ import TriremeCore
         cluster.restart(2)
         #expect(work(cluster) { cluster.removed == [ReplicaID(2)] })
     }
+    @Test func oneOfTwoVotersReturnsWhileALearnerIsDown() {
+        let cluster = cluster(founders: 1, spares: 2)
+        add(cluster, 1, as: .voter, at: 0)
+        add(cluster, 2, as: .learner, at: 0)
+        for member in 1...2 { cluster.crash(member) }
+        let lost = cluster.nodes[1]
+        (lost.log, lost.durable) = ([], 0)
+        cluster.restart(1, forgetful: true)
+        lost.core.note(.mayAskForReadmission(true))
+        #expect(work(cluster) { !lost.core.isForgetful } && decides(cluster))
+        // ◆ The learner has not closed its earlier incarnations.
+        #expect(lost.core.epochs.current.seats[1].since == lost.generation)
+    }
+
     @Test func aMemberThatWasAwayCountsWithTheNewQuorums() throws {
         let cluster = cluster(founders: 3, spares: 1)
         add(cluster, 3, as: .voter, at: 0)

@@ -203,6 +203,16 @@ extension [Effect] {
         #expect(single.core.isForgetful == (lost > 2))
     }
 
+    // The member has missed the loss, too. A vote of the readmitted incarnation binds ◆.
+    @Test(arguments: [g1, g2]) func aVoteFromBeforeItsReadmissionDoesNotExposeIt(voter: Generation) {
+        let single = Single(isAnswered: false) { $0(.item(.closedStarts(of: ReplicaID(0), before: g2))) }
+        single.memory(from: 1) {
+            ($0.votes, $0.generation) = (VoteRun(ballot: b(1, 1), first: 1, last: 1), g2)
+            ($0.starts[0], $0.starts[1]) = (voter, g1)
+        }
+        #expect(single.core.isForgetful == (voter == g2))
+    }
+
     // ◆ That member has dropped the vote which would expose it.
     @Test func aLossExposesItAlthoughTheAnswerLagsByAnEpoch() {
         var members = Shape.three.inEpoch(2)

@@ -5,7 +5,6 @@ extension ReplicaCore {
     var epoch: UInt32 { epochs.current.epoch }
     /// Whether the order has left this replica's epoch: nothing is decided, promised or voted for in it any more ◆.
     var isEpochOver: Bool { learner.committed.epoch > epoch }
-    var isOneEpochBehind: Bool { max(epochs.newestEpoch, configuration.listed.epoch) - 1 == epoch }
     /// Whether this replica may act as an acceptor in its epoch.
     var isInEpoch: Bool { epochs.isEntered && !isEpochOver && acceptor.promise.epoch <= epoch }
 

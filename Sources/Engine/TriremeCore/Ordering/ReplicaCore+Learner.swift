@@ -19,6 +19,7 @@ extension ReplicaCore {
             let start = member == from ? status.pointee.number : status.echo(of: member)
             peers[member.index].learn(start: start.generation, members: width)
         }
+        peer.pointee.noteReadmission(of: status.echo(of: from).generation)
         noteLossOrReturn(peer, status)
         let hasEcho = echo.counter > 0 && UnsafePointer(peer.pointer(to: \.status)!).echo(of: me) < echo
         if hasEcho {

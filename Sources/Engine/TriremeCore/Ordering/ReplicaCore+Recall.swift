@@ -45,7 +45,7 @@ extension ReplicaCore {
     /// Whether it may answer a member that asks to be readmitted. A learner is asked too, since it counts votes ◆. It has no votes to
     /// forget, and the epoch that would make it whole may need the asker.
     var mayAnswerForHeard: Bool {
-        membership.isAcceptor ? mayPromise : recalling.isProven && (membership.isLatest || isOneEpochBehind)
+        membership.isAcceptor ? mayPromise : recalling.isProven && membership.isLatest
     }
     /// Promises of a later epoch are adopted with that.
     private var hasToAdopt: Bool {
@@ -138,6 +138,7 @@ extension ReplicaCore {
         if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
             memory.join(peer.pointee.status, members: width)
         }
+        let toldBy = memory.generation
         memory.asker = member
         memory.asked = asked
         memory.epoch = epoch
@@ -149,7 +150,7 @@ extension ReplicaCore {
         memory.sendersPromise = acceptor.promiseIndex <= durable ? acceptor.promise : .none
         memory.starts = latestStarts
         memory.hasForgotten = peer.pointee.readmittedAs < peer.pointee.lostAs && peer.pointee.lostAs != asked
-        if memory.hasForgotten { memory.starts[member.index] = peer.pointee.lostAs }
+        if toldBy > .zero, toldBy < asked { memory.starts[member.index] = toldBy }
         memory.encode(into: &w, members: founders)
     }
 
@@ -182,7 +183,8 @@ extension ReplicaCore {
         if memory.epoch < epoch, epochs.current.seats[me.index].since > .zero { memory.keepOnly(from: epoch) }
         // The member may have missed the readmission that followed.
         let readmittedAs = max(readmittedAs, epochs.current.seats[me.index].since)
-        let isSettled = readmittedAs > .zero && memory.lostAs <= readmittedAs
+        let isSettled = readmittedAs > .zero && memory.toldBy <= readmittedAs
+        if memory.namesTeller, memory.toldBy < self.readmittedAs { memory.keepOnly(from: .max) }
         if memory.hasForgotten, !isSettled, !recalling.mayHaveLostVows {
             return
                 "that an earlier incarnation of it had lost what it reported, and was non-voting; its superblock does not say so"

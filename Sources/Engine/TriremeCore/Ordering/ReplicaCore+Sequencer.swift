@@ -47,11 +47,8 @@ extension ReplicaCore {
         guard !isResolving || candidacy.isUnambiguous(above: learner.commitIndex, membership) else { return }
         election.role = .sequencer
         sequencing.reset()
-        if isResolving {
-            // It orders nothing new. A slot that only its forgotten vote has opened gets the empty entry.
-            candidacy.cover(lastDependentSlot)
-            sequencing.lastSlot = candidacy.highestVoted
-        }
+        // A slot that only its forgotten vote has opened gets the empty entry.
+        if isResolving { candidacy.cover(lastDependentSlot) }
         findLastSlot()
         sequencing.firstSlot = learner.commitIndex + 1
         sequencing.nextSlot = learner.commitIndex + 1
@@ -112,6 +109,7 @@ extension ReplicaCore {
         proposeAgain(into: &effects)
         // From `any`'s `from` on the owner of a fast round proposes in half 1 only where half 0 has failed ◆.
         guard hasRoom, election.currentBallot.kind == .classic else { return }
+        if isResolving { return proposeOwnEpoch(into: &effects) }
         if proposeConfiguration(into: &effects) || awaitsFirstVersions { return }
         adaptOptimism()
         var cut = sequencing.lastCut

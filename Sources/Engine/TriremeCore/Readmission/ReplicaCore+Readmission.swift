@@ -18,7 +18,7 @@ extension ReplicaCore {
             readmission.begin(.closing, me)
         case .catchingUp where readmission.isByEpoch:
             if knowsClosedStarts, logHasRoom { recordClosedStarts(into: &effects) }
-        case .catchingUp where holdsWhatMayDepend && membership.isLatest: recordReturn(into: &effects)
+        case .catchingUp where holdsWhatMayDepend && membership.isLatest && !needsOwnEpoch: recordReturn(into: &effects)
         case .catchingUp: if isResolutionDue { takeBallot(into: &effects) }
         case .recording where readmission.index <= durable: readmission.step = .recorded
         case .closing, .asking, .recording, .recorded: break
@@ -44,7 +44,7 @@ extension ReplicaCore {
             }
         }
         if now >= readmission.dueAt {
-            ask(step == .closing ? .close : .tell, membership.all.subtracting(readmission.answered))
+            ask(step == .closing ? .close : .tell, readmitters.subtracting(readmission.answered))
             readmission.dueAt = now + random.about(2 * timeouts.durableRetry)
         }
         // A sequencer that has answered and restarted would not know that this replica waits, and would begin no epoch for it.
@@ -74,7 +74,7 @@ extension ReplicaCore {
             readmission.answered.insert(from)
             // Not before all have closed them: until then one may hear a vote that another has been asked about already ◆.
             // A learner can open no round of its own, so it waits for an epoch.
-            if readmission.answered == membership.all, membership.isAcceptor { readmission.begin(.asking, me) }
+            if readmitters.isSubset(of: readmission.answered), membership.isAcceptor { readmission.begin(.asking, me) }
         case (.asking, .tell):
             guard areAnswerersLatest else {
                 readmission.attempt += 1
@@ -84,7 +84,7 @@ extension ReplicaCore {
             readmission.promise = max(readmission.promise, answer.promise)
             readmission.slot = max(readmission.slot, answer.slot)
             readmission.answered.insert(from)
-            if readmission.answered == membership.all { readmission.step = .catchingUp }
+            if readmitters.isSubset(of: readmission.answered) { readmission.step = .catchingUp }
         default: break
         }
     }
@@ -92,7 +92,8 @@ extension ReplicaCore {
     /// Whether each incarnation that answered the first question is still its member's latest ◆. A member that has restarted has lost
     /// what it had heard, and a process that thaws beside its successor knows nothing of what that one did.
     private var areAnswerersLatest: Bool {
-        for member in membership.others where readmission.starts[member.index] != peers[member.index].startedAs {
+        for member in readmitters
+        where member != me && readmission.starts[member.index] != peers[member.index].startedAs {
             return false
         }
         return true
@@ -109,45 +110,15 @@ extension ReplicaCore {
             if status.echo(of: me).generation == generation { informed.insert(member) }
         }
         return informed.count > 1 || membership.quorums.isPhase1(informed)
+            || membership.isAcceptor && informed == membership.otherAcceptors && !informed.isEmpty
     }
 
     /// The highest slot for which its forgotten votes may have counted.
     var lastDependentSlot: UInt64 { max(readmission.slot, acceptor.highestVoted, fast.highestVow) }
 
-    /// Whether the other acceptors cannot elect and decide without this one, as with two voters.
-    public var isIndispensable: Bool {
-        !membership.quorums.isPhase1(membership.otherAcceptors)
-            || !membership.quorums.isClassic(membership.otherAcceptors)
-    }
-
-    /// Whether only its lost disk may know that the entry of the next epoch is decided. It decides that again, and is readmitted there.
-    private var mayEndEpoch: Bool {
-        isIndispensable && !readmission.isByEpoch && isOneEpochBehind
-    }
-
-    /// Whether it may take a ballot for the open slots, which nobody else can decide. All members have closed its earlier incarnations, and
-    /// have told it their promises ◆.
-    var mayResolve: Bool {
-        readmission.step == .catchingUp && !readmission.isByEpoch && isIndispensable && isInEpoch && !snapshot.isLost
-            && learner.commitIndex < lastDependentSlot && membership.acceptors.isSubset(of: membership.all)
-    }
-
-    /// Whether it runs such a ballot. It votes in no other one ◆, and only this replica counts those votes.
-    var isResolving: Bool { recalling.mayHaveLostVows && election.role != .follower }
-
-    /// Once it has learnt what the others know, and nothing more is being decided. It must not depose a sequencer that it merely fails to hear:
-    /// the others could elect no next one.
-    private var isResolutionDue: Bool {
-        let wait = membership.quorums.isClassic(membership.otherAcceptors) ? timeouts.stuck : timeouts.absence
-        guard election.role == .follower, now > learner.lastCommitAt + wait, voters == membership.acceptors,
-            election.failures == 0 || now > election.heardSequencerAt + timeouts.election
-        else { return false }
-        return !membership.others.contains { isPresent($0) && status(of: $0).pointee.commitIndex > learner.commitIndex }
-    }
-
     /// Whether this replica holds everything that was decided up to the highest slot for which its forgotten votes may have counted ◆, and
     /// its log says so.
-    private var holdsWhatMayDepend: Bool {
+    var holdsWhatMayDepend: Bool {
         let last = lastDependentSlot
         return !snapshot.isLost && !lanes.hasLost && logHasRoom && learner.commitIndex >= last && executor.slot >= last
             && learner.noted >= last

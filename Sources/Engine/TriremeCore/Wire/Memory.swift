@@ -41,9 +41,10 @@ public struct Memory: Sendable {
     public var starts = LatestStarts()
 
     public init() {}
-    /// With ``hasForgotten``: the incarnation that told it, or a later one. The asker's place in ``starts`` has it. An earlier release has the
-    /// asking one there, or nothing.
-    var lostAs: Generation { starts[asker.index] == .zero ? generation : min(generation, starts[asker.index]) }
+    /// The latest incarnation that told any of this. The asker's place in ``starts`` has it.
+    var toldBy: Generation { namesTeller ? starts[asker.index] : generation }
+    /// An earlier release has the asking incarnation there, or nothing.
+    var namesTeller: Bool { starts[asker.index] > .zero && starts[asker.index] < asked }
 
     /// Adds what a status reported.
     mutating func join(_ status: @_addressable StatusMessage, members: Int) {
@@ -58,7 +59,7 @@ public struct Memory: Sendable {
         if votes.ballot.epoch < epoch { votes = .none }
         if marks.ballot.epoch < epoch { marks.clear() }
         // An answer that names the incarnation is judged by that ◆: its sender has dropped the votes.
-        if starts[asker.index] == .zero || starts[asker.index] == asked { hasForgotten = false }
+        if !namesTeller { hasForgotten = false }
         durable = InlineArray(repeating: .empty)
     }
     /// - Parameter members: the founders. Further lanes come last.
