@@ -71,7 +71,7 @@ for id in 0 1; do
     kill_it "$id"
     start new-0 --config "$DIR/founding.json"
     eventually 30 is_gone 0 || die "an old copy of the founder runs on"
-    tail -n 1 "$(log_of new-0)" | grep -q "old copy" || die "an old copy is not told why it ends"
+    [[ $(tail -n 1 "$(log_of new-0)") == *"old copy"* ]] || die "an old copy is not told why it ends"
 done
 
 found growing 1 '"log": {"segmentMebibytes": 4, "segments": 8}, "encryption": "off"'

@@ -178,10 +178,18 @@ class BlockingTests(Case):
 
     def test_a_consumer_that_is_too_late_learns_of_the_gap(self) -> None:
         self.client.submit_many([bytes(10_000)] * 300)
-        with self.assertRaises(trireme.Trimmed) as caught:
-            next(self.client.subscribe(self.before.position, feed=Feed.COMMANDS))
-        after_the_gap = next(self.client.subscribe(caught.exception.oldest, feed=Feed.COMMANDS))
-        self.assertEqual(after_the_gap.position, next(self.client.subscribe(Start.OLDEST_KEPT, feed=Feed.COMMANDS)).position)
+
+        def resumes_at_the_oldest() -> bool:
+            with self.assertRaises(trireme.Trimmed) as caught:
+                next(self.client.subscribe(self.before.position, feed=Feed.COMMANDS))
+            try:
+                after_the_gap = next(self.client.subscribe(caught.exception.oldest, feed=Feed.COMMANDS))
+            except trireme.Trimmed:
+                return False
+            return after_the_gap.position == next(self.client.subscribe(Start.OLDEST_KEPT, feed=Feed.COMMANDS)).position
+
+        # The journal may let more go between the subscriptions.
+        self.assertTrue(any(resumes_at_the_oldest() for _ in range(3)))
 
     def test_the_newest_commands(self) -> None:
         self.client.submit(b"earlier")

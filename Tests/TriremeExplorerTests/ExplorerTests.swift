@@ -68,7 +68,8 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
     @Test func oneOfTwoVotersResolvesAnOpenSlotInEveryWay() throws {
         let bounds = try Bounds(quorums: try quorums(2, 2, 2), candidacies: 2, crashes: 0, batches: 1, losses: 1)
         let explorer = Explorer(bounds)
-        try explorer.begin(after: "batch@0 durable@0 0>1 durable@1 candidacy@0 durable@0 1>1 durable@1 2>0 durable@0 loss@1")
+        try explorer.begin(
+            after: "batch@0 durable@0 0>1 durable@1 candidacy@0 durable@0 1>1 durable@1 2>0 durable@0 loss@1")
         let exploration = explorer.run()
         #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
         #expect(exploration.isComplete && exploration.decisions > 0)

@@ -3,7 +3,7 @@ import TriremeCore
 import TriremeRuntime
 
 let exampleCompressedBatch: [UInt8] = {
-    let commands = (0..<100).flatMap { (number: UInt8) in [number, 7, 7, 7, 7, 7, 7, 7] }
+    let commands: [UInt8] = (0..<100).flatMap { (number: UInt8) -> [UInt8] in [number, 7, 7, 7, 7, 7, 7, 7] }
     var room = [UInt8](repeating: 0, count: commands.count)
     let bytes = commands.withUnsafeBytes { payload in
         room.withUnsafeMutableBytes { CompressedPayload.compress(payload, into: $0) }

@@ -158,7 +158,7 @@ extension ReplicaCore {
                 ? peers[lane].echo(isWhole: isWhole) : .none
         }
         // Its own place names the incarnation that was readmitted last.
-        if !isForgetful { status.pointee.echoes[me.index].generation = readmittedAs }
+        if !recalling.mayHaveLostVows { status.pointee.echoes[me.index].generation = readmittedAs }
     }
 
     private var flags: StatusMessage.Flags {

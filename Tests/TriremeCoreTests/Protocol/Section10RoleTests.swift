@@ -143,6 +143,13 @@ import TriremeCore
         #expect(single.core.fatal == (hasVoted ? nil : Advice.outgrown))
     }
 
+    // Only this reason keeps its directory from starting again.
+    @Test func anOldCopyOfARemovedFounderEndsAsAnOldCopy() throws {
+        let single = Single(members: 1)
+        single.tell(try Shape.three.without(0).inEpoch(9), founders: 1)
+        #expect(single.core.fatal == Advice.outgrown)
+    }
+
     // ◆
     @Test func anOnlyFounderListensBeforeItServes() {
         var timing = Timing()

@@ -22,4 +22,17 @@ import TriremeCore
         #expect(hear(1, after, voted: 3) == .behind)
         #expect(hear(2, after, voted: 0) == .passed)
     }
+
+    // ◆
+    @Test func anEchoStopsCountingOnceItsSuccessorIsKnown() {
+        let replica = Single(members: 5)
+        var barrier = ReadBarrier(replica.core)
+        replica.echo(from: 1)
+        let first = barrier.review(replica.core)
+        replica.echo(from: 2) { $0.echoes[1] = StatusNumber(g2, 0) }
+        let second = barrier.review(replica.core)
+        replica.echo(from: 3)
+        let third = barrier.review(replica.core)
+        #expect([first, second, third] == [.unconfirmed, .unconfirmed, .passed])
+    }
 }

@@ -270,14 +270,14 @@ extension [Effect] {
         #expect(single.core.takeStatus().votes.isEmpty)
     }
 
-    // ◆ With its forgotten vote, either entry may have been decided.
-    @Test func itDoesNotGuessBetweenTwoFastVotes() {
+    // ◆ With its forgotten vote, either entry may have been decided in slot 1. It cannot have voted for slot 2.
+    @Test(arguments: [1, 2] as [UInt64]) func itDoesNotGuessBetweenTwoFastVotes(slot: UInt64) {
         let single = resolving(members: 3, q1: 3, q2: 2)
         for member in 1...2 {
-            let vote = ReportedVote(slot: 1, ballot: f(7, 1), half: .fast, entry: cut(batch(member, 1)))
+            let vote = ReportedVote(slot: slot, ballot: f(7, 1), half: .fast, entry: cut(batch(member, 1)))
             single.sendPromise(b(8, 0), from: member, votes: [vote])
         }
-        #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .learning)
+        #expect(single.turn(milliseconds: 1).proposals.count == (slot == 1 ? 0 : 2))
     }
 
     @Test(arguments: [Ordering.classic, .fast]) func ofTwoVotersOneReturnsAlthoughASlotIsOpen(ordering: Ordering) throws

@@ -5,7 +5,7 @@ public enum MemberRequest: Equatable, Sendable {
     case shape(ShapeChange)
 
     /// - Parameter epoch: the only one in which it counts, so that a late copy changes nothing.
-    func encode(epoch: UInt32, into w: inout WireWriter) {
+    public func encode(epoch: UInt32, into w: inout WireWriter) {
         w.put(epoch)
         switch self {
         case .seat(let change):

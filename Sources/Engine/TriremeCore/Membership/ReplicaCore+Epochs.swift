@@ -43,6 +43,7 @@ extension ReplicaCore {
         epochs.noteIndex = append(.members(next), into: &effects)
         let (last, fit) = (election.currentBallot, heard.intersection(caughtUp))
         take(next)
+        guard !isOutgrown(by: epochs.newestEpoch) else { return }
         if !last.isNone, !membership.acceptors.contains(last.owner) {
             // The sequencer has left the acceptors. Nobody has to wait for its silence.
             epochs.opens = fit.intersection(membership.acceptors).member(after: last.owner) == me
@@ -211,7 +212,7 @@ extension ReplicaCore {
             return
         }
         epochs.told = told
-        if keepsSeat(in: told), !isOutgrown(by: told.epoch) { followMembers() }
+        if !isOutgrown(by: told.epoch), keepsSeat(in: told) { followMembers() }
     }
 
     /// The only acceptor has voted for the entry that ends its epoch. If its log lacks that vote, and a member knows a later epoch, it ends ◆.

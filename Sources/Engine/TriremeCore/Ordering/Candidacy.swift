@@ -153,9 +153,9 @@ struct Candidacy: ~Copyable {
     mutating func cover(_ slot: UInt64) { highestVoted = max(highestVoted, slot) }
 
     /// Whether no slot has two entries that the fast path may have decided ◆. That holds by itself only for the answers of a `Q1`.
-    func isUnambiguous(above decided: UInt64, _ membership: ActiveMembership) -> Bool {
+    func isUnambiguous(above decided: UInt64, through last: UInt64, _ membership: ActiveMembership) -> Bool {
         let unheard = membership.acceptors.subtracting(promised)
-        return stride(from: decided + 1, through: highestVoted, by: 1).allSatisfy { slot in
+        return stride(from: decided + 1, through: min(last, highestVoted), by: 1).allSatisfy { slot in
             var count = VoteCount()
             guard highest(slot, among: membership.acceptors, into: &count)?.half == .fast else { return true }
             return (0..<count.count).count { membership.quorums.isFast(count.voters($0).union(unheard)) } < 2

@@ -44,7 +44,9 @@ extension ReplicaCore {
             commit(learner.commitIndex + 1, entry)
         }
         guard !isEpochOver else { return }
-        guard !isResolving || candidacy.isUnambiguous(above: learner.commitIndex, membership) else { return }
+        guard
+            !isResolving || candidacy.isUnambiguous(above: learner.commitIndex, through: lastDependentSlot, membership)
+        else { return }
         election.role = .sequencer
         sequencing.reset()
         // A slot that only its forgotten vote has opened gets the empty entry.

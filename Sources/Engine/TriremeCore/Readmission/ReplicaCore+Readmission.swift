@@ -60,7 +60,9 @@ extension ReplicaCore {
             answer.asked.generation == generation, answer.asked.epoch == epoch,
             answer.asked.attempt == readmission.attempt, membership.isLatest || mayEndEpoch,
             !readmission.answered.contains(from),
-            answer.generation >= peers[from.index].startedAs, isLatest(answer.starts[from.index], of: from)
+            answer.generation >= peers[from.index].startedAs,
+            isLatest(answer.starts[from.index], of: from)
+                || isIndispensable && learner.committed.versions.level < Versions.incarnationLevel
         else { return }
         peers[from.index].learn(start: answer.generation, members: width)
         learn(answer.starts)

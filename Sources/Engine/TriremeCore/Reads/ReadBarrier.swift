@@ -9,6 +9,8 @@ public struct ReadBarrier: Sendable {
     private let first: StatusNumber
     private var slots = InlineArray<16, UInt64>(repeating: 0)
     private var confirmed = MemberSet()
+    /// The sum of the members' latest incarnations. Each only rises.
+    private var starts: UInt64 = 0
 
     public init(_ core: borrowing ReplicaCore) {
         epoch = core.epoch
@@ -30,6 +32,10 @@ public struct ReadBarrier: Sendable {
             self = ReadBarrier(core)
             return .unconfirmed
         }
+        // A thawed process knows nothing of its successor's votes, so its echo stops counting ◆.
+        var latest: UInt64 = 0
+        for member in core.membership.acceptors { latest &+= core.latestStart(of: member).rawValue }
+        if latest != starts { (starts, confirmed) = (latest, MemberSet()) }
         var reached = MemberSet()
         for member in core.membership.all {
             if !confirmed.contains(member), let slot = highestSlot(of: member, core) {
@@ -49,7 +55,7 @@ public struct ReadBarrier: Sendable {
         let status = core.status(of: member)
         let echo = status.echo(of: core.me)
         guard echo.generation == first.generation, echo.counter >= first.counter, status.pointee.epoch == epoch,
-            !status.pointee.flags.contains(.observes)
+            !status.pointee.flags.contains(.observes), status.pointee.number.generation == core.latestStart(of: member)
         else { return nil }
         return max(status.pointee.highestVoted, status.pointee.commitIndex)
     }
