@@ -8,8 +8,13 @@ import TriremeSimulator
         let summary = SimulatorCommand.simulate(
             seeds: 40, firstSeed: 1, jobs: 2, keepGoing: true, scenario: Mix.changing.scenario(seed:))
         #expect(summary.violations == [])
-        for (name, count) in Situations.ofChanges { #expect(summary.situations[keyPath: count] > 0, "\(name)") }
+        for (name, count) in Situations.ofChanges where name != "paced turns" { #expect(summary.situations[keyPath: count] > 0, "\(name)") }
         #expect(summary.situations.reads.acrossEpochs > 0 && summary.situations.sessions.executed > 0)
+    }
+
+    @Test func slowLinksPaceTheSenders() throws {
+        let count = try #require(Situations.ofChanges.first { $0.0 == "paced turns" }).1
+        #expect((1...40).contains { World(Mix.combined.scenario(seed: $0), factory: EngineParticipant.maker()).run().situations[keyPath: count] > 0 })
     }
 
     @Test func oneSeedRunsTheSameTwice() {
@@ -50,17 +55,17 @@ import TriremeSimulator
         #expect(finding.contains("without an epoch as a learner"))
     }
 
-    @Test(arguments: [false, true]) func aLearnerThatEchoesIsFound(beforeTheEntryIsSeen: Bool) throws {
+    @Test(arguments: [false, true]) func aLearnerThatVotesIsFound(beforeTheEntryIsSeen: Bool) throws {
         var status = StatusMessage()
-        status.echoes[0] = StatusNumber(Generation(epoch: 1, counter: 1), 1)
+        status.votes = VoteRun(ballot: Ballot(epoch: 1, round: 1, owner: member), first: 1, last: 1)
         status.epoch = 1
         book.check(status, from: member)
-        status.epoch = 2
+        (status.epoch, status.votes.ballot) = (2, Ballot(epoch: 2, round: 1, owner: member))
         book.check(status, from: ReplicaID(1))
         if beforeTheEntryIsSeen { book.check(status, from: member) }
         #expect(finding == "none")
         book.begin(try removal(steps: 1))
         if !beforeTheEntryIsSeen { book.check(status, from: member) }
-        #expect(finding.contains("replica 2 echoes in epoch 2"))
+        #expect(finding.contains("replica 2 votes in epoch 2"))
     }
 }

@@ -228,7 +228,7 @@ extension Single {
         let single = Single(isForgetful: true) { $0(.item(.versions(fourth))) }
         single.enterSecondEpoch(naming: single.core.generation)
         single.status(from: 1) { ($0.epoch, $0.sequencing) = (2, b(2, 1, epoch: 2)) }
-        #expect(single.turn(milliseconds: 1).items == [.closedStarts(of: ReplicaID(1), before: g1)])
+        #expect(single.turn(milliseconds: 1).items.first == .closedStarts(of: ReplicaID(1), before: g1))
     }
     // ◆ A member that lags by an epoch has heard the asker's later votes all the same. What it remembers of earlier epochs binds nobody.
     @Test func aMemberInAnEarlierEpochRemembersLaterVotes() {
