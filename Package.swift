@@ -292,9 +292,9 @@ if Context.environment["TRIREME_FUZZ"] != nil {
 
 // `make race-test`. Swift 6.3 cannot compile the core for the thread sanitizer ("Invalid bitcast"): one thread runs that, without locks.
 if Context.environment["TRIREME_RACES"] != nil {
-    for target in package.targets where target.name != "TriremeCore" {
-        if ["CTrireme", "CAllocations"].contains(target.name) {
-            target.cSettings = [.unsafeFlags(["-fsanitize=thread"])]
+    for target in package.targets where !["TriremeCore", "CoreCluster"].contains(target.name) && target.type != .system {
+        if target.name.hasPrefix("C") {
+            target.cSettings = (target.cSettings ?? []) + [.unsafeFlags(["-fsanitize=thread"])]
         } else {
             target.swiftSettings = (target.swiftSettings ?? []) + [.unsafeFlags(["-sanitize=thread"])]
             target.linkerSettings = (target.linkerSettings ?? []) + [.unsafeFlags(["-sanitize=thread"])]

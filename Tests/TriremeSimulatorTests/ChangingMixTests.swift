@@ -8,13 +8,19 @@ import TriremeSimulator
         let summary = SimulatorCommand.simulate(
             seeds: 40, firstSeed: 1, jobs: 2, keepGoing: true, scenario: Mix.changing.scenario(seed:))
         #expect(summary.violations == [])
-        for (name, count) in Situations.ofChanges where name != "paced turns" { #expect(summary.situations[keyPath: count] > 0, "\(name)") }
+        for (name, count) in Situations.ofChanges where name != "paced turns" {
+            #expect(summary.situations[keyPath: count] > 0, "\(name)")
+        }
         #expect(summary.situations.reads.acrossEpochs > 0 && summary.situations.sessions.executed > 0)
     }
 
     @Test func slowLinksPaceTheSenders() throws {
         let count = try #require(Situations.ofChanges.first { $0.0 == "paced turns" }).1
-        #expect((1...40).contains { World(Mix.combined.scenario(seed: $0), factory: EngineParticipant.maker()).run().situations[keyPath: count] > 0 })
+        #expect(
+            (1...40).contains {
+                World(Mix.combined.scenario(seed: $0), factory: EngineParticipant.maker()).run().situations[
+                    keyPath: count] > 0
+            })
     }
 
     @Test func oneSeedRunsTheSameTwice() {
