@@ -67,12 +67,22 @@ kill_it 0
 cp -r "$DIR/0" "$DIR/new-0"
 start 0 --config "$DIR/founding.json"
 add 0 1 voter
-for id in 0 1; do
-    kill_it "$id"
+copy_ends() {
     start new-0 --config "$DIR/founding.json"
-    eventually 30 is_gone 0 || die "an old copy of the founder runs on"
-    [[ $(tail -n 1 "$(log_of new-0)") == *"old copy"* ]] || die "an old copy is not told why it ends"
-done
+    eventually 30 is_gone 0 || die "an old copy of the founder runs on $1"
+    [[ $(tail -n 1 "$(log_of new-0)") == *"old copy"* ]] || die "an old copy is not told why it ends $1"
+}
+kill_it 0
+copy_ends "in its place"
+refused "may not know the present members" 1 role 0 voter
+rm "$DIR/new-0/outgrown"
+start 0 --config "$DIR/founding.json"
+change 1 remove 0 --force
+eventually 30 is_gone 0 || die "the founder runs on after it was removed"
+change 1 add --address 127.0.0.9 --role learner
+copy_ends "after its number has gone elsewhere"
+kill_it 1
+copy_ends "once the others are out of reach"
 
 found growing 1 '"log": {"segmentMebibytes": 4, "segments": 8}, "encryption": "off"'
 start 0 --config "$DIR/founding.json" --format

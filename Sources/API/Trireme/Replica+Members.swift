@@ -169,11 +169,14 @@ extension ReplicaHost {
             let member = request.member(in: report).map { ReplicaID($0) }
             throw reactor.hasUnresolvedChange(of: member) ? Self.unknown(member) : error
         }
-        guard let change = plan.change else { return plan }
+        guard let change = plan.change else {
+            try report.checkKnowsMembers()
+            return plan
+        }
         guard report.members[report.me].isAcceptor || report.versions.level >= Versions.learnerLevel else {
             throw TriremeError(
                 .invalidArgument,
-                "this replica is a learner, which passes no change on below cluster version \(Versions.learnerLevel): ask one of the members \(MemberChangePlan.list(report.shape.acceptors))"
+                "this replica is a learner, which passes no change on below cluster version \(Versions.learnerLevel): ask a voter or witness (\(MemberChangePlan.list(report.shape.acceptors)))"
             )
         }
         let needed = if case .seat = change { Versions.membershipLevel } else { Versions.shapeLevel }

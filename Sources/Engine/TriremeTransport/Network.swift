@@ -44,6 +44,8 @@ public protocol Network: ~Copyable {
     /// These are the members from now on. A machine in another of the first `seats` seats is still heard, so that it can be told that it has left.
     mutating func follow(members: MemberSet, seats: Int)
 
+    /// Tells the machine that the cluster file has as member 0 who the members are, if that member is elsewhere now.
+    mutating func callFormerFounder(_ body: UnsafeRawBufferPointer)
     /// Only these members' links may slow this replica's batches down.
     mutating func pace(for members: MemberSet)
     /// Lets everything leave that was sent since the last call, and log writes with it where they share a ring. Else that happens at the end
@@ -60,6 +62,7 @@ extension Network where Self: ~Copyable {
     public var unicastMembers: UInt16 { 0 }
     public mutating func flush() {}
     public mutating func pace(for members: MemberSet) {}
+    public mutating func callFormerFounder(_ body: UnsafeRawBufferPointer) {}
     public mutating func move(_ member: ReplicaID, to address: UInt32) {}
     public mutating func follow(members: MemberSet, seats: Int) {}
 

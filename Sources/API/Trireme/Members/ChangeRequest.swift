@@ -1,4 +1,5 @@
 // What an operator asks of the members, before anything is checked.
+import TriremeConfiguration
 import TriremeCore
 import TriremeRuntime
 
@@ -23,5 +24,15 @@ package enum ChangeRequest: Sendable {
 }
 
 extension ReplicaReport {
+    /// Before this replica says that something holds already. One that is cut off may have missed a change.
+    package func checkKnowsMembers() throws(TriremeError) {
+        let heard = MemberSet(ids.filter { $0 == me || members[$0].isHeard })
+        if isInNewestEpoch, let quorums, quorums.isPhase1(heard) || quorums.isClassic(heard) { return }
+        throw TriremeError(
+            .unavailable,
+            "this replica is cut off or behind, and may not know the present members, so nothing was changed: ask another one"
+        )
+    }
+
     var lowestVacant: Int? { (0..<Limits.members).first { !shape.members.contains(ReplicaID($0)) } }
 }

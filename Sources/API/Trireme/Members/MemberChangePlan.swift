@@ -55,7 +55,8 @@ extension MemberChangePlan {
             throw TriremeError(
                 .unavailable,
                 "without member \(id), the members that vote (\(Self.list(rest))) are not a quorum, so nothing was changed: check the number, and bring "
-                    + "back those that are down; trireme member list shows them")
+                    + "back those that are down, with --join at the same address if the data is lost; trireme member list shows them"
+            )
         }
         self.member = id
         self.change = .seat(change, expected: member.seat)
@@ -103,6 +104,8 @@ extension MemberChangePlan {
     }
 
     static func list(_ members: MemberSet) -> String {
-        members.isEmpty ? "none" : members.members.map(String.init).joined(separator: ", ")
+        members.isEmpty
+            ? "none"
+            : (members.count == 1 ? "only member " : "") + members.members.map(String.init).joined(separator: ", ")
     }
 }

@@ -222,7 +222,8 @@ package struct RolePlanner {
                 : "the members that would vote (\(MemberChangePlan.list(up))) are not a quorum of \(result)"
             throw TriremeError(
                 .unavailable,
-                "\(found), so nothing was changed: bring back those that are down; trireme member list shows them")
+                "\(found), so nothing was changed: bring back those that are down, with --join at the same address if the data is lost; trireme member list shows them"
+            )
         }
         guard result.classic > 1 || result == quorums || configuration.allowSingleCopy else {
             throw Self.invalid(

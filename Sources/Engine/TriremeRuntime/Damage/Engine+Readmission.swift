@@ -55,6 +55,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
         // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
         guard isReadmissionKnown, retention.damagedBefore == nil else { return false }
+        if core.bindsAlone, !core.membership.isAlone, core.membership.isLatest,
+            !exchange(&loss.readmission.isToldToWait, with: true)
+        {
+            note(
+                "with the quorums \(core.membership.quorums) this replica alone is a quorum, so the others cannot readmit it. If its votes do not "
+                    + "count within a minute, restart no member: take a backup at another one, and restore it as a new cluster"
+            )
+        }
         // Nobody relies on what a learner remembers of its votes.
         if loss.readmission.isAsked || !core.membership.isAcceptor { return true }
         // A note from far in the future was made by a wrong clock.

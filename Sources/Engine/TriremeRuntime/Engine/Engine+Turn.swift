@@ -43,6 +43,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         core.note(.logHasRoom(log.canAppendItems))
         core.note(.fullLinkWait(ring.fullLinkWait(network: network, core: core, now: now)))
         outbox.followMembers(core: core, network: &network)
+        outbox.callFormerFounder(core: core, network: &network, now: now)
         stages.end(.tick, work: 0)
         var arrivals = 0
         while let arrival = network.next() {

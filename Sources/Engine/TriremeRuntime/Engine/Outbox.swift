@@ -12,6 +12,7 @@ struct Outbox: ~Copyable {
     private var addressed = Membership(epoch: 0)
     private var followed: (members: MemberSet, width: Int) = (MemberSet(), 0)
     private var acceptors: MemberSet = MemberSet()
+    private var callAt: UInt64 = 0
 
     init() {
         message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
@@ -38,6 +39,17 @@ struct Outbox: ~Copyable {
             network.move(member, to: next.seats[member.index].address)
         }
         addressed = next
+    }
+
+    /// Each turn. An old copy of an only founder serves alone unless it is called, also where its number has gone to another machine.
+    mutating func callFormerFounder<Wire: Network & ~Copyable>(
+        core: borrowing ReplicaCore, network: inout Wire, now: UInt64
+    ) {
+        guard addressed.seats[0].address != 0, now >= callAt, core.configuration.members == 1 else { return }
+        callAt = now + core.configuration.timing.callNanoseconds
+        var writer = WireWriter(message, level: network.level)
+        FreeMessage.members.encode(from: core, to: .all, into: &writer)
+        network.callFormerFounder(writer.bytes)
     }
 
     mutating func collect(_ event: @_addressable Event, from core: inout ReplicaCore) {

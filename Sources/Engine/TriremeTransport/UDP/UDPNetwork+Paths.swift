@@ -73,8 +73,8 @@ extension UDPNetwork {
         let membership = reader.takeMembershipAndFounders().membership
         let me = options.origin.me
         let own = membership.seats[me.index].address
-        // The order has no address for a founder that has never moved.
-        let isHere = own == address(of: me) || (own == 0 && membership.shape != nil)
+        // The order has no address for a founder that has never moved. A replica without others hears only what is sent to its own address.
+        let isHere = own == address(of: me) || ((own == 0 || others == 0) && membership.shape != nil)
         return reader.isComplete && membership.seats[member.index].address == source && isHere
     }
 

@@ -25,6 +25,15 @@ extension UDPNetwork {
         sendControl(kind, body, to: receivers & 1 << UInt16(peer.rawValue))
     }
 
+    public mutating func callFormerFounder(_ body: UnsafeRawBufferPointer) {
+        let founder = ReplicaID(0)
+        guard let former = options.members.first(where: { $0.id == founder })?.address, former != 0,
+            former != address(of: founder)
+        else { return }
+        if let greeting = framing.encryption?.greeting(toFormer: founder) { send(greeting, to: former) }
+        _ = sendControl(.members, body, address: former, port: options.port + 2)
+    }
+
     public mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32) {
         begin(batch, payload, token, to: destinations)
     }

@@ -36,6 +36,7 @@ struct MemberReplace: ParsableCommand {
                     + (address.map { "\"\($0)\" as its address in its copy of the cluster file, and " }
                         ?? "")
                     + "an empty directory:\n\n    trireme serve --config cluster.json --replica \(member) --data DIR --join"
+                    + "\n\nIf the members have changed since that file was written, trireme member file prints the one in force."
             )
         }
     }
@@ -105,7 +106,9 @@ struct ChangeOptions: ParsableArguments {
             RunningReplica.awaitSettling()
             if let name {
                 guard try !hasLeft(name, words, at: replica) else {
-                    return Terminal.say("No member is at \(name.address ?? ""), so nothing has to change.")
+                    return Terminal.say(
+                        "No member is at \(name.address ?? "")\(words.isOfSeat ? ", and one is at \(words.value ?? "")" : ""), so nothing has to change."
+                    )
                 }
                 words.member = try name.number(at: replica)
             }

@@ -38,10 +38,7 @@ enum MemberName: ExpressibleByArgument {
         guard ids.count < 2 else {
             throw CLIError("\(Configuration.list("member", ids)) share \(text): name one by its number")
         }
-        // A replica that is cut off may not know the member yet.
-        guard report.isInNewestEpoch, !ids.isEmpty || report.sequencer != nil else {
-            throw CLIError("this replica may not know the present members, so nothing was changed: ask another one")
-        }
+        if ids.isEmpty { try report.checkKnowsMembers() }
         return ids.first
     }
 }

@@ -137,7 +137,7 @@ struct RecoverCommand: ParsableCommand {
     private func tellCommands(_ configuration: Configuration, _ config: String, _ file: String, clusterID: String) {
         func directory(_ id: Int) -> String { Self.quoted("\(parent)new-\(id)") }
         Terminal.say(
-            "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need:\n"
+            "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need, since it may list some that have left:\n"
         )
         var configuration = configuration
         if configuration.founded != nil {

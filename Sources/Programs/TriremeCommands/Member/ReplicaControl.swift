@@ -119,6 +119,11 @@ final class ReplicaControl: @unchecked Sendable {
                 return "this replica is a learner, so nothing was changed"
             }
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
+            let own = MemberSet([report.me])
+            if let quorums = report.quorums, quorums.isPhase1(own) || quorums.isClassic(own) || quorums.isFast(own) {
+                return
+                    "this replica alone is a quorum, so the others cannot readmit it: take a backup at another member, and restore it as a new cluster"
+            }
             host.allowReadmission()
             return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
         case "resync":

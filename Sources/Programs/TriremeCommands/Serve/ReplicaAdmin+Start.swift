@@ -14,7 +14,7 @@ extension ReplicaAdmin {
             let message =
                 address.address == 0 || Configuration.isHostAddress(address.address)
                 ? "nothing can listen at adminAddress \(address) (\(error)): free the port, or change it in the cluster file"
-                : "adminAddress is \(address), and this machine lacks that address: check --replica, or correct the cluster file"
+                : "adminAddress is \(address), and this machine lacks that address: check --replica, or correct it in the cluster file. A member that was added keeps that in its directory"
             guard mustListen else {
                 Terminal.complain("trireme serve: \(message)")
                 return nil

@@ -27,7 +27,7 @@ struct ServedMember: Sendable {
     private init(_ configuration: Configuration, id: Int, source: String) throws {
         guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
             throw CLIError(
-                "--replica is \(id); the members in \(source) are \(configuration.memberIDs). Give a member that was added its first start with the command that trireme member add prints"
+                "--replica is \(id); the members in \(source) are \(configuration.memberIDs). For the first start of a member that was added, use the file that trireme member file prints"
             )
         }
         (self.configuration, self.id, self.source) = (configuration, id, source)
@@ -187,6 +187,11 @@ struct ServedMember: Sendable {
 
     private func checkAddress() throws {
         guard IPv4.parse(entry.address) != nil, !Self.isHere(entry) else { return }
+        if let other = configuration.members.first(where: Self.isHere) {
+            throw CLIError(
+                "member \(id) is at \(entry.address), and this machine is that of member \(other.id): correct --replica"
+            )
+        }
         let own = Configuration.hostAddresses.filter { $0 >> 24 != 127 }.sorted().map(IPv4.description)
         throw CLIError(
             "member \(id) is at \(entry.address), and this machine has \(own.isEmpty ? "only loopback" : own.joined(separator: ", ")): start it on that "

@@ -82,7 +82,8 @@ public struct Quorums: Hashable, Sendable {
     public static func singleCopy(_ found: String) -> QuorumError {
         QuorumError(
             "quorums: \(found) makes one replica's disk the only copy of an acknowledged command; "
-                + "raise |Q2| to 2, or set allowSingleCopy to true if that is meant")
+                + "raise |Q2| to 2 (for two members: \"quorums\": [2, 2, 2]), or set allowSingleCopy to true if that is meant"
+        )
     }
 
     /// The default of the operating contract: Q1 = ⌊n/2⌋ + 1, Q2 = n − Q1 + 1, QF the smallest allowed.
