@@ -27,7 +27,8 @@ extension ReplicaReport {
     /// Before this replica says that something holds already. One that is cut off may have missed a change.
     package func checkKnowsMembers() throws(TriremeError) {
         let heard = MemberSet(ids.filter { $0 == me || members[$0].isHeard })
-        if isInNewestEpoch, let quorums, quorums.isPhase1(heard) || quorums.isClassic(heard) { return }
+        // Only a Q1 meets every quorum that may have decided one.
+        if isInNewestEpoch, let quorums, quorums.isPhase1(heard) { return }
         throw TriremeError(
             .unavailable,
             "this replica is cut off or behind, and may not know the present members, so nothing was changed: ask another one"

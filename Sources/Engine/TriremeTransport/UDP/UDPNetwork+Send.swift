@@ -27,9 +27,7 @@ extension UDPNetwork {
 
     public mutating func callFormerFounder(_ body: UnsafeRawBufferPointer) {
         let founder = ReplicaID(0)
-        guard let former = options.members.first(where: { $0.id == founder })?.address, former != 0,
-            former != address(of: founder)
-        else { return }
+        guard let former = founderAddress, former != 0, former != address(of: founder) else { return }
         if let greeting = framing.encryption?.greeting(toFormer: founder) { send(greeting, to: former) }
         _ = sendControl(.members, body, address: former, port: options.port + 2)
     }

@@ -18,6 +18,8 @@ public struct UDPNetwork: Network, ~Copyable {
     public static let bufferGroups: UInt16 = 3
 
     public internal(set) var options: UDPNetworkOptions
+    /// Of member 0 at the start. ``options`` follows the members.
+    let founderAddress: UInt32?
     /// How frames are cut (UDPNetwork+Paths.swift): it follows what the paths carry.
     public var plan: FragmentPlan { framing.plan }
     /// Whether the largest of this replica's own batches needs more than one datagram. The others' usually have the same size, so
@@ -144,6 +146,7 @@ public struct UDPNetwork: Network, ~Copyable {
 
         // Nothing is refused from here on.
         self.options = options
+        founderAddress = options.members.first { $0.id == ReplicaID(0) }?.address
         self.pieces = pieces
         self.paces = paces
         pacer = Pacer(ramps: paces)
