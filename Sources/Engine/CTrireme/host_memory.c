@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "faults_private.h"
 #include "host.h"
@@ -94,7 +95,10 @@ int trm_region_reserve(size_t bytes, int node, trm_region *out) {
 }
 
 void trm_memory_release(void *base, size_t bytes) {
-    madvise(base, bytes, MADV_DONTNEED);  // advice, not a site
+    // The kernel rounds a length up, which would erase a neighbour's bytes where pages are larger than 4 KiB.
+    uintptr_t mask = (uintptr_t)sysconf(_SC_PAGESIZE) - 1;
+    uintptr_t start = ((uintptr_t)base + mask) & ~mask, end = ((uintptr_t)base + bytes) & ~mask;
+    if (start < end) madvise((void *)start, end - start, MADV_DONTNEED);  // advice, not a site
 }
 
 void trm_region_unmap(trm_region *region) {

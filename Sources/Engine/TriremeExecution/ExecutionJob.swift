@@ -14,6 +14,7 @@ struct ExecutionJob {
         case endSnapshot
         /// Of the state after the batches before it.
         case digest
+        case tidy
     }
     var work = Work.batch
     var payload = UnsafeRawBufferPointer(start: nil, count: 0)

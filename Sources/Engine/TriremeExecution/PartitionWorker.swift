@@ -127,6 +127,7 @@ final class PartitionWorker {
         case .continueSnapshot(let partition, let budget):
             if partition % workers == number { crew.snapshots[partition].fill(budgetBytes: budget) }
         case .endSnapshot: for partition in partitions { crew.snapshots[partition].end() }
+        case .tidy: crew.state.tidying?.run(partitions)
         case .digest: crew.add(crew.state.digest(of: partitions), to: next)
         }
         return true

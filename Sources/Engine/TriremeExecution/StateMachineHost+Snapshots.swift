@@ -24,7 +24,7 @@ extension StateMachineHost {
         record.enter(MachineCall(.snapshot))
         defer { record.leave() }
         switch work {
-        case .batch, .reads, .digest: preconditionFailure("that is not a step of a snapshot")
+        case .batch, .reads, .digest, .tidy: preconditionFailure("that is not a step of a snapshot")
         case .beginSnapshot:
             batchesBeforeSnapshotFinished()
             for snapshot in snapshots { snapshot.begin(version: version) }

@@ -237,6 +237,7 @@ package final class StateMachineHost: Application {
                     answers?.answered(replies: replies, expiresAt: expiresAt)
                     return
                 }
+                if case .tidy = job.work { return }
                 guard case .batch = job.work else {
                     if case .beginSnapshot = job.work { batchesBeforeSnapshotFinished() }
                     if job.isDigest { digests.append(crew.digest) } else { snapshotSteps -= 1 }
@@ -314,7 +315,13 @@ package final class StateMachineHost: Application {
     /// Where the events and commands of the batches that have finished are read.
     package var feedBoard: FeedBoard { feeds.board }
     package func tell(isRefusing: Bool) { feeds.tell(isRefusing: isRefusing) }
-    package func executionTurnEnded() { feeds.turnEnded() }
+    package func executionTurnEnded() {
+        feeds.turnEnded()
+        guard let tidying = state.tidying, tidying.isWanted, crew?.hasRoom != false, tidying.takeTurn() else { return }
+        guard let crew, underWay > 0 else { return tidying.run(0..<state.count) }
+        crew.give(ExecutionJob(work: .tidy, call: MachineCall(.digest)))
+    }
+    package var nextTurnAt: UInt64 { underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max }
     package func end() {
         crew?.end()
         crew = nil
@@ -349,6 +356,7 @@ package final class StateMachineHost: Application {
     package func reviewExecution(now: UInt64) -> String? {
         if now >= trimAt {
             trimAt = now + Self.trimNanoseconds
+            state.tidying?.lookAgain()
             replies.trim()
             crew?.trimReplies()
             feeds.reclaim()

@@ -10,6 +10,7 @@ package struct StateMachines {
     let router: PartitionRouter?
     /// Told after each batch that was executed, on the reactor's thread: for benchmarks.
     package var afterBatch: (() -> Void)?
+    private(set) var tidying: Tidying?
 
     package init<Machine: StateMachine & ~Copyable>(_ machine: consuming Machine) {
         machines = [AnyStateMachine.make(machine)]
@@ -24,6 +25,14 @@ package struct StateMachines {
     package init(_ machines: [AnyStateMachine], routing: some PartitionRouting) {
         self.machines = machines
         router = ValueRouter(routing)
+    }
+
+    /// - Parameter step: takes a short step that leaves a partition's state as it is, and returns whether there may be another.
+    package func tidying<Machine: StateMachine & ~Copyable>(_ step: @escaping (inout Machine) -> Bool) -> StateMachines
+    {
+        var result = self
+        result.tidying = Tidying { [machines] in step(&Partitions<Machine>(machines)[$0]) }
+        return result
     }
 
     package var count: Int { machines.count }

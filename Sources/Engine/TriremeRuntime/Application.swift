@@ -49,6 +49,8 @@ public protocol Application: AnyObject {
     func tell(isRefusing: Bool)
     /// A turn has ended: consumers of the feeds that have news are woken, once.
     func executionTurnEnded()
+    /// When work that is in progress needs the next turn, even if nothing else does; `UInt64.max` for never.
+    var nextTurnAt: UInt64 { get }
 
     /// Answers reads from the state after every batch that was handed over. `sink` gets the answers in this call, or in a later one if other
     /// threads execute.
@@ -152,6 +154,7 @@ extension Application {
     public func skipLost(in slot: UInt64, lane: ReplicaID) {}
     public func tell(isRefusing: Bool) {}
     public func executionTurnEnded() {}
+    public var nextTurnAt: UInt64 { .max }
     public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
     public var nextTimer: UInt64 { .max }
     public var longestSnapshotPause: UInt64 { 0 }

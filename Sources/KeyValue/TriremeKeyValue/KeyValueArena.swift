@@ -1,24 +1,28 @@
 // Where keys and values lie: pieces of memory in size classes, given back and taken again without the system's allocator.
-import Glibc
 
 /// Memory in pieces of a few dozen sizes, four to each doubling, so that at most a fifth of a piece is wasted (a third below
-/// 64 bytes). Freed pieces are kept in one list per size and used again for that size; memory goes back to the system with
-/// ``removeChunk()`` only.
+/// 64 bytes). Freed pieces are kept in one list per size and used again for that size. When too many are free, the store *evacuates*
+/// all chunks, one after the other: it moves their records to new ones, and each goes back to the system.
 ///
-/// Pieces beyond 2 MiB are the exception: each comes from the system's allocator and goes back at once. A value that grows to 16 MiB would
+/// Pieces beyond 2 MiB are the exception: each comes from the system and goes back at once. A value that grows to 16 MiB would
 /// otherwise leave a piece of every size behind.
 ///
-/// Pieces do not move, and are aligned to 16 bytes.
+/// Pieces are aligned to 16 bytes.
 struct KeyValueArena: ~Copyable {
     /// Pieces of 16, 32, 48, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320 … bytes.
     static let classes = 64
-    /// Memory is taken from the system in this size: that of a huge page.
-    private static let chunkBytes = 2 << 20
+    private static var chunkBytes: Int { KeyValuePages.hugeBytes }
 
     private var freeLists = InlineArray<64, UnsafeMutableRawPointer?>(repeating: nil)
     private var next: UnsafeMutableRawPointer?
     private var leftBytes = 0
-    private var chunks: [(base: UnsafeMutableRawPointer, bytes: Int)] = []
+    /// Bytes in the lists.
+    private var freeBytes: Int = 0
+    /// Each with the end of its last piece, once the next chunk has begun.
+    private var chunks: [(base: UnsafeMutableRawPointer, end: UnsafeMutableRawPointer)] = []
+    /// The chunks that wait for their evacuation, each with the pieces that were not looked at. The last one is next.
+    private var leaving: [(base: UnsafeMutableRawPointer, rest: Range<UnsafeMutableRawPointer>)] = []
+    private var leavingBases: Set<UnsafeMutableRawPointer> = []
     /// The pieces beyond the classes, with their bytes.
     private var large: [UnsafeMutableRawPointer: Int] = [:]
     /// Bytes taken from the system.
@@ -27,8 +31,9 @@ struct KeyValueArena: ~Copyable {
     init() {}
 
     deinit {
-        for chunk in chunks { free(chunk.base) }
-        for piece in large.keys { free(piece) }
+        for chunk in chunks { KeyValuePages.giveBack(chunk.base, bytes: Self.chunkBytes) }
+        for chunk in leaving { KeyValuePages.giveBack(chunk.base, bytes: Self.chunkBytes) }
+        for (piece, bytes) in large { KeyValuePages.giveBack(piece, bytes: bytes) }
     }
 
     /// The size class of pieces of at least `bytes` bytes. Beyond 2 MiB it is ``classes`` or more.
@@ -55,6 +60,7 @@ struct KeyValueArena: ~Copyable {
         guard sizeClass < Self.classes else { return allocateLarge(Self.pieceBytes(sizeClass)) }
         if let piece = freeLists[sizeClass] {
             freeLists[sizeClass] = piece.load(as: UnsafeMutableRawPointer?.self)
+            freeBytes &-= Self.pieceBytes(sizeClass)
             return piece
         }
         return carve(Self.pieceBytes(sizeClass))
@@ -64,13 +70,17 @@ struct KeyValueArena: ~Copyable {
     @inline(__always)
     mutating func deallocate(_ piece: UnsafeMutableRawPointer, _ sizeClass: Int) {
         guard sizeClass < Self.classes else { return deallocateLarge(piece) }
+        guard leaving.isEmpty || !leavingBases.contains(piece - Int(bitPattern: piece) % Self.chunkBytes) else {
+            return
+        }
+        freeBytes &+= Self.pieceBytes(sizeClass)
         piece.storeBytes(of: freeLists[sizeClass], as: UnsafeMutableRawPointer?.self)
         freeLists[sizeClass] = piece
     }
 
     @inline(never)
     private mutating func allocateLarge(_ bytes: Int) -> UnsafeMutableRawPointer {
-        guard let piece = malloc(bytes) else { fatalError("no memory for a value of \(bytes) bytes") }
+        let piece = KeyValuePages.take(bytes)
         large[piece] = bytes
         reservedBytes += bytes
         return piece
@@ -79,11 +89,11 @@ struct KeyValueArena: ~Copyable {
     private mutating func deallocateLarge(_ piece: UnsafeMutableRawPointer) {
         guard let bytes = large.removeValue(forKey: piece) else { preconditionFailure("a piece of another arena") }
         reservedBytes -= bytes
-        free(piece)
+        KeyValuePages.giveBack(piece, bytes: bytes)
     }
 
     private mutating func carve(_ bytes: Int) -> UnsafeMutableRawPointer {
-        if leftBytes < bytes { addChunk(atLeast: bytes) }
+        if leftBytes < bytes { addChunk() }
         let piece = next!
         next = piece + bytes
         leftBytes -= bytes
@@ -91,24 +101,47 @@ struct KeyValueArena: ~Copyable {
     }
 
     @inline(never)
-    private mutating func addChunk(atLeast bytes: Int) {
-        // What is left of the old chunk is kept for smaller pieces.
-        while let rest = next, leftBytes >= 16 {
-            var sizeClass = Self.sizeClass(leftBytes)
-            if Self.pieceBytes(sizeClass) > leftBytes { sizeClass -= 1 }
-            deallocate(rest, sizeClass)
-            next = rest + Self.pieceBytes(sizeClass)
-            leftBytes -= Self.pieceBytes(sizeClass)
+    private mutating func addChunk() {
+        closeChunk()
+        let chunk = KeyValuePages.take(Self.chunkBytes)
+        chunks.append((chunk, chunk))
+        reservedBytes += Self.chunkBytes
+        (next, leftBytes) = (chunk, Self.chunkBytes)
+    }
+    private mutating func closeChunk() {
+        if let next { chunks[chunks.count - 1].end = next }
+        (next, leftBytes) = (nil, 0)
+    }
+
+    // MARK: Evacuation
+
+    /// An evacuation costs a copy of all records, so it waits until a ninth of the memory is free.
+    var wantsEvacuation: Bool { !leaving.isEmpty || freeBytes > Self.chunkBytes / 4 + reservedBytes / 9 }
+
+    /// The next piece of a chunk that is evacuated. It stays until the next call. A free one still has its last record's key and sizes.
+    ///
+    /// - Returns: `nil` where it has given a chunk back instead.
+    mutating func nextToEvacuate() -> KeyValueRecord? {
+        if leaving.isEmpty {
+            closeChunk()
+            leaving = exchange(&chunks, with: []).reversed().map { ($0.base, $0.base..<$0.end) }
+            (leavingBases, freeLists, freeBytes) = (Set(leaving.lazy.map(\.base)), InlineArray(repeating: nil), 0)
         }
-        let size = (max(bytes, Self.chunkBytes) + Self.chunkBytes - 1) / Self.chunkBytes * Self.chunkBytes
-        guard let chunk = aligned_alloc(Self.chunkBytes, size) else {
-            fatalError("no memory for \(size) bytes of keys and values")
+        guard let (base, rest) = leaving.last else { return nil }
+        guard !rest.isEmpty else {
+            leaving.removeLast()
+            leavingBases.remove(base)
+            giveBack(chunk: base)
+            return nil
         }
-        madvise(chunk, size, MADV_HUGEPAGE)
-        chunks.append((chunk, size))
-        reservedBytes += size
-        next = chunk
-        leftBytes = size
+        let record = KeyValueRecord(rest.lowerBound)
+        leaving[leaving.count - 1].rest = record.base + Self.pieceBytes(record.sizeClass)..<rest.upperBound
+        return record
+    }
+
+    private mutating func giveBack(chunk: UnsafeMutableRawPointer) {
+        KeyValuePages.giveBack(chunk, bytes: Self.chunkBytes)
+        reservedBytes -= Self.chunkBytes
     }
 
     /// Gives one chunk back, whatever lies in it. Returns whether there was one. Nothing may be allocated afterwards.
@@ -117,9 +150,8 @@ struct KeyValueArena: ~Copyable {
             deallocateLarge(piece)
             return true
         }
-        guard let chunk = chunks.popLast() else { return false }
-        free(chunk.base)
-        reservedBytes -= chunk.bytes
+        guard let chunk = chunks.popLast()?.base ?? leaving.popLast()?.base else { return false }
+        giveBack(chunk: chunk)
         return true
     }
 }

@@ -25,11 +25,16 @@ struct KeyValueDeadlines: ~Copyable {
     private(set) var next = UInt64.max
 
     init() {}
-    deinit { for piece in pieces { piece.deallocate() } }
+    deinit { for piece in pieces { Self.giveBack(piece) } }
+    private static var pieceBytes: Int { MemoryLayout<Entry>.stride << pieceShift }
+    private static func giveBack(_ piece: UnsafeMutablePointer<Entry>) {
+        KeyValuePages.giveBack(piece, bytes: pieceBytes)
+    }
+
     /// Gives one piece back. Returns whether there was one. It can only be ended afterwards.
     mutating func removePiece() -> Bool {
         guard let piece = pieces.popLast() else { return false }
-        piece.deallocate()
+        Self.giveBack(piece)
         return true
     }
 
@@ -46,7 +51,10 @@ struct KeyValueDeadlines: ~Copyable {
 
     /// Adds a record that has its deadline and is not here.
     mutating func insert(_ record: KeyValueRecord, _ hash: UInt64) {
-        if count >> Self.pieceShift == pieces.count { pieces.append(.allocate(capacity: 1 << Self.pieceShift)) }
+        if count >> Self.pieceShift == pieces.count {
+            pieces.append(
+                KeyValuePages.take(Self.pieceBytes).bindMemory(to: Entry.self, capacity: 1 << Self.pieceShift))
+        }
         count += 1
         rise(Entry(deadline: record.deadline, hash: hash, record: record), from: count - 1)
         next = self[0].deadline
@@ -55,7 +63,7 @@ struct KeyValueDeadlines: ~Copyable {
         count -= 1
         if place < count { settle(self[count], at: place) }
         // One piece is kept beyond those in use.
-        if pieces.count > count >> Self.pieceShift + 2 { pieces.removeLast().deallocate() }
+        if pieces.count > count >> Self.pieceShift + 2 { Self.giveBack(pieces.removeLast()) }
         next = count == 0 ? .max : self[0].deadline
     }
     /// The record lies elsewhere now, or has another deadline.

@@ -1,5 +1,4 @@
 // One field of a large hash, in memory of its own.
-import Glibc
 
 /// A view of a field:
 ///
@@ -17,20 +16,20 @@ struct KeyValueField {
     static let rankBits = 48
     private static let headerBytes = 32
 
-    private let base: UnsafeMutableRawPointer
+    private var base: UnsafeMutableRawPointer
 
     /// Allocates a field. Its value and its digest are still to be set.
-    init(name: UnsafeRawBufferPointer, valueBytes: Int, rank: UInt64) {
-        let bytes = Self.headerBytes + name.count + valueBytes
-        guard let memory = malloc(bytes) else { fatalError("no memory for \(bytes) bytes of a hash's field") }
-        base = memory
+    init(name: UnsafeRawBufferPointer, valueBytes: Int, rank: UInt64, in memory: KeyValueFieldMemory) {
+        base = memory.allocate(bytes: Self.headerBytes + name.count + valueBytes)
         base.initializeMemory(as: KeyValueField?.self, to: nil)
         base.storeBytes(of: rank << 16, toByteOffset: 8, as: UInt64.self)
         base.storeBytes(of: UInt32(name.count), toByteOffset: 24, as: UInt32.self)
         base.storeBytes(of: UInt32(valueBytes), toByteOffset: 28, as: UInt32.self)
         UnsafeMutableRawBufferPointer(mutating: self.name).copyMemory(from: name)
     }
-    func deallocate() { free(base) }
+    func deallocate(in memory: KeyValueFieldMemory) { memory.deallocate(base, bytes: bytes) }
+    mutating func move(in memory: KeyValueFieldMemory) { base = memory.move(base, bytes: bytes) }
+    private var bytes: Int { Self.headerBytes + name.count + value.count }
 
     var next: Link { base.assumingMemoryBound(to: KeyValueField?.self) }
     var rank: UInt64 { base.load(fromByteOffset: 8, as: UInt64.self) >> 16 }

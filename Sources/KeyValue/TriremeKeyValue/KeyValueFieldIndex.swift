@@ -33,8 +33,9 @@ struct KeyValueFieldIndex: ~Copyable {
     /// ``release(_:)`` has freed the ranks below this one.
     private var releasedEnd: UInt64 = 0
     private(set) var count = 0
+    let memory: KeyValueFieldMemory
 
-    init() {}
+    init(in memory: KeyValueFieldMemory) { self.memory = memory }
     deinit {
         var rank = releasedEnd
         while rank < Self.rankEnd { rank = freeBucket(rank).end }
@@ -71,14 +72,14 @@ struct KeyValueFieldIndex: ~Copyable {
     mutating func put(_ field: KeyValueField, at place: Place) {
         field.next.pointee = (place.field?.next ?? place.link).pointee
         place.link.pointee = field
-        if let old = place.field { return old.deallocate() }
+        if let old = place.field { return old.deallocate(in: memory) }
         count += 1
         resizeSome()
     }
     mutating func remove(at place: Place) {
         guard let field = place.field else { preconditionFailure("no field to remove") }
         place.link.pointee = field.next.pointee
-        field.deallocate()
+        field.deallocate(in: memory)
         count -= 1
         resizeSome()
     }
@@ -128,6 +129,22 @@ struct KeyValueFieldIndex: ~Copyable {
         return nil
     }
 
+    /// Moves some fields from a rank on out of sparse slabs. Returns the rank to go on with; `nil` at the end.
+    func moveFields(from start: UInt64) -> UInt64? {
+        var (rank, work) = (start, 0)
+        while rank < Self.rankEnd, work < 32_768 {
+            var link: KeyValueField.Link
+            (link, rank) = bucket(rank)
+            while var field = link.pointee {
+                field.move(in: memory)
+                link.pointee = field
+                link = field.next
+                work += 256 + field.cost
+            }
+        }
+        return rank < Self.rankEnd ? rank : nil
+    }
+
     /// Frees about so many fields. Returns whether more are left. Nothing else may be called afterwards.
     mutating func release(_ fields: Int) -> Bool {
         let goal = count - fields
@@ -143,7 +160,7 @@ struct KeyValueFieldIndex: ~Copyable {
         var freed = 0
         while let field = link.pointee {
             link.pointee = field.next.pointee
-            field.deallocate()
+            field.deallocate(in: memory)
             freed += 1
         }
         return (freed, end)

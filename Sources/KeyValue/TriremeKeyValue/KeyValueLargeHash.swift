@@ -8,7 +8,7 @@ final class KeyValueLargeHash {
 
     /// The hash of its present key.
     @exclusivity(unchecked) fileprivate(set) var keyHash: UInt64 = 0
-    @exclusivity(unchecked) private var index = KeyValueFieldIndex()
+    @exclusivity(unchecked) private var index: KeyValueFieldIndex
     /// The sum of the fields' digests.
     @exclusivity(unchecked) private var sum: UInt64 = 0
     /// Depends on the fields alone, so that replicas refuse alike.
@@ -22,6 +22,9 @@ final class KeyValueLargeHash {
     /// Snapshots that were given up in a row. Some fields still have their marks.
     private var givenUp = 0
 
+    init(in memory: KeyValueFieldMemory) { index = KeyValueFieldIndex(in: memory) }
+
+    var memory: KeyValueFieldMemory { index.memory }
     var count: Int { index.count }
     /// Its part of the state's digest under a key.
     func digest(_ keyHash: UInt64) -> UInt64 {
@@ -47,7 +50,7 @@ final class KeyValueLargeHash {
         if let old = place.field, old.value.count == value.count {
             field = old
         } else {
-            field = KeyValueField(name: name, valueBytes: value.count, rank: rank)
+            field = KeyValueField(name: name, valueBytes: value.count, rank: rank, in: memory)
             index.put(field, at: place)
         }
         UnsafeMutableRawBufferPointer(mutating: field.value).copyMemory(from: value)
@@ -105,6 +108,7 @@ final class KeyValueLargeHash {
             return true
         }
     }
+    fileprivate func moveFields(from rank: UInt64) -> UInt64? { index.moveFields(from: rank) }
     /// As ``KeyValueFieldIndex/release(_:)``.
     func release(_ fields: Int) -> Bool { index.release(fields) }
 }
@@ -112,6 +116,16 @@ final class KeyValueLargeHash {
 /// Keeps a store's large hashes alive, because a record's pointer does not.
 struct KeyValueLargeHashes {
     private(set) var all: [KeyValueLargeHash] = []
+    /// The hashes whose fields are still to move, and how far the last of them is. A removal only puts a later hash among them.
+    private var walk: (left: Int, rank: UInt64) = (0, 0)
+
+    /// Takes one step of moving fields, if that pays. Returns whether it did.
+    mutating func tidy(_ memory: KeyValueFieldMemory) -> Bool {
+        if walk.left > all.count || walk.left == 0 && memory.takeWishToMove() { walk = (all.count, 0) }
+        guard walk.left > 0 else { return false }
+        walk = all[walk.left - 1].moveFields(from: walk.rank).map { (walk.left, $0) } ?? (walk.left - 1, 0)
+        return true
+    }
 
     mutating func add(_ hash: KeyValueLargeHash, keyHash: UInt64) {
         hash.keyHash = keyHash

@@ -4,15 +4,14 @@ import Glibc
 /// Shards of one size share a huge page. All shards double at about the same time, so a page is soon full, and later soon empty and freed.
 /// The owner gives every shard back.
 struct KeyValueSlotMemory {
-    private static var pageBytes: Int { 2 << 20 }
+    private static var pageBytes: Int { KeyValuePages.hugeBytes }
     /// Smaller shards come from the system's allocator: all of them together would not fill two huge pages.
     private static var sharedBytesMinimum: Int { 16 << 10 }
 
     private struct Page {
         let base: UnsafeMutableRawPointer
         let shardBytes: Int
-        var givenBytes: Int
-        var shardsInUse: Int
+        var unused: [UnsafeMutableRawPointer]
     }
     /// At most one for each shard, and one more while a shard doubles.
     private var pages: [Page] = []
@@ -26,31 +25,34 @@ struct KeyValueSlotMemory {
     }
 
     mutating func deallocate(_ memory: UnsafeMutableRawPointer, bytes: Int) {
-        guard Self.isShared(bytes) else { return free(memory) }
+        guard Self.isShared(bytes) else {
+            return bytes < Self.pageBytes ? free(memory) : KeyValuePages.giveBack(memory, bytes: bytes)
+        }
         guard let index = pages.firstIndex(where: { (0..<Self.pageBytes).contains(memory - $0.base) }) else {
             preconditionFailure("a shard of another table")
         }
-        pages[index].shardsInUse -= 1
-        if pages[index].shardsInUse == 0 { free(pages.remove(at: index).base) }
+        pages[index].unused.append(memory)
+        guard pages[index].unused.count * bytes == Self.pageBytes else { return }
+        KeyValuePages.giveBack(pages.remove(at: index).base, bytes: Self.pageBytes)
     }
 
     private static func isShared(_ bytes: Int) -> Bool { (sharedBytesMinimum..<pageBytes).contains(bytes) }
 
     private mutating func carve(_ bytes: Int) -> UnsafeMutableRawPointer {
-        let index = pages.firstIndex { $0.shardBytes == bytes && $0.givenBytes < Self.pageBytes } ?? pages.count
+        let index = pages.firstIndex { $0.shardBytes == bytes && !$0.unused.isEmpty } ?? pages.count
         if index == pages.count {
-            pages.append(Page(base: Self.take(Self.pageBytes), shardBytes: bytes, givenBytes: 0, shardsInUse: 0))
+            let base = KeyValuePages.take(Self.pageBytes)
+            pages.append(
+                Page(
+                    base: base, shardBytes: bytes,
+                    unused: Array(stride(from: base, to: base + Self.pageBytes, by: bytes))))
         }
-        pages[index].shardsInUse += 1
-        pages[index].givenBytes += bytes
-        return pages[index].base + (pages[index].givenBytes - bytes)
+        return pages[index].unused.removeLast()
     }
 
     private static func take(_ bytes: Int) -> UnsafeMutableRawPointer {
-        guard let memory = aligned_alloc(bytes < pageBytes ? 64 : pageBytes, bytes) else {
-            fatalError("no memory for the index")
-        }
-        if bytes >= pageBytes { madvise(memory, bytes, MADV_HUGEPAGE) }
+        guard bytes < pageBytes else { return KeyValuePages.take(bytes) }
+        guard let memory = aligned_alloc(64, bytes) else { fatalError("no memory for the index") }
         return memory
     }
 }

@@ -4,7 +4,7 @@ import Trireme
 extension KeyValueStore {
     /// Moves the fields of a hash out of its record. Returns the record's new place.
     mutating func enlarge(_ place: KeyValueTable.Place, _ hash: UInt64) -> KeyValueTable.Place {
-        let large = KeyValueLargeHash()
+        let large = KeyValueLargeHash(in: fieldMemory)
         KeyValueFields(place.record.value).visitAll { _ = large.set($0.name, $0.value) { _, _ in } }
         waste.releaseFields(2 * large.count)
         let record = resize(
@@ -79,7 +79,7 @@ extension KeyValueStore {
         defer { remove(place, hash) }
         preserve(place.record)
         if leavesStore, large.snapshotNumber != nil {
-            let copy = KeyValueLargeHash()
+            let copy = KeyValueLargeHash(in: fieldMemory)
             large.visitAll { _ = copy.set($0.name, $0.value) { _, _ in } }
             return copy
         }

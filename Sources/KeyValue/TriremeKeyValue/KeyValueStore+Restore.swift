@@ -115,7 +115,9 @@ extension KeyValueStore {
         guard fields > 0, restoring.openHashes[number] == nil else {
             throw SnapshotError.malformed("a hash without fields, or with the number of another one")
         }
-        restoring.openHashes[number] = (create(key, hash, KeyValueLargeHash(), deadline: deadline), fields)
+        restoring.openHashes[number] = (
+            create(key, hash, KeyValueLargeHash(in: fieldMemory), deadline: deadline), fields
+        )
     }
     package mutating func endRestore() throws {
         guard restoring.hasHeader, restoring.left == 0, restoring.openHashes.isEmpty else {

@@ -13,6 +13,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var arena = KeyValueArena()
     var deadlines = KeyValueDeadlines()
     var largeHashes = KeyValueLargeHashes()
+    let fieldMemory: KeyValueFieldMemory = KeyValueFieldMemory()
     /// Whether this store has executed a command of version 4. It is replicated state: snapshots have it.
     var hasTimer = false
     /// Records with this deadline or a later one stay when they have expired, since a transaction has seen some of them alive ◆.
@@ -52,7 +53,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     package var digest: UInt64 { Self.digest(sum: sum, count: table.count) }
     static func digest(sum: UInt64, count: Int) -> UInt64 { sum &+ UInt64(count) &* 0x9E37_79B9_7F4A_7C15 }
     /// Bytes that the values' memory was given by the system.
-    package var reservedBytes: Int { arena.reservedBytes }
+    package var reservedBytes: Int { arena.reservedBytes + fieldMemory.reservedBytes }
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
     /// Version 4 has the timer, large hashes, and values of 16 MiB.
     package var newestVersion: Int { KeyValueLimits.newestVersion }

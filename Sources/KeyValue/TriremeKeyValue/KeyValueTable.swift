@@ -10,6 +10,8 @@ import CTrireme
 struct KeyValueTable: ~Copyable {
     private static let shardCount = 256
     private static let slotsMinimum = 16
+    /// No shard shrinks below this: all of them then take 1 MiB.
+    private static let keptSlots: Int = 256
 
     private struct Slot {
         /// 0 is an empty slot; see ``KeyValueTable/nonZero(_:)``.
@@ -29,6 +31,8 @@ struct KeyValueTable: ~Copyable {
     private(set) var count = 0
     /// Shards that were given back.
     private var removed = 0
+    /// The shard that has shrunk last.
+    private var shrunk: Int = 0
     /// Where a walk through all records stands, while there is one.
     private var cursor: Cursor?
     private struct Cursor {
@@ -125,9 +129,7 @@ struct KeyValueTable: ~Copyable {
     mutating func insert(_ record: KeyValueRecord, _ hash: UInt64) {
         let shard = shard(hash)
         if (shard.pointee.count &+ 1) &* 4 > (shard.pointee.mask &+ 1) &* 3 {
-            grow(shard)
-            // Records have changed places: the walk begins this shard again.
-            if let cursor, shards + cursor.shard == shard { self.cursor?.index = 0 }
+            resize(shard, to: (shard.pointee.mask + 1) * 2)
         }
         Self.place(shard, Slot(hash: hash, record: record.bits))
         shard.pointee.count &+= 1
@@ -175,10 +177,24 @@ struct KeyValueTable: ~Copyable {
         self.cursor?.index = hole
     }
 
+    /// Halves the next shard that is less than a third full. Returns whether there was one.
+    mutating func shrinkOneShard() -> Bool {
+        let sparse = (shrunk..<shrunk + Self.shardCount).first {
+            let shard = shards[$0 % Self.shardCount]
+            return shard.mask >= Self.keptSlots && shard.count * 3 < shard.mask
+        }
+        guard let sparse else { return false }
+        shrunk = sparse % Self.shardCount
+        resize(shards + shrunk, to: (shards[shrunk].mask + 1) / 2)
+        return true
+    }
+
     @inline(never)
-    private mutating func grow(_ shard: UnsafeMutablePointer<Shard>) {
+    private mutating func resize(_ shard: UnsafeMutablePointer<Shard>, to slots: Int) {
+        // Records change places: the walk begins this shard again.
+        if let cursor, shards + cursor.shard == shard { self.cursor?.index = 0 }
         let old = shard.pointee
-        shard.pointee = emptyShard((old.mask + 1) * 2)
+        shard.pointee = emptyShard(slots)
         for index in 0...old.mask where old.slots[index].hash != 0 { Self.place(shard, old.slots[index]) }
         shard.pointee.count = old.count
         memory.deallocate(old.slots, bytes: old.bytes)
@@ -213,7 +229,7 @@ struct KeyValueTable: ~Copyable {
     }
 
     /// Shows the records of some hashes, and returns where to go on: 0 at the end. Keeps nothing between two calls. Records that are there
-    /// from the first call to the last are shown at least once, however the table grows meanwhile, and at whichever replica.
+    /// from the first call to the last are shown at least once, however the table changes its size meanwhile, and at whichever replica.
     ///
     /// The order is that of the hashes' bits, lowest first. So what a shard has shown stays one part of it when it doubles.
     func scan(from cursor: UInt64, records: Int, _ body: (KeyValueRecord) -> Void) -> UInt64 {

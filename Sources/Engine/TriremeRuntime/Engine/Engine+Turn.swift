@@ -200,6 +200,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
-        return min(due, repair.dueAt())
+        return min(due, repair.dueAt(), application.nextTurnAt)
     }
 }

@@ -164,7 +164,7 @@ extension KeyValueStore {
                 record.key, hash, record.value, nil, deadline: record.deadlineIfAny, isHash: record.form.contains(.hash)
             )
         }
-        let copy = KeyValueLargeHash()
+        let copy = KeyValueLargeHash(in: fieldMemory)
         large.visitAll { _ = copy.set($0.name, $0.value) { _, _ in } }
         _ = create(record.key, hash, copy, deadline: record.deadlineIfAny)
     }

@@ -24,6 +24,8 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     package var nextTimer: UInt64? { store.nextTimer }
     package mutating func fire(at moment: Moment) { store.fire(at: moment) }
 
+    package mutating func tidy() -> Bool { store.tidy() }
+
     // MARK: Commands and reads
 
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
