@@ -115,5 +115,46 @@ kill "$PID" && wait "$PID"
 
 cluster ""
 start
+logs "tls is switched off"
 kill -HUP "$PID" && wait "$PID"
+
+# An option that is merely left out opens nothing.
+"$TRIREME" user add later-users ops --permission administer >/dev/null
+start --users-file later-users
+kill "$PID" && wait "$PID"
+start
+says NOAUTH redis-cli -p "$PORT" flushall
+shows() { [[ $("$TRIREME" status --ready data) == *"$1"* ]]; }
+eventually 20 shows "users on and TLS off at member 0" || die "status does not show the users"
+chmod 644 later-users
+kill -HUP "$PID"
+eventually 20 shows "the last reload was refused" || die "status does not show a refused reload"
+"$TRIREME" member readmit --data data >/dev/null
+logs "uid $(id -u) on this host .* asked for: readmit; it was accepted"
+kill "$PID" && wait "$PID"
+says later-users "$TRIREME" recover --from data --config cluster.json --accept-loss recovered
+says "usersFile stays" "${SERVE[@]}"
+rm data/required-access
+
+# The review at a reload is a handshake of the clients' own TLS, and --at has the other kind.
+cluster "$(tls kind.pem kind.key ', "authority": "ca.pem"')"
+for key in ed25519 "ec -pkeyopt ec_paramgen_curve:P-521"; do
+    read -r -a NEW_KEY <<<"-nodes -newkey $key"
+    certificate kind ca 90
+    start --admin-address "127.0.0.1:$((PORT + 1))"
+    eventually 20 shows "users off and TLS on" && ! shows "access:" || die "$key: $("$TRIREME" status --ready data)"
+    says "TLS on" "$TRIREME" status --at "127.0.0.1:$((PORT + 1))" --authority ca.pem
+    certificate kind other 90
+    kill -HUP "$PID"
+    eventually 20 shows "no trusted authority has signed it" || die "$key: status does not show that clients refuse the certificate"
+    kill "$PID" && wait "$PID"
+done
+
+# While one authority replaces another, the one that has signed the certificate counts.
+openssl req -x509 "${NEW_KEY[@]}" -keyout brief.key -out brief.pem -subj /CN=brief -days 3 2>/dev/null
+certificate kind brief 90
+cat brief.pem >>ca.pem
+start
+eventually 20 shows "ca.pem expires on" || die "status does not show that the authority expires"
+kill "$PID" && wait "$PID"
 say "access: TLS, users, client certificates and SIGHUP"

@@ -70,7 +70,16 @@ tests:
       - {series: 'trireme_certificate_remaining_seconds{job="trireme", instance="b"}', values: '5000000x20'}
       - {series: 'trireme_member_key_trouble{job="trireme", instance="a", member="0"}', values: '4x20'}
       - {series: 'trireme_member_key_trouble{job="trireme", instance="a", member="1"}', values: '0x20'}
+      - {series: 'trireme_access_files_refused{job="trireme", instance="b"}', values: '1x20'}
+      - {series: 'trireme_certificate_problems{job="trireme", instance="b"}', values: '0x20'}
     alert_rule_test:
+      - eval_time: 3m
+        alertname: TriremeAccessTrouble
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: b}
+            exp_annotations:
+              summary: "Replica b has refused a reload, or has a certificate that clients refuse."
+              description: "trireme status there says what to do."
       - eval_time: 3m
         alertname: TriremeCertificateExpires
         exp_alerts:

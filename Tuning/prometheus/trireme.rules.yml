@@ -97,6 +97,12 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} finds a wrong, missing or refused key at member {{ $labels.member }}."
           description: "trireme status there says what to do."
+      - alert: TriremeAccessTrouble
+        expr: trireme_access_files_refused + trireme_certificate_problems > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.instance }} has refused a reload, or has a certificate that clients refuse."
+          description: "trireme status there says what to do."
       - alert: TriremeCertificateExpires
         expr: trireme_certificate_remaining_seconds < 14 * 86400
         labels: {severity: warning}

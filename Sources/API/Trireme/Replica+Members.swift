@@ -290,6 +290,10 @@ extension ReplicaHost {
         reactor.addresses.introduction(of: member, at: report.members[member].address).clientAddress
     }
 
+    package func announce(access: String) { reactor.addresses.announce(access: access) }
+    package func access(of member: Int, in report: ReplicaReport) -> String? {
+        reactor.addresses.introduction(of: member, at: report.members[member].address).access
+    }
     /// The name that a member has given for itself.
     package func hostName(of member: Int) -> String? {
         board.report.members.dropFirst(member).first.flatMap {

@@ -45,7 +45,11 @@ package struct SmallFile {
         let file = open(path + ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard file >= 0 else { return false }
         defer { close(file) }
-        return Glibc.write(file, bytes, bytes.count) == bytes.count && fsync(file) == 0
-            && rename(path + ".new", path) == 0
+        guard Glibc.write(file, bytes, bytes.count) == bytes.count, fsync(file) == 0, rename(path + ".new", path) == 0
+        else { return false }
+        let directory = open(path.lastIndex(of: "/").map { String(path[...$0]) } ?? ".", O_RDONLY | O_CLOEXEC)
+        guard directory >= 0 else { return true }
+        defer { close(directory) }
+        return fsync(directory) == 0 || errno == EINVAL
     }
 }

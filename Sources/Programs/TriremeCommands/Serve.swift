@@ -116,7 +116,7 @@ struct Serve: ParsableCommand {
                 try ServedMember(file: config, id: replica, directory: data, joins: join && !hasRun)
             }
         if let joinAddress, hasRun { try member.compare(with: joinAddress, directory: data, credentials) }
-        try member.apply(own)
+        try member.apply(own, directory: data)
         member.prepare(skipsLost: skipLost)
         return (member, join && !hasRun)
     }
@@ -137,7 +137,8 @@ struct Serve: ParsableCommand {
                 "\(member.source): members.\(member.id).respPort is missing; serve needs the TCP port for this replica's clients, there or as --resp-port"
             )
         }
-        let access = try Access(member.configuration)
+        member.required?.notices.forEach(Announcer.warn)
+        let access = try Access(member.configuration, address: member.entry.address)
         warn(member.configuration)
         access.warnings.forEach(Announcer.warn)
         return access
@@ -210,7 +211,7 @@ struct Serve: ParsableCommand {
             logger: logger
         ) { [config, data, own, skipLost] in
             var again = try ServedMember(file: config, id: member.id, directory: data, joins: false)
-            try again.apply(own)
+            try again.apply(own, directory: data)
             again.prepare(skipsLost: skipLost)
             return again.configuration
         }

@@ -3,7 +3,7 @@ import TriremeClientProtocol
 
 /// What a ``RemoteCluster``, a ``RemoteService`` or a ``RemoteClient`` is told.
 public struct RemoteSettings: Sendable {
-    /// The PEM files of a client. They need the package's trait `Encryption`.
+    /// The PEM files of a client. They need the package's trait `Encryption`. Each new connection uses what they hold then.
     public struct TLS: Sendable, Equatable {
         /// The path of the authorities that sign the members' certificates. `nil`: those of the system.
         public var authority: String?
@@ -41,6 +41,8 @@ public struct RemoteSettings: Sendable {
 
     /// For a client of one shard: ports that can say where that shard is.
     var guides: [Endpoint] = []
+    /// Asked for each connection, where ``secret`` comes from a file.
+    package var renewedSecret: (@Sendable () -> String?)?
 
     /// The defaults, with the addresses to begin with.
     public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {
@@ -76,7 +78,7 @@ public struct RemoteSettings: Sendable {
     func tlsSessions() throws(TriremeError) -> (Endpoint) -> TLSSession? {
         guard let tls else { return { _ in nil } }
         #if Encryption
-            let context = try TLSContext(
+            let context = try RenewedTLS(
                 authority: tls.authority, identity: tls.certificate.map { ($0, tls.privateKey ?? "") })
             return { context.session(server: $0.host) }
         #else

@@ -36,13 +36,15 @@ enum Admission: Sendable {
         func makeTLS() -> TLSSession? { tls.withLock { $0 }?.session(server: nil) }
 
         func reload() throws(TriremeError) {
-            let errors = access.reload()
-            try adoptCertificates()
+            let (before, errors) = (access.serverTLS, access.reload())
+            if access.serverTLS !== before { try adoptCertificates() }
             if let error = errors.first { throw error }
         }
         private func adoptCertificates() throws(TriremeError) {
             try tls.withLock { (tls) throws(TriremeError) in
-                if let model = access.serverTLS { tls = try TLSContext(like: model) }
+                if let model = access.serverTLS {
+                    tls = try TLSContext(like: model, privateKey: access.tls?.privateKey)
+                }
             }
         }
 

@@ -4,6 +4,7 @@
 #include <CNIOBoringSSL_bio.h>
 #include <CNIOBoringSSL_err.h>
 #include <CNIOBoringSSL_evp.h>
+#include <CNIOBoringSSL_pem.h>
 #include <CNIOBoringSSL_ssl.h>
 #include <CNIOBoringSSL_x509.h>
 #include <arpa/inet.h>
@@ -34,11 +35,12 @@ static X509 *certificate(const void *der, size_t bytes) {
     return d2i_X509(NULL, &next, (long)bytes);
 }
 
-trm_tls_context *trm_tls_context_new(void) {
+trm_tls_context *trm_tls_context_new(const uint16_t *signatures, size_t count) {
     trm_tls_context *context = calloc(1, sizeof *context);
     if (!context) abort();
     context->settings = SSL_CTX_new(TLS_method());
     must(context->settings && SSL_CTX_set_min_proto_version(context->settings, TLS1_3_VERSION));
+    must(SSL_CTX_set_verify_algorithm_prefs(context->settings, signatures, count));
     // A resumed session would skip the check of a certificate.
     SSL_CTX_set_options(context->settings, SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(context->settings, 0);
@@ -60,12 +62,23 @@ bool trm_tls_context_add_certificate(trm_tls_context *context, const void *der, 
     return settle(is_added);
 }
 
-bool trm_tls_context_set_key(trm_tls_context *context, const void *der, size_t bytes) {
-    const uint8_t *next = der;
-    EVP_PKEY *key = d2i_AutoPrivateKey(NULL, &next, (long)bytes);
+static bool take_key(trm_tls_context *context, EVP_PKEY *key) {
     bool is_set = key && SSL_CTX_use_PrivateKey(context->settings, key) && SSL_CTX_check_private_key(context->settings);
     EVP_PKEY_free(key);
     return settle(is_set);
+}
+
+bool trm_tls_context_set_key(trm_tls_context *context, const void *der, size_t bytes) {
+    const uint8_t *next = der;
+    return take_key(context, d2i_AutoPrivateKey(NULL, &next, (long)bytes));
+}
+
+bool trm_tls_context_set_key_text(trm_tls_context *context, const void *pem, size_t bytes) {
+    BIO *text = BIO_new_mem_buf(pem, (ossl_ssize_t)bytes);
+    must(text);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(text, NULL, NULL, NULL);
+    BIO_free(text);
+    return take_key(context, key);
 }
 
 static void verify_peers(trm_tls_context *context) {

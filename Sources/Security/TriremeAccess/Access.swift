@@ -20,20 +20,26 @@ package final class Access: Sendable {
         var admin: AdminTLS?
         /// Names and addresses that only the certificate before the last reload lists.
         var lostNames: [String] = []
+        var review: CertificateReview?
+        var refusals: [TriremeError] = []
     }
 
     private let usersFile: String?
-    private let tls: Configuration.TLS?
+    package let tls: Configuration.TLS?
+    private let address: String?
     private let loaded: Mutex<Loaded>
     private let observers: Mutex<[@Sendable () -> Void]> = Mutex([])
     private let slowChecks: SlowChecks = SlowChecks()
 
     /// Reads the files that `usersFile` and `tls` name. Without those settings it reads nothing.
-    package convenience init(_ configuration: Configuration) throws(TriremeError) {
-        try self.init(usersFile: configuration.usersFile, tls: configuration.tls)
+    ///
+    /// - Parameter address: this member's, which its certificate should list.
+    package convenience init(_ configuration: Configuration, address: String? = nil) throws(TriremeError) {
+        try self.init(usersFile: configuration.usersFile, tls: configuration.tls, address: address)
     }
 
-    package init(usersFile: String?, tls: Configuration.TLS?) throws(TriremeError) {
+    package init(usersFile: String?, tls: Configuration.TLS?, address: String? = nil) throws(TriremeError) {
+        self.address = address
         self.usersFile = usersFile.map(absolute)
         self.tls = tls.map {
             Configuration.TLS(
@@ -43,7 +49,10 @@ package final class Access: Sendable {
         var first = Loaded()
         if let usersFile { first.users = UserTable(try UsersFile(path: usersFile), after: nil) }
         if let tls { first.context = try TLSFiles.serverContext(tls) }
-        if let tls, let context = first.context { first.admin = try AdminTLS(tls, like: context) }
+        if let tls, let context = first.context {
+            first.admin = try AdminTLS(tls, like: context)
+            first.review = CertificateReview(tls, context, leaf: Self.chain(of: context)[0], address: address)
+        }
         loaded = Mutex(first)
     }
 
@@ -98,9 +107,11 @@ package final class Access: Sendable {
                 try TLSFiles.checkRenewal(of: old, by: new, in: tls.certificate, now: time(nil))
                 let admin = try AdminTLS(tls, like: context)
                 let lost = TLSFiles.names(of: old[0]).subtracting(TLSFiles.names(of: new[0])).sorted()
-                loaded.withLock { ($0.context, $0.admin, $0.lostNames) = (context, admin, lost) }
+                let review = CertificateReview(tls, context, leaf: new[0], address: address)
+                loaded.withLock { ($0.context, $0.admin, $0.lostNames, $0.review) = (context, admin, lost, review) }
             } catch { errors.append(error) }
         }
+        loaded.withLock { $0.refusals = errors }
         for observer in observers.withLock({ $0 }) { observer() }
         return errors
     }
@@ -128,6 +139,20 @@ package final class Access: Sendable {
         return parts
     }
 
+    /// The files that the last reload has refused.
+    package var refusals: [String] {
+        loaded.withLock { $0.refusals }.map {
+            "the last reload was refused, so what was read before stays in use: \($0.message)"
+        }
+    }
+
+    /// Why clients refuse the certificate, now or within two weeks.
+    package var certificateWarnings: [String] {
+        guard let tls else { return [] }
+        let dates = TLSFiles.warning(about: chain, in: tls.certificate, now: time(nil))
+        return (dates.map { [$0] } ?? []) + (loaded.withLock { $0.review }?.warnings(now: time(nil)) ?? [])
+    }
+
     /// What works badly with the files in use.
     package var warnings: [String] {
         var warnings: [String] = []
@@ -141,9 +166,7 @@ package final class Access: Sendable {
                 "usersFile is set and tls is not, so whoever can watch the network can read the users' secrets: set tls"
             )
         }
-        if let tls, let warning = TLSFiles.warning(about: chain, in: tls.certificate, now: time(nil)) {
-            warnings.append(warning)
-        }
+        warnings += certificateWarnings
         let lost = loaded.withLock { $0.lostNames }
         if let tls, !lost.isEmpty {
             warnings.append(

@@ -10,19 +10,25 @@ package final class TLSContext: @unchecked Sendable {
         "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem",
     ]
 
-    private let handle: OpaquePointer = trm_tls_context_new()
+    private let handle: OpaquePointer = trm_tls_context_new(
+        TLSFiles.signatures.map(\.rawValue), TLSFiles.signatures.count)
 
     deinit { trm_tls_context_free(handle) }
 
     /// The same certificates and authorities as a context from ``TLSFiles``.
-    package init(like model: NIOSSLContext) throws(TriremeError) {
+    ///
+    /// - Parameter privateKey: its path. The library cannot hand an Ed25519 key out again.
+    package init(like model: NIOSSLContext, privateKey: String?) throws(TriremeError) {
         let settings = model.configuration
         var isUsable = true
         for case .certificate(let certificate) in settings.certificateChain {
             isUsable = isUsable && add(try? certificate.toDERBytes(), with: trm_tls_context_add_certificate)
         }
         if case .privateKey(let key) = settings.privateKey {
-            isUsable = isUsable && add(try? key.derBytes, with: trm_tls_context_set_key)
+            isUsable =
+                isUsable
+                && (add(try? key.derBytes, with: trm_tls_context_set_key)
+                    || add(try? privateKey.map(TLSFiles.privateKeyText), with: trm_tls_context_set_key_text))
         }
         if case .certificates(let authorities) = settings.trustRoots {
             isUsable = isUsable && authorities.allSatisfy { add(try? $0.toDERBytes(), with: trm_tls_context_trust) }
@@ -42,7 +48,7 @@ package final class TLSContext: @unchecked Sendable {
             .invalidConfiguration,
             "this host trusts no certificate authority: name the members' authority in tls.authority")
         guard let model = try TLSFiles.clientContext(authority: authority, identity: identity) else { throw missing }
-        try self.init(like: model)
+        try self.init(like: model, privateKey: identity?.privateKey)
         guard authority != nil || Self.systemAuthorities.contains(where: { trm_tls_context_trust_file(handle, $0) })
         else {
             throw missing
@@ -87,6 +93,10 @@ package final class TLSSession {
 
     private func count(_ result: Int32) throws(Failure) -> Int {
         guard result < 0 else { return Int(result) }
-        throw result == TRM_TLS_CLOSED ? .closed : .refused(String(cString: trm_tls_failure(handle)))
+        guard result != TRM_TLS_CLOSED else { throw .closed }
+        let reason = String(cString: trm_tls_failure(handle))
+        throw .refused(
+            reason.contains("issuer certificate")
+                ? "\(reason), so no trusted authority has signed it: \(TLSFiles.chainAdvice)" : reason)
     }
 }

@@ -5,6 +5,15 @@ import TriremeConfiguration
 
 package enum TLSFiles {
     private static let warningDays: Int = 14
+    /// What a peer may sign with, on every port. The library's defaults lack P-521 and Ed25519.
+    static let signatures: [SignatureAlgorithm] = [
+        .ecdsaSecp256R1Sha256, .ecdsaSecp384R1Sha384, .ecdsaSecp521R1Sha512, .ed25519, .rsaPssRsaeSha256,
+        .rsaPssRsaeSha384,
+        .rsaPssRsaeSha512, .rsaPkcs1Sha256, .rsaPkcs1Sha384, .rsaPkcs1Sha512, .rsaPkcs1Sha1,
+    ]
+    /// Follows the words that no trusted authority has signed a certificate.
+    static let chainAdvice: String =
+        "trust the root and not only an intermediate authority, and put intermediates after the certificate"
 
     /// TLS 1.3 only. With a `clientAuthority`, a client needs a certificate from it.
     package static func serverContext(_ tls: Configuration.TLS) throws(TriremeError) -> NIOSSLContext {
@@ -48,6 +57,7 @@ package enum TLSFiles {
     ) throws(TriremeError) -> NIOSSLContext {
         var settings = settings
         settings.minimumTLSVersion = .tlsv13
+        settings.verifySignatureAlgorithms = signatures
         // A peer that does not answer the closing alert keeps its connection so long.
         settings.shutdownTimeout = .seconds(1)
         do {
@@ -104,6 +114,8 @@ package enum TLSFiles {
         }
         return key
     }
+
+    static func privateKeyText(_ path: String) throws(TriremeError) -> [UInt8] { pem(try keyFile(path).read()) }
 
     /// Without the indentation, carriage returns and byte order marks that editors and `cat` leave.
     private static func pem(_ text: String) -> [UInt8] {

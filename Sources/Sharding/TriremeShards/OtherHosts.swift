@@ -5,6 +5,7 @@ struct OtherHosts: Sendable {
 
     init(_ configuration: Configuration, user: ShardHost.User?) {
         settings = RemoteSettings(addresses: configuration.guideAddresses, user: user?.name, secret: user?.secret)
+        settings.renewedSecret = user?.renewedSecret
         settings.tls = configuration.tls.map { tls in
             let presents = tls.clientAuthority != nil
             return RemoteSettings.TLS(

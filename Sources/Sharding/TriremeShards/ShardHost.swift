@@ -19,6 +19,7 @@ public final class ShardHost: Sendable {
     public struct User: Sendable, CustomReflectable {
         let name: String
         let secret: String
+        package var renewedSecret: (@Sendable () -> String?)?
 
         /// The user needs the permissions that this host's callers need.
         public init(name: String, secret: String) { (self.name, self.secret) = (name, secret) }

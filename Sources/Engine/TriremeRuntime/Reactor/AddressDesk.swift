@@ -11,6 +11,8 @@ public struct Introduction: Equatable, Sendable {
     public var clientAddress: String?
     public var respPort: UInt16?
     public var site: String?
+    /// Whether its clients need users and TLS, in one word.
+    public var access: String?
 
     public init(hostName: String? = nil, adminAddress: String? = nil) {
         self.hostName = hostName
@@ -24,11 +26,14 @@ public struct Introduction: Equatable, Sendable {
         if words.count > 2 { clientAddress = words[2] }
         for case let word? in words.dropFirst(3) {
             if word.hasPrefix("resp=") { respPort = UInt16(word.dropFirst(5)) }
+            if word.hasPrefix("access=") { access = String(word.dropFirst(7)) }
             if word.hasPrefix("site=") { site = String(word.dropFirst(5)) }
         }
     }
     var bytes: [UInt8] {
-        let named: String = (respPort.map { " resp=\($0)" } ?? "") + (site.map { " site=\($0)" } ?? "")
+        let named: String = [
+            respPort.map { " resp=\($0)" }, site.map { " site=\($0)" }, access.map { " access=\($0)" },
+        ].compactMap(\.self).joined()
         return Array("\(hostName ?? "") \(adminAddress ?? "") \(clientAddress ?? "")\(named)".utf8)
     }
 }
@@ -54,6 +59,7 @@ public final class AddressDesk: Sendable {
     public func announce(adminAddress: String) { changeOwn { $0.adminAddress = adminAddress } }
     /// From now on this member tells the others that address for remote clients.
     public func announce(clientAddress: String) { changeOwn { $0.clientAddress = clientAddress } }
+    public func announce(access: String) { changeOwn { $0.access = access } }
     private func changeOwn(_ change: (inout Introduction) -> Void) {
         state.withLock { state in
             var own = Introduction(state.own ?? [])

@@ -58,6 +58,9 @@ package struct AdminGate: Sendable {
 
         func reload() -> [TriremeError] { access?.reload() ?? [] }
         var certificateSecondsLeft: Int? { access?.certificateSecondsLeft }
+        var troubles: (refusedFiles: Int, certificate: Int) {
+            (access?.refusals.count ?? 0, access?.certificateWarnings.count ?? 0)
+        }
 
         func noteFailedHandshake(_ error: any Error, from peer: String?) {
             if let reason = handshakeFailure(error) { refusals.note(.handshake, from: peer, detail: reason) }
@@ -129,6 +132,7 @@ package struct AdminGate: Sendable {
 
         func reload() -> [TriremeError] { [] }
         var certificateSecondsLeft: Int? { nil }
+        var troubles: (refusedFiles: Int, certificate: Int) { (0, 0) }
         func addTLS(to pipeline: ChannelPipeline.SynchronousOperations) throws -> AnyObject? { nil }
         func isCurrent(tls: AnyObject?) -> Bool { true }
         func isCurrent(_ caller: AdminCaller) -> Bool { true }

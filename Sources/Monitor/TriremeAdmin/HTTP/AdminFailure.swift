@@ -68,8 +68,10 @@ package enum AdminFailure: Error, Equatable, CustomStringConvertible {
         case .closed: "closed the connection before its answer was whole"
         case .foreign: "does not answer like a replica's admin address"
         case .noTLS: "does not answer with TLS"
-        case .untrusted: "has a certificate that is not valid now, or that no trusted authority has signed"
-        case .otherName: "has a certificate for another name or address"
+        case .untrusted:
+            "has a certificate that is not valid now, or that no trusted authority has signed (an intermediate one counts only with its root)"
+        case .otherName:
+            "has a certificate for another name or address (the common name does not count, nor a name with an underscore)"
         case .refusesCertificate: "refuses the client certificate"
         case .handshake(let text): "did not complete a TLS 1.3 handshake (\(text))"
         }

@@ -31,11 +31,22 @@ extension AdminAnswer {
 }
 
 extension AdminGate {
-    var certificateMetric: MetricFamily {
-        MetricFamily(
-            name: "trireme_certificate_remaining_seconds",
-            help: "Until this replica's TLS certificate expires; infinite without TLS.", kind: .gauge,
-            samples: [.init(value: certificateSecondsLeft.map { Double($0) } ?? .infinity)])
+    var metrics: [MetricFamily] {
+        [
+            MetricFamily(
+                name: "trireme_access_files_refused", help: "Files of users or TLS that the last reload has refused.",
+                kind: .gauge,
+                samples: [.init(value: Double(troubles.refusedFiles))]),
+            MetricFamily(
+                name: "trireme_certificate_problems",
+                help: "Reasons for which clients refuse this replica's certificate, now or within 14 days.",
+                kind: .gauge,
+                samples: [.init(value: Double(troubles.certificate))]),
+            MetricFamily(
+                name: "trireme_certificate_remaining_seconds",
+                help: "Until this replica's TLS certificate expires; infinite without TLS.", kind: .gauge,
+                samples: [.init(value: certificateSecondsLeft.map { Double($0) } ?? .infinity)]),
+        ]
     }
 }
 

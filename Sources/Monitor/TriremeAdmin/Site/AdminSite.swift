@@ -74,7 +74,7 @@ package final class AdminSite: AdminPages {
     private func answer(_ path: String, to caller: AdminCaller) async -> AdminAnswer? {
         switch path {
         case "/": .html(PackageResources.page_html)
-        case "/metrics": .metrics(metrics + [gate.certificateMetric])
+        case "/metrics": .metrics(metrics + gate.metrics)
         case AdminProtocol.countersPath:
             page.map { AdminAnswer(type: "application/json", body: $0.bytesToSend) }
                 ?? .text("the replica has no counters page: it is starting, or its disk is full\n", status: 503)

@@ -178,6 +178,6 @@ package final class HostSite: AdminPages {
                 samples: [.init(value: site.hasEnded ? 0 : 1)])
             return (shard, [running] + site.metrics)
         }
-        return [gate.certificateMetric] + MetricFamily.merged(shards)
+        return gate.metrics + MetricFamily.merged(shards)
     }
 }

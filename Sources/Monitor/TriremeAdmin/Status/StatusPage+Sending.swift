@@ -19,6 +19,7 @@ extension StatusPage {
         let isLive: Bool
         let isHung: Bool
         let counters: [Counter]
+        let access: AccessNote?
     }
 
     package var bytesToSend: [UInt8] {
@@ -29,7 +30,8 @@ extension StatusPage {
                     call.kind.rawValue, call.slot, call.lane, call.generation.rawValue, call.sequence, $0.nanoseconds,
                 ]
             }, processID: processID, startNanoseconds: startNanoseconds, readNanoseconds: readNanoseconds,
-            isLive: isLive, isHung: isHung, counters: entries.map { Sent.Counter(name: $0.name, value: $0.value) })
+            isLive: isLive, isHung: isHung, counters: entries.map { Sent.Counter(name: $0.name, value: $0.value) },
+            access: access)
         return Array((try? JSONEncoder().encode(sent)) ?? Data())
     }
 
@@ -41,7 +43,7 @@ extension StatusPage {
         self.init(
             name: nil, processID: sent.processID, startNanoseconds: sent.startNanoseconds,
             readNanoseconds: sent.readNanoseconds, entries: sent.counters.map { ($0.name, $0.value) },
-            isLive: sent.isLive, isHung: sent.isHung, stuck: sent.stuck.flatMap(Self.stuckCall))
+            isLive: sent.isLive, isHung: sent.isHung, stuck: sent.stuck.flatMap(Self.stuckCall), access: sent.access)
         guard report.map({ (1...Limits.members).contains($0.members.count) }) ?? true else { return nil }
     }
 

@@ -16,6 +16,7 @@ package struct StatusPage: Sendable {
     package let isLive: Bool
     let isHung: Bool
     let stuck: StuckCall?
+    var access: AccessNote?
 }
 
 extension StatusPage {
@@ -30,6 +31,7 @@ extension StatusPage {
         processID = reader.processID
         startNanoseconds = reader.startNanoseconds
         readNanoseconds = trm_realtime_nanoseconds()
+        access = isLive ? AccessNote(in: path, of: processID) : nil
     }
 
     /// In a sentence.
@@ -49,6 +51,9 @@ extension StatusPage {
         return damageWarnings + (stranger.map { [$0] } ?? [])
     }
 
+    package var accessWarnings: [String] { (access?.warnings ?? []).map { "access: \($0.printable)" } }
+    package var accessLines: [String] { (access.map { [$0.summary.printable] } ?? []) + accessWarnings }
+
     /// A counter's value as people write it.
     package static func text(_ name: String, _ value: UInt64) -> String {
         switch name {
@@ -64,6 +69,10 @@ extension StatusPage {
         members.append(.init(name: "processID", value: .integer(Int(processID))))
         members.append(.init(name: "isLive", value: .bool(isLive)))
         members.append(.init(name: "startNanoseconds", value: .unsigned(startNanoseconds)))
+        if let access {
+            members.append(.init(name: "access", value: .string(access.summary)))
+            members.append(.init(name: "accessWarnings", value: .array(access.warnings.map(JSON.string))))
+        }
         if let report { members += ReportText.json(report) }
         for (name, value) in entries where !ReplicaReport.holds(name) {
             let isNumber = name != "stateHash" && name != "strangerAddress"

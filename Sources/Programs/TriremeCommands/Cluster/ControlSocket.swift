@@ -19,6 +19,8 @@ package final class ControlSocket {
     private static let answerBytesMaximum: Int = 4 << 20
     private let descriptor: Int32
     private let path: String
+    /// Who has sent the request that is being answered.
+    private(set) var caller: String = ""
 
     /// - Throws: when another one listens there.
     package init(in directory: String) throws {
@@ -59,6 +61,7 @@ package final class ControlSocket {
         // Whoever has given up waiting was told that nothing is done.
         var peer = pollfd(fd: connection, events: 0, revents: 0)
         guard poll(&peer, 1, 0) == 0 else { return }
+        caller = Self.caller(of: connection)
         do {
             Terminal.write("\(Self.done)\(try answer(request))\n", to: connection)
             follow(request, connection)
@@ -100,6 +103,13 @@ package final class ControlSocket {
         }
         guard answer.hasPrefix(done) else { throw CLIError(String(answer.dropFirst(refused.count))) }
         return try rest(String(answer.dropFirst(done.count)), connection)
+    }
+
+    private static func caller(of connection: Int32) -> String {
+        var peer: (process: pid_t, user: uid_t, group: gid_t) = (0, .max, 0)
+        var bytes = socklen_t(MemoryLayout.size(ofValue: peer))
+        getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &bytes)
+        return "uid \(peer.user) on this host (process \(peer.process))"
     }
 
     private static func connected(_ path: String) throws -> Int32 {

@@ -24,10 +24,17 @@ final class HostControl: @unchecked Sendable {
             _ = usleep(UInt32(milliseconds) * 1_000)
             return
         }
-        socket.serve(milliseconds: milliseconds) { request in try queue.sync { try answer(request) } }
+        socket.serve(milliseconds: milliseconds) { request in
+            try queue.sync { try answerNow(request, from: socket.caller) }
+        }
     }
 
-    private func answer(_ request: String) throws -> String {
+    private func answerNow(_ request: String, from caller: String) throws -> String {
+        let log = ChangeLog(logger: host.logger, caller: caller, request: request)
+        return try onlyReads(request) ? answer(request, log) : log.answer { try answer(request, log) }
+    }
+
+    private func answer(_ request: String, _ log: ChangeLog) throws -> String {
         let words = request.split(separator: " ")
         switch words.first {
         case "shards": return JSON.object(host.site.status.json).line
@@ -41,7 +48,7 @@ final class HostControl: @unchecked Sendable {
         case "reload" where words.count == 2:
             return try host.reload(founding: Int(words[1])).map(String.init).joined(separator: " ")
         default:
-            if let answer = try ranges.answer(words) { return answer }
+            if let answer = try ranges.answer(words, log) { return answer }
             throw CLIError(MissingShard.refusal(among: host.shards.map(\.id), at: "host \(host.id)"))
         }
     }
@@ -49,13 +56,13 @@ final class HostControl: @unchecked Sendable {
 
 extension HostControl: AdminControl {
     func onlyReads(_ request: String) -> Bool {
-        !(["start", "reload"] + RangeControl.changes).contains(request.split(separator: " ").first ?? "")
+        // A shard's own questions are told that they need --shard.
+        (["shards"] + RangeControl.questions + ReplicaControl.reads).contains(request.split(separator: " ").first ?? "")
     }
 
     func answer(_ request: String, from caller: String) async -> AdminAnswer {
-        if !onlyReads(request) { host.logger.notice("\(caller) asked for: \(request)") }
         let result = await withCheckedContinuation { continuation in
-            queue.async { continuation.resume(returning: Result { try self.answer(request) }) }
+            queue.async { continuation.resume(returning: Result { try self.answerNow(request, from: caller) }) }
         }
         do { return .text(try result.get() + "\n") } catch { return .text("\(error)\n", status: 409) }
     }

@@ -73,7 +73,7 @@ struct RecoverCommand: ParsableCommand {
                 "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover instead."
             )
             if let shard = shard.id { return tellCommands(shard: shard, config, file) }
-            tellCommands(configuration, config, file, clusterID: found.drawClusterID())
+            try tellCommands(configuration, config, file, clusterID: found.drawClusterID())
         } catch let code as ExitCode {
             throw code
         } catch {
@@ -134,14 +134,20 @@ struct RecoverCommand: ParsableCommand {
     }
 
     /// To be typed as they are, on one machine; on several, each where its member shall live.
-    private func tellCommands(_ configuration: Configuration, _ config: String, _ file: String, clusterID: String) {
+    private func tellCommands(_ configuration: Configuration, _ config: String, _ file: String, clusterID: String)
+        throws
+    {
         func directory(_ id: Int) -> String { Self.quoted("\(parent)new-\(id)") }
         Terminal.say(
             "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need, since it may list some that have left:\n"
         )
-        var configuration = configuration
-        if configuration.founded != nil {
-            configuration = Self.founding(like: configuration, clusterID: clusterID)
+        var (configuration, required) = (configuration, configuration)
+        _ = try RequiredAccess(in: from, &required, written: configuration, source: config)
+        if configuration.founded != nil || required.usersFile != configuration.usersFile
+            || required.tls != configuration.tls
+        {
+            required.clusterID = ClusterID(clusterID) ?? required.clusterID
+            configuration = required.founded == nil ? required : Self.founding(like: required)
             Terminal.say("    echo \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
         } else {
             Terminal.say(
@@ -159,9 +165,8 @@ struct RecoverCommand: ParsableCommand {
         }
     }
     /// Only voters found a cluster, and their numbers have no gaps.
-    private static func founding(like changed: Configuration, clusterID: String) -> Configuration {
+    private static func founding(like changed: Configuration) -> Configuration {
         var founding = changed
-        founding.clusterID = ClusterID(clusterID) ?? changed.clusterID
         (founding.founded, founding.epoch, founding.quorums) = (nil, 1, nil)
         founding.members = changed.members.filter { $0.role != .witness }
         for id in founding.members.indices { (founding.members[id].id, founding.members[id].role) = (id, .voter) }
@@ -198,11 +203,14 @@ extension StateMachines {
     static func keyValue(
         _ configuration: Configuration, _ figures: [KeyValueFigures]? = nil, signal: ShardSignal? = nil
     ) -> StateMachines {
+        func tidy(store: inout KeyValueStore) -> Bool { store.tidy() }
+        func tidy(shard: inout KeyValueShard) -> Bool { shard.tidy() }
         guard configuration.partitions == 1 else {
             return StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
+                .tidying(tidy(store:))
         }
         return configuration.share == nil
-            ? StateMachines(KeyValueStore(figures: figures?[0]))
-            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal))
+            ? StateMachines(KeyValueStore(figures: figures?[0])).tidying(tidy(store:))
+            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal)).tidying(tidy(shard:))
     }
 }

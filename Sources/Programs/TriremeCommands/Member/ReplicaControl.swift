@@ -25,6 +25,8 @@ final class ReplicaControl: @unchecked Sendable {
     private var changes = Tickets<MemberErrand>()
     /// Whether a command waits to hear how its change has ended.
     private var isAwaited: Bool = false
+    /// Their commands may be gone before they end.
+    private var unlogged: [(errand: MemberErrand, log: ChangeLog)] = []
     private var barriers = Tickets<BarrierErrand>()
     private var images = Tickets<ImageErrand>()
 
@@ -43,13 +45,16 @@ final class ReplicaControl: @unchecked Sendable {
 
     /// Answers a request that comes within so long.
     func serve(milliseconds: Int32) {
-        queue.sync { images.dropOld() }
+        queue.sync {
+            images.dropOld()
+            logEndedChanges()
+        }
         guard let socket else {
             usleep(UInt32(milliseconds) * 1_000)
             return
         }
         socket.serve(milliseconds: milliseconds) { request in
-            try queue.sync { try answer(Self.words(request)) }
+            try queue.sync { try answerAndLog(request, from: socket.caller) }
         } follow: { request, connection in
             guard let stream = queue.sync(execute: { stream(after: Self.words(request)) }) else { return }
             let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
@@ -119,12 +124,14 @@ final class ReplicaControl: @unchecked Sendable {
                 return "this replica is a learner, so nothing was changed"
             }
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
+            host.allowReadmission()
             let own = MemberSet([report.me])
-            if let quorums = report.quorums, quorums.isPhase1(own) || quorums.isClassic(own) || quorums.isFast(own) {
+            if report.isInNewestEpoch, let quorums = report.quorums,
+                quorums.isPhase1(own) || quorums.isClassic(own) || quorums.isFast(own)
+            {
                 return
                     "this replica alone is a quorum, so the others cannot readmit it: take a backup at another member, and restore it as a new cluster"
             }
-            host.allowReadmission()
             return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
         case "resync":
             let before = try host.beginResync(from: words.count > 1 ? Int(words[1]) ?? -1 : nil)
@@ -231,10 +238,12 @@ extension ReplicaControl: AdminControl {
     private static let questions: Set<String> = [
         "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-taken",
     ]
+    /// These need no administrator.
+    static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number"]
     private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
 
     func onlyReads(_ request: String) -> Bool {
-        ["survival", "changes", "ok-to-stop", "file", "number"].contains(Self.words(request).first)
+        Self.reads.contains(request.split(separator: " ").first ?? "")
     }
 
     func answer(_ request: String, from caller: String) async -> AdminAnswer {
@@ -244,16 +253,33 @@ extension ReplicaControl: AdminControl {
     }
 
     private func answerNow(_ request: String, from caller: String) -> AdminAnswer {
-        let words = Self.words(request)
-        let isLogged = !onlyReads(request) && !Self.questions.contains(words.first ?? "")
-        let what = Self.stepsOfBackup.contains(words.first ?? "") ? "backup (\(request))" : request
         do {
-            let line = try answer(words)
-            if isLogged { logger.notice("\(caller) asked for: \(what)") }
-            return stream(after: words).map(AdminAnswer.stream) ?? .text(line + "\n")
+            let line = try answerAndLog(request, from: caller)
+            return stream(after: Self.words(request)).map(AdminAnswer.stream) ?? .text(line + "\n")
         } catch {
-            if isLogged { logger.notice("\(caller) asked for: \(what); it was refused: \(error)") }
             return .text("\(error)\n", status: 409)
+        }
+    }
+
+    private func answerAndLog(_ request: String, from caller: String) throws -> String {
+        let words = Self.words(request)
+        guard !onlyReads(request), !Self.questions.contains(words.first ?? "") else { return try answer(words) }
+        let what = Self.stepsOfBackup.contains(words.first ?? "") ? "backup (\(request))" : request
+        let log = ChangeLog(logger: logger, caller: caller, request: what)
+        let line = try log.answer { try answer(words) }
+        if words.first == "change", let errand = try? changes.find(line) { unlogged.append((errand, log)) }
+        return line
+    }
+
+    private func logEndedChanges() {
+        unlogged.removeAll { errand, log in
+            do {
+                guard try host.isDone(errand) else { return false }
+                log.note("it is done")
+            } catch {
+                log.note("\(error)")
+            }
+            return true
         }
     }
 }

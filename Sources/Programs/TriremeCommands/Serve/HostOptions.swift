@@ -32,6 +32,8 @@ struct HostOptions: ParsableArguments {
 
     func user() throws -> ShardHost.User? {
         guard let hostUser, let hostSecretFile else { return nil }
-        return ShardHost.User(name: hostUser, secret: try RemoteCredentials.secret(in: hostSecretFile))
+        var user = ShardHost.User(name: hostUser, secret: try RemoteCredentials.secret(in: hostSecretFile))
+        user.renewedSecret = { try? RemoteCredentials.secret(in: hostSecretFile) }
+        return user
     }
 }

@@ -13,6 +13,8 @@ struct ServedMember: Sendable {
     let source: String
     /// Whether this start stores its file in the directory.
     private var keepsFile: Bool = false
+    private var isFetched: Bool = false
+    private(set) var required: RequiredAccess?
 
     var entry: Configuration.Member { configuration.members[place] }
     private var place: Int { configuration.members.firstIndex { $0.id == id }! }
@@ -99,7 +101,7 @@ struct ServedMember: Sendable {
             )
         }
         try self.init(configuration, id: id, source: source)
-        keepsFile = true
+        (keepsFile, isFetched) = (true, true)
         try checkAddress()
         takeAdminPort(of: report.flatMap { configuration.member($0.me) })
         takeOwnInterface()
@@ -131,13 +133,17 @@ struct ServedMember: Sendable {
         if let level = configuration.level, level < 9 { configuration.offeredVersion = level < 7 ? 2 : 3 }
     }
 
-    mutating func apply(_ settings: OwnSettings) throws {
-        let place = place
+    mutating func apply(_ settings: OwnSettings, directory: String) throws {
+        let (place, written) = (place, configuration)
         try settings.apply(to: &configuration, at: place)
+        // A fetched file is kept together with the options.
+        let (named, path) = isFetched ? (configuration, Self.keptFile(in: directory)) : (written, source)
+        required = try RequiredAccess(in: directory, &configuration, written: named, source: path)
     }
 
     /// Stores the file of a member that has joined, so that later starts need only the directory. Returns what went wrong.
     func keep(in directory: String) -> String? {
+        Announcer.warn(required?.store())
         guard keepsFile else { return nil }
         let text = ClusterFileText.json(configuration).text + "\n"
         let isKept =

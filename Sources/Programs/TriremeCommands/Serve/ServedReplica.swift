@@ -84,7 +84,9 @@ struct ServedReplica: Sendable {
             host, configuration, directory: directory, logger: logger, fileInForce: shard?.fileInForce)
         site?.control.attach(control)
         supervisor.serves(at: server.map { "\(address):\($0.port)" })
+        var watch = AccessWatch(host, access, directory: directory)
         while supervisor.goesOn() {
+            watch.review()
             control.serve(milliseconds: 100)
             guard let failure = host.failure else { continue }
             supervisor.ends(failure: failure)

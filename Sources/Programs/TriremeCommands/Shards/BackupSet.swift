@@ -3,6 +3,7 @@ import CTrireme
 import FoundationEssentials
 import Glibc
 import Trireme
+import TriremeRuntime
 import TriremeStorage
 import TriremeTerminal
 
@@ -101,6 +102,13 @@ package struct BackupSet: Codable, Sendable {
                 throw CLIError(
                     "\(Self.file(ofShard: part.shard, in: directory)) is of another backup than set.json (it has slot \(found.slot), and the list "
                         + "says \(part.slot)): use the files of one backup")
+            }
+            // No key protects the list, and its times are printed.
+            guard found.timestamp == part.timestamp else {
+                throw CLIError(
+                    "set.json has another time for shard \(part.shard) than its file, which is of \(utcText(microseconds: found.timestamp)): "
+                        + "somebody has changed the list, so check that this is the backup that you want, and make a new list with trireme backup collect"
+                )
             }
         }
     }

@@ -4,8 +4,8 @@ import TriremeShards
 import TriremeTerminal
 
 final class RangeControl: Sendable {
-    /// The requests that need an administrator.
-    static let changes: [Substring] = ["move", "move-stop", "pause", "prolong", "resume"]
+    /// The requests that need no administrator.
+    static let questions: [Substring] = ["ranges", "knows-all", "disputed", "moving"]
     /// A pause ends so long after its backup has died.
     static let pauseLimit: Duration = .seconds(15)
     /// The command that asks gives up after 20 s.
@@ -25,7 +25,7 @@ final class RangeControl: Sendable {
     init(_ links: ServedLinks) { self.links = links }
 
     /// `nil` for a request that is not one of these.
-    func answer(_ words: [Substring]) throws -> String? {
+    func answer(_ words: [Substring], _ log: ChangeLog) throws -> String? {
         let number = words.count > 1 ? UInt64(words[1]) : nil
         switch (words.first, words.count, number) {
         case ("ranges", 1, _): return try ranges()
@@ -33,7 +33,7 @@ final class RangeControl: Sendable {
         case ("disputed", 1, _):
             let rounds = try links.reachAll().rounds
             return try blocking { "\(try await rounds.disputedRanges(timeout: Self.stepTimeout))" }
-        case ("move", 3, let target?): return try begin(KeyRanges(words: words[2]), to: Int(clamping: target))
+        case ("move", 3, let target?): return try begin(KeyRanges(words: words[2]), to: Int(clamping: target), log)
         case ("moving", 2, let ticket?): return try report(ticket)
         case ("move-stop", 2, let ticket?): jobs.withLock { $0[ticket]?.task }?.cancel()
         case ("pause", 2, let id?):
@@ -62,11 +62,16 @@ final class RangeControl: Sendable {
         return links.atlas.map.shards.map { "\(KeyRanges(spans: $0.ranges))" }.joined(separator: " ")
     }
 
-    private func begin(_ ranges: KeyRanges, to target: Int) throws -> String {
+    private func begin(_ ranges: KeyRanges, to target: Int, _ log: ChangeLog) throws -> String {
         let (mover, ticket) = (Mover(try links.reachAll(), to: target), UInt64.random(in: 0 ... .max))
         jobs.withLock { $0[ticket] = Job() }
         let task = Task {
             let result = await run(mover, ranges, ticket)
+            if case .failure(let error) = result {
+                log.note("it has failed: \(error.message)")
+            } else {
+                log.note("it is done")
+            }
             jobs.withLock { $0[ticket]?.result = result }
         }
         jobs.withLock { $0[ticket]?.task = task }

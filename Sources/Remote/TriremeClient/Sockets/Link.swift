@@ -23,7 +23,7 @@ final class Link {
         self.endpoint = endpoint
         stream = SocketStream(descriptor: try makeSocket(), tls: tls)
         // A secret that was read from a file may end with its line.
-        var secret = settings.secret ?? ""
+        var secret = settings.renewedSecret?() ?? settings.secret ?? ""
         while secret.last?.isNewline == true { secret.removeLast() }
         hello = (
             Array((settings.user ?? "").utf8), Array(secret.utf8),

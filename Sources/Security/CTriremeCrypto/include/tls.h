@@ -4,15 +4,18 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #pragma clang assume_nonnull begin
 
 typedef struct trm_tls_context trm_tls_context;
 typedef struct trm_tls trm_tls;
 
-trm_tls_context *trm_tls_context_new(void);
+trm_tls_context *trm_tls_context_new(const uint16_t *signatures, size_t count);
 /// Its connections may outlive it.
 void trm_tls_context_free(trm_tls_context *context);
+/// As trm_tls_context_set_key, for PEM.
+bool trm_tls_context_set_key_text(trm_tls_context *context, const void *pem, size_t bytes);
 /// These take DER, and return whether it could be used. The first certificate is the context's own, and its key comes last.
 bool trm_tls_context_add_certificate(trm_tls_context *context, const void *der, size_t bytes);
 bool trm_tls_context_set_key(trm_tls_context *context, const void *der, size_t bytes);
