@@ -4,8 +4,9 @@ import Glibc
 import Synchronization
 
 enum TestPorts {
-    /// The process keeps its block's lock until it ends. The blocks are below the ports that `trireme bench` chooses.
-    private static let base: UInt16 = {
+    private static let base = claimBlock()
+    /// The process keeps a block's lock until it ends. The blocks are below the ports that `trireme bench` chooses.
+    private static func claimBlock() -> UInt16 {
         while true {
             for first: UInt16 in stride(from: 10_000, to: 19_600, by: 1_200) {
                 close(open("/tmp/trireme-ports-\(first)", O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o644))
@@ -16,11 +17,18 @@ enum TestPorts {
             }
             sleep(1)
         }
-    }()
-    private static let free = Mutex<[UInt16]>((0..<48).map { base + $0 * 20 })
+    }
+    private static func clusters(in block: UInt16) -> [UInt16] { (0..<48).map { block + $0 * 20 } }
+    private static let free = Mutex(clusters(in: base))
 
     /// Of a small cluster, until it gives them back. Those that have been free for longest come first.
-    static func take() -> UInt16 { free.withLock { $0.removeFirst() } }
+    static func take() -> UInt16 {
+        free.withLock {
+            // Nothing bounds how many tests run at once.
+            if $0.isEmpty { $0 = clusters(in: claimBlock()) }
+            return $0.removeFirst()
+        }
+    }
     static func giveBack(_ port: UInt16) { free.withLock { $0.append(port) } }
     /// Of one replica alone that is started again and again.
     static func alone(_ number: Int) -> UInt16 { base + 960 + UInt16(number % 2) * 5 }
