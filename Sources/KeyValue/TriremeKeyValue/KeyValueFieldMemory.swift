@@ -57,11 +57,14 @@ final class KeyValueFieldMemory: Sendable {
             slab.pointee.used -= 1
             freeBytes += bytes
             // The only one stays, or a field that comes and goes would cost a system call each time.
-            guard slab.pointee.used == 0, withRoom[sizeClass].count > 1, let last = withRoom[sizeClass].last else {
-                return
+            guard slab.pointee.used == 0, withRoom[sizeClass].count > 1 else { return }
+            // The last one stays the last, or a walk would leave moved fields in many slabs.
+            var hole = slab.pointee.place
+            for place in withRoom[sizeClass].indices.suffix(2) where place > hole {
+                withRoom[sizeClass][hole] = withRoom[sizeClass][place]
+                withRoom[sizeClass][hole].pointee.place = hole
+                hole = place
             }
-            withRoom[sizeClass][slab.pointee.place] = last
-            last.pointee.place = slab.pointee.place
             withRoom[sizeClass].removeLast()
             reduceFree(by: slab.pointee.carved * bytes)
             trm_memory_release(slab, slabBytes)
