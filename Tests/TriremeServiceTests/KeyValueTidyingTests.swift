@@ -6,7 +6,7 @@ import TriremeKeyValue
 
 @Suite struct KeyValueTidyingTests {
     private func set(_ key: Int, bytes count: Int) -> [UInt8] {
-        let pair = [Array("k\(key)".utf8), [UInt8](repeating: UInt8(key % 251), count: count)]
+        let pair = [Array("k\(key)".utf8), [UInt8](repeating: UInt8(key % 127), count: count)]
         return key % 3 == 0
             ? encode(.setUntil, bytes: pair + [bytes(Int64(1_000_000 + key))]) : encode(.set, bytes: pair)
     }
