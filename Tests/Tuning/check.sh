@@ -39,6 +39,10 @@ tuned() {
 
 sysctl_d() {
     local file=$TUNING/sysctl.d/60-trireme.conf
+    if [ ! -e /proc/sys/net/core/busy_poll ]; then
+        skip "the sysctl file" "the host's own network namespace"
+        return
+    fi
     # Prints what it would write; a setting that this kernel lacks is an error unless the file marks it with a dash.
     /usr/sbin/sysctl --dry-run --load="$file" >"$WORK/sysctl" 2>"$WORK/sysctl.err" || die "sysctl: $(cat "$WORK/sysctl.err")"
     local wanted
