@@ -38,6 +38,7 @@ final class Callers {
         var sentTo: ReplicaID?
         var timeoutNanoseconds: UInt64 = 0
         var isAnswered = false
+        var refusalsOfWitnesses: Int = 0
     }
     /// A request waits so long for a turn of the replica that it has drawn. Then any replica takes it.
     static let targetNanoseconds: UInt64 = 1_000_000
@@ -144,6 +145,11 @@ final class Callers {
             }
             let refusal = submit(request, tag: UInt64(tag), to: &port, now: now)
             if refusal == .overloaded { return }
+            if refusal == .stalled(.witness) {
+                // In the end it tries another replica at once. Otherwise chance could keep it from the only voter.
+                requests[tag].refusalsOfWitnesses += 1
+                if request.refusalsOfWitnesses > 30 { continue }
+            }
             if refusal == .noEnvelopes { book.counts.refusedEnvelopes += 1 }
             if refusal == nil {
                 if let former = request.sentTo, former != replica { book.counts.retries += 1 }
