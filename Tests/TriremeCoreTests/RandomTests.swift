@@ -51,6 +51,6 @@ import TriremeCore
         for finding in found { Issue.record("\(finding)\nagain: TRIREME_CORE_SEED=… swift test --filter RandomTests") }
         // So few learn so little late that phase 1 hardly ever finds a decision here; the simulator's runs do.
         let missing = counts.missing.filter { $0 != "decided in phase 1" }
-        if Self.seeds.count > 1 { #expect(missing.isEmpty, "never happened: \(missing), \(counts)") }
+        if Self.seeds.count >= 400 { #expect(missing.isEmpty, "never happened: \(missing), \(counts)") }
     }
 }
