@@ -170,6 +170,8 @@ extension ReplicaHost {
             throw reactor.hasUnresolvedChange(of: member) ? Self.unknown(member) : error
         }
         guard let change = plan.change else {
+            // A replacement is repeated while members are down, and the new machine checks its place itself.
+            if case .seat = request { return plan }
             try report.checkKnowsMembers()
             return plan
         }
