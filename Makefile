@@ -2,7 +2,7 @@
 #   make bench [ARGS="…"]   three replica processes on this machine, measured
 #   make test, test-long    the regular checks, and the slow ones; ARGS=--list names their stages
 #   make example            three replicas of a service that embeds Trireme (Examples/Ledger)
-#   make install [PREFIX=…] the command for hosts without a Swift toolchain (docs/INSTALLING.md)
+#   make install [PREFIX=…] the command for hosts without a Swift toolchain (docs/operating/install.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BINARY := .build/release/trireme
@@ -11,7 +11,7 @@ SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/redis-moves.py
-TYPED_PYTHON += Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
+TYPED_PYTHON += Tests/links-in-docs.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
@@ -57,7 +57,7 @@ search: simulator
 	$(BINARY) simulate --crash-points
 	$(BINARY) simulate --link-sets
 
-# Every interleaving of the configurations of docs/TESTING.md: some minutes, one thread.
+# Every interleaving of the configurations of docs/internals/testing.md: some minutes, one thread.
 explore: simulator
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1
 	$(BINARY) explore --replicas 2 --quorums 1,2,2 --candidacies 3 --crashes 0 --batches 1
@@ -146,7 +146,7 @@ end-to-end-test: test-setup
 example: setup
 	Examples/Ledger/run
 
-# docs/EMBEDDING.md, followed in an empty folder.
+# docs/start.md, followed in an empty folder.
 embedding-test: test-setup
 	Tests/Embedding/run --examples
 
@@ -177,14 +177,15 @@ lint: test-setup
 docs: test-setup
 	python3 -B Tools/Reference/build.py
 
-# The files, commands, options, counters and settings that the documents name.
+# Links and anchors, the length of the manual, and the files, commands, options, counters and settings that the documents name.
 docs-check: simulator test-setup
+	Tests/links-in-docs.py
 	Tests/names-in-docs.py
 
-# The tables of docs/tables, made anew.
+# Writes the two generated tables of docs/internals again.
 tables: simulator
-	{ sed '/^| /,$$d' docs/tables/delays.md; $(BINARY) simulate --delays; } >.build/table && cp .build/table docs/tables/delays.md
-	{ sed '/^| /,$$d' docs/tables/quorums.md; $(BINARY) quorums --table; } >.build/table && cp .build/table docs/tables/quorums.md
+	{ sed '/^| /,$$d' docs/internals/delays.md; $(BINARY) simulate --delays; } >.build/table && cp .build/table docs/internals/delays.md
+	{ sed '/^| /,$$d' docs/internals/quorum-systems.md; $(BINARY) quorums --table; } >.build/table && cp .build/table docs/internals/quorum-systems.md
 
 # Each planted bug's text is still in the code.
 mutants-check: test-setup

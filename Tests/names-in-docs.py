@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Checks that everything the documents name exists: links and headings, make targets, commands of trireme and their options, files,
-counters, settings and symbols. Prints each name that does not, and exits with 1 if there is one.
+"""Checks that everything the documents name exists: make targets, commands of trireme and their options, files,
+counters, settings and symbols. Prints each name that does not, and exits with 1 if there is one. links-in-docs.py checks the links.
 
     Tests/names-in-docs.py [BINARY]      default: .build/release/trireme (make simulator)
 
@@ -8,7 +8,7 @@ A name in backticks has to be declared in the code, and `Type.member` has to be 
 words within strings declare nothing. Settings and JSON keys are found as strings that consist of one name. A name of other
 software belongs in FOREIGN.
 """
-import ast, collections, functools, json, pathlib, re, subprocess, sys
+import ast, collections, json, pathlib, re, subprocess, sys
 from typing import Any, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -85,7 +85,7 @@ class Declarations:
         for path in tracked("*.rules.yml"):
             self.names.update(re.findall(r"- alert: (\w+)", read(path)))
         # Another test keeps this page equal to the list of counters.
-        self.names.update(re.findall(r"^\| `(\w+)`", read("docs/COUNTERS.md"), re.M))
+        self.names.update(re.findall(r"^\| `(\w+)`", read("docs/reference/counters.md"), re.M))
 
     def add_swift(self, code: str) -> None:
         tokens = [match[1] or match[0] for match in SWIFT_TOKEN.finditer(code)] + ["\n"]
@@ -167,17 +167,6 @@ class Declarations:
         return None
 
 
-def anchor(heading: str) -> str:
-    """As a page of the repository has it."""
-    text = re.sub(r"[`*]|\[([^\]]*)\]\([^)]*\)", r"\1", heading).strip().lower()
-    return re.sub(r"[^\w\- ]", "", text).replace(" ", "-")
-
-
-@functools.cache
-def headings(path: pathlib.Path) -> set[str]:
-    return {anchor(line.lstrip("#")) for line in path.read_text().splitlines() if line.startswith("#")}
-
-
 Options = dict[tuple[str, ...], set[str]]
 
 
@@ -195,16 +184,7 @@ def make_targets() -> set[str]:
     return {target for line in lines if (match := re.match(r"([\w .-]+?)\s*:(?!=)", line)) for target in match[1].split()}
 
 
-def problems(page: str, line: str, options: Options, targets: set[str], declarations: Declarations) -> Iterator[str]:
-    for link in re.findall(r"\]\(([^)\s]+)\)", line):
-        if re.match(r"\w+:", link):
-            continue
-        file, _, place = link.partition("#")
-        linked = (ROOT / page).parent / file if file else ROOT / page
-        if not linked.exists():
-            yield f"there is no {file}"
-        elif place and linked.suffix == ".md" and place not in headings(linked):
-            yield f"{file or page} has no heading #{place}"
+def problems(line: str, options: Options, targets: set[str], declarations: Declarations) -> Iterator[str]:
     for code in re.findall(r"`([^`]+)`", line):
         for target in re.findall(r"\bmake ([a-z][a-z-]+)", code):
             if target not in targets:
@@ -236,7 +216,7 @@ def main() -> int:
         f"{page}:{number}: {problem}"
         for page in pages
         for number, line in enumerate(read(page).splitlines(), 1)
-        for problem in problems(page, line, options, targets, declarations)]
+        for problem in problems(line, options, targets, declarations)]
     print(*found, f"{len(pages)} pages, {len(found)} names of what does not exist", sep="\n")
     return 1 if found else 0
 

@@ -37,7 +37,7 @@ REGULAR: list[Stage] = [
     Stage("embedding", "Tests/Embedding/run", needs=("build",)),
     Stage("models", f"{SUITES} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-suites",), "suites"),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
-    Stage("docs", "Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
+    Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
     Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
