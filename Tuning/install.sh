@@ -60,7 +60,7 @@ Libs: -L\${libdir} -ltrireme
 Cflags: -I\${includedir}
 END
     refresh_loader
-    say "the C library is in $TO/lib; docs/C.md says how to use it"
+    say "the C library is in $TO/lib; docs/coding/c.md says how to use it"
 }
 
 install_files() {
@@ -73,7 +73,7 @@ install_files() {
         sed -i "s|^ExecStart=/usr/bin/trireme |ExecStart=${PREFIX%/}/bin/trireme |" "$TO/lib/systemd/system/$file"
     done
     while read -r file; do install -D -m 644 "$TUNING/$file" "$SHARE/$file"; done < <(shared)
-    say "trireme is in $TO/bin, settings for the host in $SHARE; docs/INSTALLING.md, Beginning, says how to go on"
+    say "trireme is in $TO/bin, settings for the host in $SHARE; docs/operating/install.md says how to go on"
     case ${PREFIX%/} in
         /usr | /usr/local) ;;
         ~ | ~/*) say "start replicas by hand: the unit trireme@.service cannot see home directories" ;;

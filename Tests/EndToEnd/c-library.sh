@@ -10,7 +10,7 @@ rm "$WORK/install.log"
 export PKG_CONFIG_PATH=$PREFIX/lib/pkgconfig
 
 needed=$(ldd "$LIBRARY" | awk '{ print $1 }' | grep -vE '^(linux-vdso|/lib(64)?/ld-linux.*|lib(c|m|gcc_s|stdc\+\+|numa))\.so' || true)
-[ -z "$needed" ] || die "the C library needs libraries that docs/C.md does not name: $needed"
+[ -z "$needed" ] || die "the C library needs libraries that docs/coding/c.md does not name: $needed"
 grep -q 'SONAME.*\[libtrireme\.so\.1\]' <(readelf -d "$LIBRARY") || die "the C library's soname is not libtrireme.so.1"
 declared=$(sed -nE 's/^(int |void |const char \*)(trireme_[a-z_]+)\(.*/\2/p' "$PREFIX/include/trireme.h" | sort)
 diff <(echo "$declared") <(nm -D --defined-only "$LIBRARY" | awk '{ print $3 }' | sort) \

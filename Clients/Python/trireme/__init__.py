@@ -1,4 +1,4 @@
-"""Clients of a Trireme cluster: `Client` for blocking code, and `AsyncClient` for asyncio. The manual is docs/PYTHON.md."""
+"""Clients of a Trireme cluster: `Client` for blocking code, and `AsyncClient` for asyncio. The manual is docs/coding/python.md."""
 from ._asyncio import AsyncClient, AsyncSubscription
 from ._blocking import Client, Subscription
 from ._errors import BatchError, Code, Error, OutcomeUnknown, Refused, Trimmed
