@@ -41,7 +41,7 @@ let tls = Target.Dependency.target(name: "TriremeTLS", condition: .when(traits: 
 let access = Target.Dependency.target(name: "TriremeAccess", condition: .when(traits: ["Encryption"]))
 let lz4 = Target.Dependency.target(name: "CLZ4", condition: .when(traits: ["Compression"]))
 
-// MARK: The layers, which docs/ARCHITECTURE.md draws
+// MARK: The layers, which docs/internals/architecture.md draws
 
 /// What a service imports.
 let api = layer(

@@ -87,10 +87,10 @@ import TriremeTerminal
         #expect(refusal(Self.file("\"timeouts\": {\"electionMaxMilliseconds\": 30}")).contains("1000 ... 600000"))
     }
 
-    /// The file of docs/CLUSTER_FILE.md names the settings with their defaults.
+    /// The file of docs/reference/cluster-file.md names the settings with their defaults.
     @Test func theManualsFileHasTheDefaults() throws {
         let manual = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent().appendingPathComponent("docs/CLUSTER_FILE.md")
+            .deletingLastPathComponent().appendingPathComponent("docs/reference/cluster-file.md")
         let text = try String(contentsOf: manual, encoding: .utf8).components(separatedBy: "```json\n")
         var configuration = try parse(try #require(text.dropFirst().first?.components(separatedBy: "```")[0]))
         #expect(configuration.windowBatches == Configuration.defaultWindowBatches(.disk))

@@ -7,14 +7,14 @@ import TriremeRuntime
 @Suite struct CounterListTests {
     private static let page = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        .appendingPathComponent("docs/COUNTERS.md")
+        .appendingPathComponent("docs/reference/counters.md")
 
     private static var text: String {
         """
         # Counters
 
         What `trireme status DIR` shows below its first lines, and a collector reads with `--json`. All count from the start of the replica. This page is made from the list
-        in `Sources/Engine/TriremeReports/Counters`; `trireme status --explain` prints the same. [Running a cluster](OPERATIONS.md) says which to watch.
+        in `Sources/Engine/TriremeReports/Counters`; `trireme status --explain` prints the same. [Monitor](../operating/monitor.md#counters-to-watch) says which to watch.
 
         | counter | meaning |
         | --- | --- |
@@ -30,7 +30,7 @@ import TriremeRuntime
         let found = try String(contentsOf: Self.page, encoding: .utf8)
         #expect(
             found == Self.text,
-            "TRIREME_REWRITE_COUNTERS=1 make quick FILTER=CounterListTests writes docs/COUNTERS.md anew")
+            "TRIREME_REWRITE_COUNTERS=1 make quick FILTER=CounterListTests writes docs/reference/counters.md anew")
     }
 
     @Test func everyCounterHasAName() {

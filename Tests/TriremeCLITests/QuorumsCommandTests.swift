@@ -42,7 +42,7 @@ import TriremeCore
         #expect(grid.electingTolerance == .init(worst: 2, best: 6))
     }
 
-    // QUORUMS.md: of five with (4, 2, 4), of which two are named, any two may fail unless it is those two; of three named two are one
+    // docs/concepts/quorums.md: of five with (4, 2, 4), of which two are named, any two may fail unless it is those two; of three named two are one
     // too many.
     @Test func whatElectingSurvivesWhereMembersAreNamed() throws {
         let five = try analysis(.init(phase1: 4, classic: 2, fast: 4), members: 5)

@@ -1,4 +1,4 @@
-// The typed service of docs/TEST_KIT.md.
+// The typed service of docs/coding/test-kit.md.
 import Trireme
 
 struct Bank: TimedService {

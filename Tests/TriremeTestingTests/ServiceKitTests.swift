@@ -1,4 +1,4 @@
-// The kit with typed services. The first two tests stand in docs/TEST_KIT.md.
+// The kit with typed services. The first two tests stand in docs/coding/test-kit.md.
 import Testing
 import Trireme
 import TriremeTesting

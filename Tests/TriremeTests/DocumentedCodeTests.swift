@@ -16,15 +16,23 @@ import Testing
     }
 
     @Test(arguments: [
-        ("README.md", "EmbeddingExamples"), ("docs/EMBEDDING.md", "EmbeddingExamples"),
-        ("docs/RAW_LAYER.md", "RawLayerExamples"), ("docs/READS.md", "ReadingExamples"),
-        ("docs/SESSIONS.md", "SessionExamples"), ("docs/TIMERS.md", "SessionExamples"),
-        ("docs/EVENTS.md", "Feeds/FeedExamples"), ("docs/CLIENTS.md", "Remote/RemoteExamples"),
-        ("docs/MOVING_RANGES.md", "Moves/MoveExamples"), ("docs/SHARDS.md", "Shards/ShardExamples"),
-        ("docs/TRANSACTIONS.md", "Transactions/TransactionExamples"),
+        ("README.md", "EmbeddingExamples"), ("docs/start.md", "EmbeddingExamples"),
+        ("docs/coding/services.md", "EmbeddingExamples SessionExamples"),
+        ("docs/coding/replica.md", "EmbeddingExamples"), ("docs/coding/changes.md", "EmbeddingExamples"),
+        ("docs/coding/clients.md", "EmbeddingExamples Remote/RemoteExamples"),
+        ("docs/coding/raw-layer.md", "RawLayerExamples ReadingExamples SessionExamples"),
+        ("docs/coding/reads.md", "ReadingExamples"), ("docs/coding/sessions.md", "SessionExamples"),
+        ("docs/coding/events.md", "Feeds/FeedExamples"),
+        (
+            "docs/coding/sharding.md",
+            "Shards/ShardExamples Remote/RemoteExamples Transactions/TransactionExamples Moves/MoveExamples"
+        ),
     ])
-    func everyBlockIsCompiled(page: String, file: String) throws {
-        let source = try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
+    func everyBlockIsCompiled(page: String, files: String) throws {
+        var source: [String] = []
+        for file in files.split(separator: " ") {
+            source += try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
+        }
         let compiled = [0, 4, 8].map { indentation in
             source.map {
                 $0.hasPrefix(String(repeating: " ", count: indentation)) ? String($0.dropFirst(indentation)) : $0
@@ -32,7 +40,7 @@ import Testing
             .joined(separator: "\n")
         }
         let blocks = try Self.blocks(page)
-        #expect(blocks.count >= 2)
+        #expect(!blocks.isEmpty)
         for block in blocks where !block.hasPrefix("// swift-tools-version") && !block.hasPrefix("// Sources/") {
             #expect(compiled.contains { $0.contains(block) }, "no source has this:\n\(block)")
         }
@@ -42,12 +50,12 @@ import Testing
         let tests = try Self.text("Tests/TriremeTestingTests/ServiceKitTests.swift")
         let source =
             try Self.text("Tests/TriremeTestingTests/Bank.swift") + tests.replacingOccurrences(of: "\n    ", with: "\n")
-        for block in try Self.blocks("docs/TEST_KIT.md") {
+        for block in try Self.blocks("docs/coding/test-kit.md") {
             #expect(source.contains(block), "no source has this:\n\(block)")
         }
     }
 
     @Test func theManualShowsTheExamplesStateMachine() throws {
-        #expect(try Self.blocks("docs/EMBEDDING.md").contains(Self.text("Examples/Ledger/Sources/ledger/Ledger.swift")))
+        #expect(try Self.blocks("docs/start.md").contains(Self.text("Examples/Ledger/Sources/ledger/Ledger.swift")))
     }
 }

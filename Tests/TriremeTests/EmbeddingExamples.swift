@@ -1,4 +1,4 @@
-// The examples of README.md and docs/EMBEDDING.md, which stand there word for word (DocumentedCodeTests).
+// The examples of services and replicas. README.md and docs/coding quote them word for word (DocumentedCodeTests).
 import Logging
 import Testing
 import Trireme

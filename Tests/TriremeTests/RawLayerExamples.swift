@@ -1,4 +1,4 @@
-// The examples of docs/RAW_LAYER.md, which stand there word for word (DocumentedCodeTests).
+// The examples that docs/coding/raw-layer.md links to, or quotes word for word (DocumentedCodeTests).
 import Testing
 import Trireme
 

@@ -1,4 +1,4 @@
-// The examples of docs/READS.md, which has them word for word (DocumentedCodeTests).
+// The examples of docs/coding/reads.md, which has them word for word (DocumentedCodeTests).
 import Testing
 import Trireme
 

@@ -1,4 +1,4 @@
-// The examples of docs/SESSIONS.md and docs/TIMERS.md, which have them word for word (DocumentedCodeTests).
+// The examples of sessions and timers. The pages in docs/coding quote them word for word (DocumentedCodeTests).
 import Testing
 import Trireme
 

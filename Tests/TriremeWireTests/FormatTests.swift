@@ -3,7 +3,7 @@ import Testing
 import TriremeStateMachine
 import TriremeWire
 
-/// One example for every rule in docs/ENCODING.md. Logs hold these bytes, so no expectation here may ever change.
+/// One example for every rule in docs/reference/encoding.md. Logs hold these bytes, so no expectation here may ever change.
 struct FormatTests {
     private func check<Value>(_ value: Value, _ digits: String, at place: SourceLocation = #_sourceLocation) throws {
         let wire = try Wire<Value>()

@@ -1,4 +1,4 @@
-// All interleavings of a small configuration of the production core, breadth first (docs/TESTING.md).
+// All interleavings of a small configuration of the production core, breadth first (docs/internals/testing.md).
 import TriremeCore
 
 /// A state of the whole is the replicas' states, the set of messages ever sent, what was ever decided, and what is left of the

@@ -13,7 +13,7 @@ struct Explore: ParsableCommand {
             Messages are lost, repeated and reordered without bound, logs become durable record by record, and at any moment a \
             replica may take a ballot, seal a batch, or crash and start again, as often as you allow. In every state agreement, \
             possession and what promises require must hold. The exit code is 1 if some state breaks them; a shortest path to one is \
-            printed, and the command that replays it. docs/TESTING.md says what is checked, and what is not explored.
+            printed, and the command that replays it. docs/internals/testing.md says what is and is not explored.
 
             With --walks or --seconds it takes random walks through the same model instead, with three to five replicas. They go \
             hundreds of steps deep. Each seed draws its own bounds, and consecutive seeds go through every combination of mechanisms.

@@ -1,4 +1,4 @@
-// The setting `compression` (docs/COMPRESSION.md).
+// The setting `compression` (docs/operating/performance.md#compress-batches).
 
 extension Configuration {
     /// When a replica compresses its batches with LZ4. They travel and are stored in that form.

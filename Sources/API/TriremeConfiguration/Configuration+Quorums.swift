@@ -1,4 +1,4 @@
-// Which sets of members elect and decide, as a service says it (PROTOCOL §2; docs/QUORUMS.md says what each form buys).
+// Which sets of members elect and decide, as a service says it (PROTOCOL §2; docs/concepts/quorums.md says what each form buys).
 import TriremeCore
 
 extension Configuration {

@@ -1,4 +1,4 @@
-// The roles of members, and what the cluster file says once members or quorums have changed (docs/MEMBERS.md).
+// The roles of members, and what the cluster file says once members or quorums have changed (docs/operating/members.md).
 import TriremeCore
 
 /// What a member does in its cluster.

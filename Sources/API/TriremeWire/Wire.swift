@@ -1,4 +1,4 @@
-// The encoding of commands, replies, queries, answers and events (docs/ENCODING.md).
+// The encoding of commands, replies, queries, answers and events (docs/reference/encoding.md).
 
 #if _endian(big) || _pointerBitWidth(_32)
     #error("TriremeWire copies integers as they are in memory, so it needs a little-endian 64-bit CPU.")
@@ -12,7 +12,8 @@
 /// let command = try wire.decode(wire.encode(.close(account: 7)))
 /// ```
 ///
-/// docs/ENCODING.md lists the supported types, gives the bytes, and says how a type may change.
+/// docs/reference/encoding.md lists the supported types and their bytes.
+/// docs/coding/changes.md says how a type may change.
 public struct Wire<Value>: @unchecked Sendable {
     @usableFromInline let plan: PlanPointer
 

@@ -1,4 +1,4 @@
-// How the snapshots of several partitions lie in one (docs/DISK_FORMAT.md): pieces by turns, each with a header.
+// How the snapshots of several partitions lie in one (docs/internals/disk-format.md): pieces by turns, each with a header.
 import TriremeStateMachine
 
 /// A partition's place among all, as it stands in front of each of its pieces:

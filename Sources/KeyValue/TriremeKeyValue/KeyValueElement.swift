@@ -1,4 +1,4 @@
-// The bytes of one record or field in a snapshot (docs/DISK_FORMAT.md, "The key-value store").
+// The bytes of one record or field in a snapshot (docs/internals/disk-format.md#the-key-value-store).
 
 /// Hands out an element in parts, to a snapshot's writer or to the queue of old images.
 enum KeyValueElement {

@@ -1,4 +1,4 @@
-// What a client sends (docs/CLIENT_PROTOCOL.md).
+// What a client sends (docs/reference/client-protocol.md).
 import TriremeConfiguration
 import TriremeRequests
 

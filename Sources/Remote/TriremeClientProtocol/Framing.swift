@@ -1,4 +1,4 @@
-// The greeting, the header of a message, and the fields that messages share (docs/CLIENT_PROTOCOL.md).
+// The greeting, the header of a message, and the fields that messages share (docs/reference/client-protocol.md).
 import TriremeConfiguration
 import TriremeRequests
 

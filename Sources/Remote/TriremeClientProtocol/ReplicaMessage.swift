@@ -1,4 +1,4 @@
-// What a replica sends (docs/CLIENT_PROTOCOL.md).
+// What a replica sends (docs/reference/client-protocol.md).
 import TriremeConfiguration
 import TriremeRequests
 

@@ -1,4 +1,4 @@
-// The shard map in a message (docs/CLIENT_PROTOCOL.md).
+// The shard map in a message (docs/reference/client-protocol.md).
 import TriremeConfiguration
 
 extension ShardMap {

@@ -1,4 +1,4 @@
-// What remote clients may take of a replica (docs/CLIENT_PROTOCOL.md).
+// What remote clients may take of a replica (docs/reference/limits.md).
 import Trireme
 
 package struct ListenerLimits: Sendable {

@@ -178,7 +178,9 @@ package enum TLSFiles {
     }
 
     private static func certificateFile(_ path: String) -> SecretFile {
-        SecretFile(path, kind: "the certificate file", remedy: "name a PEM file; docs/ACCESS.md shows how to make one")
+        SecretFile(
+            path, kind: "the certificate file",
+            remedy: "name a PEM file; docs/operating/security.md shows how to make one")
     }
     private static func keyFile(_ path: String) -> SecretFile {
         SecretFile(path, kind: "the private key", remedy: "name the PEM file with the key of the certificate")

@@ -103,7 +103,7 @@ package enum MessageDelays {
         return (own, everywhere)
     }
 
-    /// The table of docs/PROTOCOL.md.
+    /// The table of docs/internals/delays.md.
     package static func lines() -> [String] {
         var lines = [
             "| quorums (Q1, Q2, QF) | round | from the sequencer | from others | known everywhere | two others at once |",

@@ -1,4 +1,4 @@
-// docs/DISK_FORMAT.md and the code say the same: its tables of offsets, its numbers of versions and its examples in hex.
+// docs/internals/disk-format.md and the code say the same: its tables of offsets, its numbers of versions and its examples in hex.
 import CTrireme
 import Foundation
 import Testing
@@ -10,7 +10,7 @@ struct FormatDocument {
     let text: String
     init() throws {
         let root = URL(fileURLWithPath: #filePath).pathComponents.dropLast(4).joined(separator: "/").dropFirst()
-        text = try String(contentsOfFile: "\(root)/docs/DISK_FORMAT.md", encoding: .utf8)
+        text = try String(contentsOfFile: "\(root)/docs/internals/disk-format.md", encoding: .utf8)
     }
     /// Rows of the table below a heading.
     func table(_ heading: String) throws -> [[String]] {
@@ -43,7 +43,7 @@ private func lines(_ hex: String) -> String {
     return out
 }
 
-@Suite("docs/DISK_FORMAT.md is what the code does")
+@Suite("docs/internals/disk-format.md is what the code does")
 struct FormatTests {
     let document = try! FormatDocument()
 

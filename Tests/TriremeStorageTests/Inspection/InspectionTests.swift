@@ -1,4 +1,4 @@
-// What `trireme log` finds, over scripted logs (docs/DISK_FORMAT.md).
+// What `trireme log` finds, over scripted logs (docs/internals/disk-format.md).
 import CTrireme
 import ScriptedStorage
 import Testing

@@ -1,4 +1,4 @@
-// Each class of bytes damaged once: `trireme log verify` notices what matters and nothing else (docs/DISK_FORMAT.md).
+// Each class of bytes damaged once: `trireme log verify` notices what matters and nothing else (docs/internals/disk-format.md).
 import ScriptedStorage
 import Testing
 import TriremeCore

@@ -1,4 +1,4 @@
-// The examples of docs/EVENTS.md, which has them word for word (DocumentedCodeTests).
+// The examples of docs/coding/events.md, which has them word for word (DocumentedCodeTests).
 import Synchronization
 import Testing
 import Trireme

@@ -1,4 +1,4 @@
-// The code of docs/MOVING_RANGES.md.
+// The code of docs/coding/sharding.md.
 import TriremeShards
 
 private typealias Bank = TransactionExamples.Bank

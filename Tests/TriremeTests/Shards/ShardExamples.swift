@@ -1,4 +1,4 @@
-// The code of docs/SHARDS.md. DocumentedCodeTests compares the two, and ShardHostTests runs it.
+// The code of docs/coding/sharding.md. DocumentedCodeTests compares the two, and ShardHostTests runs it.
 import TriremeShards
 
 enum ShardExamples {

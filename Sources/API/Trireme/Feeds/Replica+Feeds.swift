@@ -1,4 +1,4 @@
-// Events and commands from a position, and holds (docs/EVENTS.md).
+// Events and commands from a position, and holds (docs/coding/events.md).
 import TriremeCore
 import TriremeExecution
 

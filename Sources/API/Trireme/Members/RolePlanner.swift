@@ -1,4 +1,4 @@
-// Checks a change of members, roles or quorums, and works out what the cluster survives after it (docs/MEMBERS.md). Pure.
+// Checks a change of members, roles or quorums, and works out what the cluster survives after it (docs/operating/members.md). Pure.
 import TriremeCore
 import TriremeRuntime
 

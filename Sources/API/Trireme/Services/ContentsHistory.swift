@@ -1,4 +1,4 @@
-// The layouts that a movable service's `Contents` has had in a data directory (docs/DISK_FORMAT.md).
+// The layouts that a movable service's `Contents` has had in a data directory (docs/internals/disk-format.md).
 
 /// A replica that could not decode the pieces in its log would vote otherwise than it did, and lose the keys.
 struct ContentsHistory {

@@ -1,4 +1,4 @@
-// With which version a data directory's service got its transactions, or its moves (docs/DISK_FORMAT.md).
+// With which version a data directory's service got its transactions, or its moves (docs/internals/disk-format.md).
 import Glibc
 
 /// A program with another number would skip steps that the log has executed, or execute steps that other members refuse.

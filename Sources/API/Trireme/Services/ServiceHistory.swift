@@ -1,4 +1,4 @@
-// What the programs that have used a data directory said of their service (docs/DISK_FORMAT.md).
+// What the programs that have used a data directory said of their service (docs/internals/disk-format.md).
 import Logging
 
 /// Refuses a program that would execute the log in another way: a command that no longer decodes is refused without a trace, also one that

@@ -1,4 +1,4 @@
-// The quorums of a cluster file where they are more than three sizes: an object, and within it rules. docs/QUORUMS.md has
+// The quorums of a cluster file where they are more than three sizes: an object, and within it rules. docs/concepts/quorums.md has
 // the forms with examples.
 
 enum QuorumSettings {

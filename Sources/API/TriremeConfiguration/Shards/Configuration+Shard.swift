@@ -1,4 +1,4 @@
-// One entry of a cluster's list of shards (docs/SHARDS.md).
+// One entry of a cluster's list of shards (docs/reference/cluster-file.md#shards).
 
 extension Configuration {
     /// One of several orders in a cluster. It has its own members, log and state, and owns some ranges of keys.

@@ -1,4 +1,4 @@
-// What movers and shards tell each other (PROTOCOL §20). Steps stay in logs, so these types follow the rules for commands in docs/ENCODING.md.
+// What movers and shards tell each other (PROTOCOL §20). Steps stay in logs, so these types follow the rules for commands in docs/coding/changes.md.
 import TriremeConfiguration
 
 /// One freeze of some ranges, as its source describes it.

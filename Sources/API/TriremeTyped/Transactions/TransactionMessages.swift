@@ -1,4 +1,4 @@
-// What coordinators and shards tell each other (PROTOCOL §19). Steps stay in logs, so these types follow the rules for commands in docs/ENCODING.md.
+// What coordinators and shards tell each other (PROTOCOL §19). Steps stay in logs, so these types follow the rules for commands in docs/coding/changes.md.
 import TriremeConfiguration
 
 /// What each participant knows of the whole transaction, so that any of them can finish it.

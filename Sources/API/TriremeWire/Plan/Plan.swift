@@ -5,7 +5,7 @@
 /// How to encode, decode and digest the values of one type.
 @usableFromInline
 struct Plan {
-    /// Snapshots store these numbers (docs/ENCODING.md).
+    /// Snapshots store these numbers (docs/internals/disk-format.md#typed-state).
     enum Kind: UInt8 {
         case unsigned = 1
         case signed, float, duration, bool, string, character

@@ -106,7 +106,8 @@ struct PlanBuilder {
                 throw task.type is any _Pointer.Type || task.type == OpaquePointer.self
                     ? refusal("a pointer", "store the data itself, or an index")
                     : refusal(
-                        "a standard type without an encoding", "use one that docs/ENCODING.md lists, or \(conform)")
+                        "a standard type without an encoding",
+                        "use one that docs/reference/encoding.md lists, or \(conform)")
             }
         }
         guard let members = type.members else {

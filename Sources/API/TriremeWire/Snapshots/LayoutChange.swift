@@ -1,4 +1,4 @@
-// Whether bytes that a type has encoded still mean the same after the type was edited (docs/ENCODING.md). Such bytes carry no names.
+// Whether bytes that a type has encoded still mean the same after the type was edited (docs/coding/changes.md). Such bytes carry no names.
 
 extension Wire {
     /// Describes the type, for ``change(since:)`` in a later program.

@@ -1,4 +1,4 @@
-// The description of a state's type that stands in front of its snapshot (docs/ENCODING.md).
+// The description of a state's type that stands in front of its snapshot (docs/internals/disk-format.md#typed-state).
 
 /// A table of types that refer to one another by index. The first one is the state's.
 struct Schema {

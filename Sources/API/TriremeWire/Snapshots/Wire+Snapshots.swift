@@ -1,4 +1,4 @@
-// A state in a snapshot: a marker, the format's version, the schema and the value (docs/ENCODING.md).
+// A state in a snapshot: a marker, the format's version, the schema and the value (docs/internals/disk-format.md#typed-state).
 
 import TriremeStateMachine
 

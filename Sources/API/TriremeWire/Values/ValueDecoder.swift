@@ -1,4 +1,4 @@
-// From bytes, which may be anything, to a value's memory (docs/ENCODING.md).
+// From bytes, which may be anything, to a value's memory (docs/reference/encoding.md).
 
 /// Every function either initializes its target and returns true, or leaves nothing to destroy and returns false.
 struct ValueDecoder {

@@ -1,4 +1,4 @@
-// From a value's memory to its bytes (docs/ENCODING.md).
+// From a value's memory to its bytes (docs/reference/encoding.md).
 
 import Glibc
 

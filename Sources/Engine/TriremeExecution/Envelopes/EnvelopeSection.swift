@@ -1,4 +1,4 @@
-// The start of a snapshot from cluster version 9 on: a length, and so many bytes of ``Envelopes`` (docs/DISK_FORMAT.md). The reactor's thread.
+// The start of a snapshot from cluster version 9 on: a length, and so many bytes of ``Envelopes`` (docs/internals/disk-format.md). The reactor's thread.
 import TriremeStateMachine
 
 /// Copies that state at the snapshot's slot ◆, and holds the copy until it is written. The limits of sessions and commands bound the pause.

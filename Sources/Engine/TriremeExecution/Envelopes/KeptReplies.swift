@@ -202,7 +202,7 @@ final class KeptReplies {
         return (nil, nextKept)
     }
 
-    // MARK: Snapshots (docs/DISK_FORMAT.md)
+    // MARK: Snapshots (docs/internals/disk-format.md)
 
     func write(to writer: inout SnapshotWriter) throws(SnapshotError) {
         try writer.write(UInt64(limits.replyBytes))

@@ -180,7 +180,7 @@ final class SessionTable {
         if entries[place].hasExceptions { exceptions[place] = known }
     }
 
-    // MARK: Snapshots (docs/DISK_FORMAT.md)
+    // MARK: Snapshots (docs/internals/disk-format.md)
 
     init() {}
 

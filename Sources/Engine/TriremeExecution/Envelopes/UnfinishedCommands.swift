@@ -96,7 +96,7 @@ struct UnfinishedCommands {
         busyLanes = busyLanes & ~(1 << UInt16(lane)) | (assembly == nil ? 0 : 1) << UInt16(lane)
     }
 
-    // MARK: Snapshots (docs/DISK_FORMAT.md)
+    // MARK: Snapshots (docs/internals/disk-format.md)
 
     func write(to writer: inout SnapshotWriter) throws(SnapshotError) {
         try writer.write(busyLanes | (nextCheckAt == .max ? 0 : Self.checkedBit))

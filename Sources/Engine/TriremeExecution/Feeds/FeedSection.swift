@@ -1,4 +1,4 @@
-// The part of a snapshot that has the journals and the holds, from cluster version 10 on (docs/DISK_FORMAT.md). The reactor's thread.
+// The part of a snapshot that has the journals and the holds, from cluster version 10 on (docs/internals/disk-format.md). The reactor's thread.
 import TriremeConfiguration
 import TriremeStateMachine
 

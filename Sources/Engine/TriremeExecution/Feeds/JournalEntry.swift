@@ -1,4 +1,4 @@
-// One event or command as it is stored in a journal, and in a snapshot (docs/DISK_FORMAT.md).
+// One event or command as it is stored in a journal, and in a snapshot (docs/internals/disk-format.md).
 import TriremeStateMachine
 
 /// Where an entry stands in its feed. Slots go on counting in a cluster that a backup has founded, so places rise there too.

@@ -1,5 +1,5 @@
 // Every counter of a replica: its name, what it means, and where it is read. The counters page, `trireme status --explain` and
-// docs/COUNTERS.md are made from this list. To add a counter, add a row to a group in one of the files CounterRow+*.swift.
+// docs/reference/counters.md are made from this list. To add a counter, add a row to a group in one of the files CounterRow+*.swift.
 import TriremeRuntime
 
 public struct CounterRow: Sendable {

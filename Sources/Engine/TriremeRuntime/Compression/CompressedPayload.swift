@@ -1,4 +1,4 @@
-// The payload of a compressed batch (docs/DISK_FORMAT.md). The only file that calls LZ4. Any thread; nothing is allocated.
+// The payload of a compressed batch (docs/internals/disk-format.md). The only file that calls LZ4. Any thread; nothing is allocated.
 import CTrireme
 import TriremeCore
 

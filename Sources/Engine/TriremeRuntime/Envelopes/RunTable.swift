@@ -1,4 +1,4 @@
-// The table of envelopes at the end of a batch (docs/DISK_FORMAT.md). A client's thread writes it, and every replica reads it.
+// The table of envelopes at the end of a batch (docs/internals/disk-format.md). A client's thread writes it, and every replica reads it.
 import TriremeCore
 
 /// Commands in a row that share an envelope, but for their numbers.

@@ -1,4 +1,4 @@
-// An encrypted backup: a header, and then the bytes of a plain backup in authenticated chunks (docs/DISK_FORMAT.md).
+// An encrypted backup: a header, and then the bytes of a plain backup in authenticated chunks (docs/internals/disk-format.md).
 import CTrireme
 
 ///     +0  u32 magic "TRME"   +6  u16 number of the secret     +16  salt (32)

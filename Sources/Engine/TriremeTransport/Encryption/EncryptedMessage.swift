@@ -1,4 +1,4 @@
-// Where the parts of an encrypted message are (TRANSPORT.md, encryption).
+// Where the parts of an encrypted message are (docs/internals/transport.md#encryption).
 import TriremeCore
 
 /// 128 random bits that name one use of one secret by one process. Every key depends on them, so no two starts share a key.

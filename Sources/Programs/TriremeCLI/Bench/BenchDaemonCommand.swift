@@ -14,7 +14,7 @@ struct BenchDaemonCommand: ParsableCommand {
         discussion: """
             Listens at the benchAddress that the cluster file gives this member, and serves whoever holds the token. For each run \
             it starts a replica in a new directory below --data, which it removes afterwards; one run at a time. Ends on Ctrl-C or \
-            SIGTERM. docs/BENCHMARKING.md tells how to measure three hosts.
+            SIGTERM. docs/operating/performance.md tells how to measure three hosts.
             """)
 
     @Option(help: ArgumentHelp("The cluster's JSON file, the same at every host.", valueName: "file"))

@@ -1,4 +1,4 @@
-// `trireme log`: what lies in a replica's log, and whether it is whole. Looks only; docs/DISK_FORMAT.md has every byte.
+// `trireme log`: what lies in a replica's log, and whether it is whole. Looks only; docs/internals/disk-format.md has every byte.
 import ArgumentParser
 import TriremeCLISupport
 import TriremeStorage

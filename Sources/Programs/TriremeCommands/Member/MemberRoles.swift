@@ -1,4 +1,4 @@
-// `trireme member add`, `remove`, `role` and `quorums`: a cluster grows and shrinks while it runs (docs/MEMBERS.md).
+// `trireme member add`, `remove`, `role` and `quorums`: a cluster grows and shrinks while it runs (docs/operating/members.md).
 import ArgumentParser
 import Trireme
 import TriremeCLISupport

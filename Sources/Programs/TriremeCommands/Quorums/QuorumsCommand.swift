@@ -12,7 +12,7 @@ struct QuorumsCommand: ParsableCommand {
         discussion: """
             An unsafe one is refused with the sets that do not meet, and the exit code is 1. Of a safe one: its minimal quorums, \
             the load of each replica, the failures that it survives, the delays of a command, its availability, and the same of \
-            the usual alternatives. docs/QUORUMS.md explains the forms.
+            the usual alternatives. docs/concepts/quorums.md explains the forms.
 
             Examples:
               trireme quorums cluster.json

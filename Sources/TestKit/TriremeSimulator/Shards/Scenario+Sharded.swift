@@ -1,4 +1,4 @@
-// The sharded mix: several clusters on one virtual time, and subscribers that merge their events (docs/SHARDS.md).
+// The sharded mix: several clusters on one virtual time, and subscribers that merge their events (docs/coding/sharding.md).
 import TriremeCore
 
 /// What the subscribers and the shards' clocks have met.

@@ -1,4 +1,4 @@
-// A quorum system in the few bytes that a members entry has for it (DISK_FORMAT, members).
+// A quorum system in the few bytes that a members entry has for it (docs/internals/disk-format.md#roles-and-quorums).
 
 /// A ``QuorumPlan`` as a plain value. All zeros stand for the quorums that the cluster was founded with.
 public struct QuorumCode: Equatable, Sendable {
