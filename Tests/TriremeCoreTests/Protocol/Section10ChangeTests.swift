@@ -65,13 +65,15 @@ import TriremeCore
     @Test(arguments: [false, true]) func aDeafLearnerIsNotPromoted(hasHeard: Bool) throws {
         let shape = try Shape.three.adding(3, as: .learner)
         let single = sequencer(shape)
+        single.hear(3) { $0.flags = .observes }
         let last = hasHeard ? single.core.takeStatus().number : .none
         for round in 0..<100 {
-            if round == 99 { single.ask(.assign(.voter, to: ReplicaID(3), in: shape)) }
+            if round == 90 { single.ask(.assign(.voter, to: ReplicaID(3), in: shape)) }
             single.tick(milliseconds: 8)
             single.hear(1, 2)
             single.status(from: 3, level: twelfth.level) {
                 ($0.epoch, $0.executedSlot, $0.flags, $0.echoes[0]) = (2, 1, .observes, last)
+                $0.width = Limits.members
                 $0.knows = Versions(level: Versions.learnerLevel, machine: 1)
             }
             #expect(single.proposedMembers() == nil)
@@ -232,6 +234,12 @@ import TriremeCore
         let lost = cluster.nodes[1]
         (lost.log, lost.durable) = ([], 0)
         cluster.restart(1, forgetful: true)
+        // ◆ Until the others have answered its request, it knows none of its former ballots.
+        cluster.run(milliseconds: 1_000)
+        var effects = Effects()
+        lost.core.takeBallot(into: &effects)
+        let (role, epoch) = (lost.core.election.role, lost.core.epochs.current)
+        #expect(role == .follower && epoch.seats[1].since != lost.generation)
         lost.core.note(.mayAskForReadmission(true))
         #expect(work(cluster) { !lost.core.isForgetful } && decides(cluster))
         // ◆ The learner has not closed its earlier incarnations.
