@@ -46,7 +46,7 @@ extension Replica {
     public func backup(to path: String, allowStale: Bool = false) async throws(TriremeError) -> WrittenBackup {
         try await backup(to: path, allowStale: allowStale, keyFile: nil)
     }
-    /// Writes an encrypted backup, as ``backup(to:allowStale:)`` writes a plain one. It needs the trait `Encryption`.
+    /// Writes an encrypted backup, as ``backup(to:allowStale:)->_`` writes a plain one. It needs the trait `Encryption`.
     ///
     /// - Parameter keyFile: the path of a file from `trireme keygen`. Its newest secret encrypts the backup. With `nil` the backup is plain.
     /// - Throws: also `invalidConfiguration` where the key file cannot be used.

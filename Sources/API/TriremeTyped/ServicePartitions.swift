@@ -33,7 +33,13 @@ public struct ServicePartitions<Service: PartitionedService>: ~Copyable {
         isChanged = true
         if let only { return body(&only.pointee, &context) }
         context.runtime = .passUnretained(machines[for: number].runtime)
-        return body(&machines[for: number].service, &context)
+        // Built for the thread sanitizer, a change through `self.machines` counts as an access to all of `self`.
+        func lend(_ machines: borrowing Partitions<ServiceMachine<Service>>, _ context: inout ServiceContext<Service>)
+            -> Result
+        {
+            body(&machines[for: number].service, &context)
+        }
+        return lend(machines, &context)
     }
 
     static func execute(
