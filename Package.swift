@@ -77,7 +77,8 @@ let remote = layer(
     module(
         "TriremeClient", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration", "TriremeRequests",
         "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
-    module("TriremeServer", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeRuntime", access),
+    module(
+        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeRuntime", access),
     .target(name: "CTriremeSockets"))
 
 /// A host with replicas of several shards.

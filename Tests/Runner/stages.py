@@ -31,7 +31,7 @@ REGULAR: list[Stage] = [
     Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network daemons faults strangers", "networks"),
-    *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
+    *scripts("languages log device files settings compression resp budgets redis-cluster access catchup announced watching remote backup "
              "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("embedding", "Tests/Embedding/run", needs=("build",)),

@@ -95,10 +95,31 @@ private final class Shard {
         }
         let count = try decide(header, prepares, between: between)
         let outcome: Coordinator.Outcome =
-            if case .commit = count.verdict { .committed(replies: [], outputs: count.outputs) } else {
-                .declined(.init(index: 0, bytes: []))
+            switch count.verdict {
+            case .commit: .committed(replies: [], outputs: count.outputs)
+            case .abort(.declined(let reply), _): .declined(reply)
+            default: .declined(.init(index: 0, bytes: []))
             }
         return String(decoding: try spread.reply(to: outcome), as: UTF8.self)
+    }
+
+    @Test func aYesReservesItsRoom() throws {
+        _ = shards[1].apply(KeyValueQuota.command(member: 0, partitionBytes: 1_500))
+        let value = String(repeating: "v", count: 1_000)
+        var second = ""
+        let first = try spread(encode(.setMany, ["bar", "1", "foo", value])) {
+            second = try spread(encode(.setMany, ["hello", "1", "a", value]))
+        }
+        #expect(first == "+OK\r\n" && second.hasPrefix("-OOM"))
+    }
+
+    @Test func aFullShardVotesNoAndKeepsAnEarlierYes() throws {
+        let full = KeyValueQuota.command(member: 0, partitionBytes: 1)
+        #expect(try spread(encode(.setMany, ["bar", "1", "foo", "1"])) { _ = shards[1].apply(full) } == "+OK\r\n")
+        try shards[1].restart()
+        #expect(try spread(encode(.setMany, ["bar", "2", "foo", "2"])).hasPrefix("-OOM"))
+        #expect(try spread(encode(.getMany, ["bar", "foo"])) == "*2\r\n$1\r\n1\r\n$1\r\n1\r\n")
+        #expect(try spread(encode(.delete, ["bar", "foo"])) == ":2\r\n")
     }
 
     private func freeze(_ keys: [String]) throws -> RangeMove {

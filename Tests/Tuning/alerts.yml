@@ -94,3 +94,27 @@ tests:
             exp_annotations:
               summary: "Replica a finds a wrong, missing or refused key at member 0."
               description: "trireme status there says what to do."
+  - name: a store and a port that fill up
+    interval: 15s
+    input_series:
+      - {series: 'trireme_store_full_percent{job="trireme", instance="a"}', values: '95x20'}
+      - {series: 'trireme_store_full_percent{job="trireme", instance="b"}', values: '0x20'}
+      - {series: 'trireme_resp_connections{job="trireme", instance="a"}', values: '0x20'}
+      - {series: 'trireme_resp_connections_limit{job="trireme", instance="a"}', values: '0x20'}
+      - {series: 'trireme_resp_connections{job="trireme", instance="b"}', values: '9500x20'}
+      - {series: 'trireme_resp_connections_limit{job="trireme", instance="b"}', values: '10000x20'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TriremeStoreAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: a}
+            exp_annotations:
+              summary: "The key-value store at replica a is 95 % full."
+              description: "A write beyond the limit gets OOM. Delete keys, or raise storeMebibytes at every member."
+      - eval_time: 3m
+        alertname: TriremeConnectionsAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: b}
+            exp_annotations:
+              summary: "Replica b has 9500 RESP connections, and soon takes no more."
+              description: "Look for a client that leaks connections, or spread the clients over the members."

@@ -109,3 +109,16 @@ groups:
         annotations:
           summary: "The certificate of replica {{ $labels.instance }} expires within 14 days."
           description: "Renew it, and send the replica SIGHUP."
+      - alert: TriremeStoreAlmostFull
+        expr: trireme_store_full_percent >= 90
+        labels: {severity: warning}
+        annotations:
+          summary: "The key-value store at replica {{ $labels.instance }} is {{ $value }} % full."
+          description: "A write beyond the limit gets OOM. Delete keys, or raise storeMebibytes at every member."
+      - alert: TriremeConnectionsAlmostFull
+        expr: trireme_resp_connections > 0.9 * trireme_resp_connections_limit
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.instance }} has {{ $value }} RESP connections, and soon takes no more."
+          description: "Look for a client that leaks connections, or spread the clients over the members."

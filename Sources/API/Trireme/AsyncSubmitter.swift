@@ -130,6 +130,9 @@ final class AsyncSubmitter: @unchecked Sendable {
 
     private func start(_ submission: Submission) throws(TriremeError) {
         guard let held = state.held else { throw .ended }
+        if held.client.base.isBeyondProven, submission.whenFull == .wait, submission.strength == nil {
+            throw .overloaded
+        }
         guard submission.depart() else { return }
         let command = submission.command
         let tag = Unmanaged.passRetained(submission)

@@ -47,7 +47,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     static let outstandingRange = 1...1 << 24
 
     package init(
-        port: ClientPort, capacity: Int, largestCommandBytes: Int, limits: Limits? = nil,
+        port: ClientPort, capacity: Int, largestCommandBytes: Int, limits: Limits? = nil, expectedBytes: Int = .max,
         cluster: ClusterID = ClusterID(high: 0, low: 0),
         keeping replica: AnyObject? = nil,
         onDroppedTags: (@Sendable () -> Void)? = nil
@@ -57,7 +57,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
         self.limits = limits ?? Limits(commandBytes: largestCommandBytes)
         self.cluster = cluster
         self.replica = replica
-        base = PortClient(port: port, capacity: capacity)
+        base = PortClient(port: port, capacity: capacity, expectedBytes: expectedBytes)
     }
     deinit { base.leave() }
 
@@ -68,7 +68,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// - Parameters:
     ///   - command: its bytes; copied before the call returns.
     ///   - tag: comes back with the reply.
-    /// - Throws: ``TriremeError/Code/overloaded`` when as many commands are outstanding as may be, or no buffer is free: poll and
+    /// - Throws: ``TriremeError/Code/overloaded`` when as many commands are outstanding as may be (fewer after long replies), or no buffer is free: poll and
     ///   try again. ``TriremeError/Code/commandTooLarge`` beyond ``Configuration/maximumCommandBytes``. ``TriremeError/Code/diskFull`` while the
     ///   replica's log has no room, since its disk is full. ``TriremeError/Code/damagedLog`` while the
     ///   replica can execute nothing, since something that comes before this command is lost. ``TriremeError/Code/unavailable`` while it

@@ -274,7 +274,8 @@ public final class Replica: Sendable {
         of host: ReplicaHost, _ durability: ReplyDurability
     ) throws(TriremeError) -> AsyncSubmitter {
         let new = AsyncSubmitter()
-        new.attach(try host.client(durability: durability, onReplies: new.onReplies(through: host.relay)))
+        new.attach(
+            try host.client(durability: durability, senders: .tasks, onReplies: new.onReplies(through: host.relay)))
         return new
     }
 

@@ -126,8 +126,10 @@ package final class ReplicaHost: Sendable {
                     execution.wake = { waker.wake() }
                     execution.calls = calls
                     execution.feeds = feeds.settings(relay: relay, tell: log.tell)
+                    let budget = ReplyBudget(bytes: configuration.replyBudgetMebibytes << 20)
                     execution.replies = ReplyRules(
                         maximumBytes: configuration.maximumReplyBytes, isStrict: configuration.strictReplies,
+                        budget: budget,
                         tell: log.tell)
                     if let load {
                         let source = load(pool)
@@ -138,6 +140,7 @@ package final class ReplicaHost: Sendable {
                     let gateway = ClientGateway(
                         pool: pool, windowBatches: options.engine.windowBatches,
                         retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
+                    gateway.budget = budget
                     made.clients = gateway
                     return Neighbours(
                         application: StateMachineHost(machine, sink: gateway, execution: execution),
@@ -216,6 +219,7 @@ package final class ReplicaHost: Sendable {
     /// A client that has room for its first command, unless the replica is busy for a whole second.
     package func client(
         outstanding: Int = Client.defaultOutstanding, durability: ReplyDurability = .quorum, keepsReplica: Bool = false,
+        senders: ClientSenders = .thread,
         onReplies: (@Sendable () -> Void)? = nil
     ) throws(TriremeError) -> Client {
         guard Client.outstandingRange.contains(outstanding) else {
@@ -227,7 +231,8 @@ package final class ReplicaHost: Sendable {
         try durability.check(quorums)
         guard
             let port = clients?.makePort(
-                capacity: outstanding, copies: durability.more, addsQuorum: true, onReplies: onReplies)
+                capacity: outstanding, copies: durability.more, addsQuorum: true,
+                readsPrecede: senders == .thread ? .ownCommands : .nothing, onReplies: onReplies)
         else {
             throw TriremeError(
                 .overloaded,
@@ -239,7 +244,8 @@ package final class ReplicaHost: Sendable {
         return Client(
             port: port, capacity: outstanding,
             largestCommandBytes: reactor.options.engine.batchBytes - Limits.headerBytes - 8,
-            limits: limits, cluster: cluster,
+            limits: limits, expectedBytes: senders == .connections ? .max : (clients?.budget?.bytes ?? .max) / 4,
+            cluster: cluster,
             keeping: keepsReplica ? self : nil
         ) { [log, hasDroppedTags] in
             guard !hasDroppedTags.set() else { return }

@@ -86,6 +86,8 @@ extension Configuration {
         try Self.check("maximumReplyBytes", maximumReplyBytes, 1...1 << 31)
         try Self.check(
             "maximumCommandBytes", maximumCommandBytes, Limits.batchBytesMaximum...Limits.commandBytesMaximum)
+        try Self.check("replyBudgetMebibytes", replyBudgetMebibytes, 16...1 << 20)
+        if let storeMebibytes { try Self.check("storeMebibytes", storeMebibytes, 1...1 << 26) }
         try Self.check("sessions.maximum", sessions.maximum, 0...Limits.sessions)
         try Self.check("sessions.replyBytes", sessions.replyBytes, 0...Limits.commandBytesMaximum)
         try Self.check("sessions.keptMebibytes", sessions.keptMebibytes, 1...1_024)

@@ -244,6 +244,11 @@ public struct Configuration: Sendable, Equatable {
     public var strictReplies: Bool = false
     /// Most bytes of one reply, up to 2 GiB. A command with a larger one is executed, and fails with `outcomeUnknown`.
     public var maximumReplyBytes: Int = Configuration.defaultMaximumReplyBytes
+    /// Memory for replies that their clients have not taken yet, 16 at least. Reads and further commands wait long before it is spent. If the
+    /// commands in flight spend it all the same, those with long replies are executed and fail with `replyDropped`.
+    public var replyBudgetMebibytes: Int = 1_024
+    /// What the keys and values of `trireme serve` may take, in each shard. The lowest limit of all members is in force. `nil`: no limit.
+    package var storeMebibytes: Int?
     /// Most bytes of one command, up to 64 MiB. A command that no batch holds travels in pieces. Replicas of one cluster may differ.
     public var maximumCommandBytes: Int = Configuration.defaultMaximumCommandBytes
     /// Limits on the number of sessions, and on the replies that they keep for retries.

@@ -11,7 +11,7 @@ public enum ReplyFault: UInt32, Sendable {
     case tooLarge = 0xFFFF_FFF8
     /// It was a read, and the state machine answers none.
     case unreadable = 0xFFFF_FFFA
-    /// An earlier copy was executed, and its session has not kept the reply.
+    /// An earlier copy was executed, and its session has not kept the reply. Or the replica had no memory for the reply.
     case dropped = 0xFFFF_FFF0
     /// The agreed time had passed its deadline.
     case expired = 0xFFFF_FFF1
@@ -36,4 +36,5 @@ package enum ReplyMistake: Equatable {
     case tooMany(replies: Int, commands: Int)
     case tooFew(replies: Int, commands: Int)
     case tooLarge(limitBytes: Int)
+    case overBudget(bytes: Int)
 }

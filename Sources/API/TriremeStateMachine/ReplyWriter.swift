@@ -1,4 +1,5 @@
 // Where replies are written: into one buffer that is reused from batch to batch.
+import Glibc
 
 /// Takes one reply for each command of a batch, in the order of the commands. Hand it to ``CommandBatch/forEach(replies:_:)``.
 ///
@@ -8,7 +9,7 @@
 /// - Commands at the end of a batch that got no reply get an empty one, so a service without replies calls nothing at all. Where a batch has
 ///   some replies and not all, the replica logs it; with `Configuration.strictReplies` the batch's commands fail.
 /// - More replies than commands fail the batch's commands.
-/// - A reply beyond `Configuration.maximumReplyBytes` fails its command.
+/// - A reply beyond `Configuration.maximumReplyBytes` fails its command. So does a long one while `Configuration.replyBudgetMebibytes` is spent.
 ///
 /// Only the replica that the client talks to needs a reply. At the others ``isWanted`` is `false`, and every call returns at
 /// once without storing anything. Ask ``isWanted`` before work that only the reply needs. A session's commands are the exception: every
@@ -18,6 +19,8 @@
 public struct ReplyWriter: ~Copyable, ReplyOutput {
     @usableFromInline var base: UnsafeMutableRawPointer
     @usableFromInline var capacity: Int
+    /// A reply that ends after this offset needs a larger buffer, or a look at the budget.
+    @usableFromInline var mark: Int
     /// Offset of the header of the reply under way; its room is always there.
     @usableFromInline var start = 0
     /// Offset after the last byte of the reply under way.
@@ -28,12 +31,16 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     @usableFromInline var left = 0
     /// Commands of the batch under way.
     var count = 0
-    /// Most bytes of the open reply; negative once that has outgrown ``maximumBytes``.
+    /// Most bytes of the open reply that are stored; negative once that has outgrown ``maximumBytes``.
     @usableFromInline var limit: Int
     @usableFromInline let maximumBytes: Int
-    /// Of this batch: replies beyond its commands, and whether one was too large.
+    /// Of this batch: replies beyond its commands, and whether one was too large, or found the budget spent.
     @usableFromInline var surplus = 0
     @usableFromInline var hasTooLarge = false
+    @usableFromInline var hasDropped: Bool = false
+    private let budget: ReplyBudget?
+    private var chargedBytes: Int = 0
+    private var excess: ReplyExcess = .keep
     /// The buffer never shrinks below this.
     private let leastCapacity: Int
     /// The most that it has held since the last ``trim()``.
@@ -52,15 +59,20 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     package var openBytes: Int { end - start - 4 }
 
     /// A writer whose buffer has `capacity` bytes at first.
-    package init(capacity: Int = 65_536, maximumBytes: Int = ReplyWriter.defaultMaximumBytes) {
+    package init(
+        capacity: Int = 65_536, maximumBytes: Int = ReplyWriter.defaultMaximumBytes, budget: ReplyBudget? = nil
+    ) {
+        self.budget = budget
         self.capacity = max(capacity, 64)
         leastCapacity = self.capacity
         self.maximumBytes = maximumBytes
         limit = maximumBytes
-        base = UnsafeMutableRawPointer.allocate(byteCount: self.capacity, alignment: 4096)
+        mark = min(self.capacity - 16, ReplyBudget.freeBytes)
+        // No two writers share a cache line.
+        base = aligned_alloc(4_096, (self.capacity + 4_095) & ~4_095)
     }
 
-    deinit { base.deallocate() }
+    deinit { free(base) }
 
     /// Completes the reply under way. Without any piece before it: an empty reply.
     @inlinable @inline(__always)
@@ -74,19 +86,38 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
         base.storeBytes(of: UInt32(truncatingIfNeeded: length).littleEndian, toByteOffset: start, as: UInt32.self)
         start += commandFootprint(length)
         end = start + 4
-        if capacity - end < 16 { resize(to: capacity * 2) }
+        if end > mark { passMark() }
     }
 
     @usableFromInline @inline(never)
     mutating func finishWrongly() {
+        let isTooLarge = limit < 0 || openBytes > maximumBytes
         limit = maximumBytes
         guard left > 0 else {
             surplus += 1
             end = start + 4
             return
         }
-        hasTooLarge = true
-        finish(as: .tooLarge)
+        if isTooLarge { hasTooLarge = true } else if case .charge = excess { hasDropped = true }
+        finish(as: isTooLarge ? .tooLarge : .dropped)
+    }
+
+    /// Between two replies.
+    @usableFromInline @inline(never)
+    mutating func passMark() {
+        if capacity - end < 16 { resize(to: capacity * 2) }
+        guard start > ReplyBudget.freeBytes else { return }
+        switch excess {
+        case .postpone:
+            guard left > 0 else { return }
+            excess = .keep
+            while left > 0 { finish(as: .dropped) }
+            isWanted = false
+        case .charge(let shortBytes):
+            if start - chargedBytes > ReplyBudget.freeBytes / 4 { budget?.set(&chargedBytes, toBytes: start) }
+            if budget?.isSpent == true { limit = min(maximumBytes, shortBytes) }
+        case .drop(let shortBytes): limit = min(maximumBytes, shortBytes)
+        }
     }
     /// Says that an answer to a read changes at this agreed time without any command, as when a lease runs out.
     ///
@@ -108,7 +139,7 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
         base.storeBytes(of: fault.rawValue.littleEndian, toByteOffset: start, as: UInt32.self)
         start += 4
         end = start + 4
-        if capacity - end < 16 { resize(to: capacity * 2) }
+        if end > mark { passMark() }
     }
 
     /// One whole reply.
@@ -152,20 +183,18 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     /// Makes room for at least `bytes` more, and for the end of the open reply. False where that is too large already.
     @usableFromInline @inline(never)
     mutating func grow(by bytes: Int) -> Bool {
-        guard openBytes <= limit, bytes <= max(maximumBytes, 20) else {
+        guard limit >= 0, openBytes <= maximumBytes, bytes <= max(maximumBytes, 20) else {
             limit = -1
             return false
         }
-        resize(to: max(capacity * 2, end + bytes + 64, peakBytes + 64))
+        resize(to: max(capacity * 2, end + bytes + 64, min(peakBytes, Self.largeBytes) + 64))
         return true
     }
     @usableFromInline @inline(never)
     mutating func resize(to bytes: Int) {
-        capacity = bytes
-        let other = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 4096)
-        other.copyMemory(from: base, byteCount: end)
-        base.deallocate()
-        base = other
+        // The system moves a large buffer without copying it.
+        guard let moved = realloc(base, bytes) else { fatalError("there is no memory for \(bytes) bytes of replies") }
+        (base, capacity, mark) = (moved, bytes, min(bytes - 16, ReplyBudget.freeBytes))
     }
 }
 
@@ -251,18 +280,20 @@ extension ReplyWriter {
 
 extension ReplyWriter {
     /// Opens the replies of a batch of `count` commands, after those that the buffer still holds.
-    package mutating func beginBatch(count: Int, isWanted: Bool) {
+    package mutating func beginBatch(count: Int, isWanted: Bool, excess: ReplyExcess = .keep) {
+        self.excess = excess
         self.isWanted = isWanted
         left = count
         self.count = count
         batchStart = start
         end = start + 4
-        (limit, surplus, hasTooLarge) = (maximumBytes, 0, false)
+        (limit, surplus, hasTooLarge, hasDropped) = (maximumBytes, 0, false, false)
+        if end > mark, isWanted { passMark() }
     }
 
     /// After the state machine has returned: whether ``checkClosely(isStrict:report:)`` may find anything.
     @inlinable @inline(__always)
-    package var mayHaveMistakes: Bool { isWanted && (left > 0 || surplus > 0 || hasTooLarge) }
+    package var mayHaveMistakes: Bool { isWanted && (left > 0 || surplus > 0 || hasTooLarge || hasDropped) }
 
     /// Reports each mistake, and fails the batch's commands where their replies may be mixed up.
     ///
@@ -270,6 +301,7 @@ extension ReplyWriter {
     package mutating func checkClosely(isStrict: Bool, report: (ReplyMistake) -> Void) {
         let isShort = left > 0 && (left < count || openBytes > 0 || limit < 0)
         if hasTooLarge { report(.tooLarge(limitBytes: maximumBytes)) }
+        if hasDropped, let budget { report(.overBudget(bytes: budget.bytes)) }
         if surplus > 0 { report(.tooMany(replies: count + surplus, commands: count)) }
         if isShort { report(.tooFew(replies: count - left, commands: count)) }
         guard surplus > 0 || isShort && isStrict else { return }
@@ -305,15 +337,19 @@ extension ReplyWriter {
         return commandFootprint(length)
     }
 
+    /// Call it before the replies are copied to a place that charges the budget itself.
+    package mutating func handOver() { if chargedBytes > 0 { budget?.set(&chargedBytes, toBytes: 0) } }
+
     /// Forgets the replies.
     ///
     /// - Parameter freesLarge: gives a large buffer back at once, for a writer that is one of hundreds.
     package mutating func removeAll(freesLarge: Bool = false) {
+        handOver()
         peakBytes = max(peakBytes, start)
         expiresAt = .max
         start = 0
         end = 4
-        if freesLarge, capacity > Self.largeBytes { resize(to: leastCapacity) }
+        if capacity > (freesLarge ? 1 : 16) * Self.largeBytes { resize(to: leastCapacity) }
     }
 
     /// Frees the memory of an empty writer that has needed little of it since the last call.
@@ -339,6 +375,21 @@ package struct Replies {
     var offset = 0
 
     package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+
+    /// How many replies precede the first one that was dropped; `nil` if none was.
+    package var countBeforeDropped: Int? {
+        var (rest, count) = (self, 0)
+        while rest.offset < bytes.count {
+            if bytes.loadUnaligned(fromByteOffset: rest.offset, as: UInt32.self)
+                == ReplyFault.dropped.rawValue.littleEndian
+            {
+                return count
+            }
+            _ = rest.next()
+            count += 1
+        }
+        return nil
+    }
 
     /// The next command's reply; empty for commands after the last reply that was written, and for a ``ReplyFault``.
     package mutating func next() -> UnsafeRawBufferPointer {

@@ -67,7 +67,8 @@ final class ExecutionCrew: @unchecked Sendable {
         let writers = Self.places * (state.count + 2)
         replies = .allocate(capacity: writers)
         for i in 0..<writers {
-            (replies + i).initialize(to: ReplyWriter(capacity: 4_096, maximumBytes: rules.maximumBytes))
+            (replies + i).initialize(
+                to: ReplyWriter(capacity: 4_096, maximumBytes: rules.maximumBytes, budget: rules.budget))
         }
         routes = .allocate(capacity: Self.places * Self.commandsMaximum)
         let count = (3 + Self.places + max(1, threads)) * Self.line
@@ -129,6 +130,7 @@ final class ExecutionCrew: @unchecked Sendable {
         let expiresAt = answer.pointee.expiresAt
         let events = UnsafeMutableBufferPointer(
             start: replies + place * repliesPerJob, count: trm_load_relaxed_u64(left(taken) + 5) == 0 ? 0 : several + 1)
+        answer.pointee.handOver()
         answer.pointee.withBytes { body(jobs[place], $0, expiresAt, events) }
         for writer in events.indices { events[writer].events.removeAll() }
         answer.pointee.removeAll(freesLarge: true)
@@ -195,6 +197,7 @@ final class ExecutionCrew: @unchecked Sendable {
         let first = replies(of: number, partition: 0)
         let all = first + merged
         let routes = routes(of: number)
+        for writer in 0...several { (first + writer).pointee.handOver() }
         all.pointee.beginBatch(count: job.count, isWanted: true)
         var offsets = InlineArray<65, Int>(repeating: 0)
         for index in 0..<Int(trm_load_relaxed_u64(left(number) + 2)) {

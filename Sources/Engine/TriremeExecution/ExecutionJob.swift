@@ -28,6 +28,7 @@ struct ExecutionJob {
     var isOwn = false
     /// A client waits for its replies, or a session keeps them.
     var isWanted = false
+    var excess: ReplyExcess = .charge(shortBytes: ReplyBudget.shortBytes)
     /// Whether the cluster version has timers.
     var firesTimers = false
     /// Whether the cluster version has holds.

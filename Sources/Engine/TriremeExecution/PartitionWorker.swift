@@ -138,7 +138,7 @@ final class PartitionWorker {
         to partition: Int
     ) {
         let replies = crew.replies(of: next, partition: partition)
-        replies.pointee.beginBatch(count: count, isWanted: job.pointee.isWanted)
+        replies.pointee.beginBatch(count: count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
         let batch = job.pointee.commands(bytes, count: count, origins: origins)
         if job.pointee.isReads {
             crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
@@ -251,7 +251,7 @@ final class PartitionWorker {
         isAtCrossing = false
         guard number == 0 else { return }
         let replies = crew.replies(of: next, partition: crew.state.count)
-        replies.pointee.beginBatch(count: run.count, isWanted: job.pointee.isWanted)
+        replies.pointee.beginBatch(count: run.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
         let batch = job.pointee.commands(run.bytes, count: run.count, origins: run.origins)
         if job.pointee.isReads {
             crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)

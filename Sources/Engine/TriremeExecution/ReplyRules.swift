@@ -8,18 +8,20 @@ import TriremeStateMachine
 package final class ReplyRules: Sendable {
     private static let repeatNanoseconds: UInt64 = 60_000_000_000
     let maximumBytes: Int
+    let budget: ReplyBudget?
     /// Too few replies fail the batch's commands.
     let isStrict: Bool
     private let tell: @Sendable (LogLine) -> Void
     /// For each kind of mistake, when the next line may come.
-    private let quietUntil = Mutex(InlineArray<3, UInt64>(repeating: 0))
+    private let quietUntil = Mutex(InlineArray<4, UInt64>(repeating: 0))
 
     package init(
-        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = false,
+        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = false, budget: ReplyBudget? = nil,
         tell: @escaping @Sendable (LogLine) -> Void = { _ in }
     ) {
         self.maximumBytes = maximumBytes
         self.isStrict = isStrict
+        self.budget = budget
         self.tell = tell
     }
 
@@ -30,6 +32,7 @@ package final class ReplyRules: Sendable {
             case .tooMany: 0
             case .tooFew: 1
             case .tooLarge: 2
+            case .overBudget: 3
             }
         let now = trm_monotonic_nanoseconds()
         let isDue = quietUntil.withLock { until in
@@ -52,6 +55,8 @@ package final class ReplyRules: Sendable {
                     ? failed
                     : "clients may have got each other's replies (Configuration.strictReplies fails them instead)")
                 + "; it probably skips finish() for some command: \(advice)"
+        case .overBudget(let bytes):
+            "wrote long replies while \(bytes >> 20) MiB of others waited, so their clients get replyDropped: keep fewer such commands in flight, or raise replyBudgetMebibytes"
         case .tooLarge(let limit):
             "wrote a reply of more than \(limit) bytes (Configuration.maximumReplyBytes), so its client gets outcomeUnknown: reply in parts"
         }

@@ -92,7 +92,7 @@ package final class StateMachineHost: Application {
         rules = settings.replies
         feeds = Feeds(settings.feeds)
         timerAt = state.nextTimer
-        replies = ReplyWriter(maximumBytes: rules.maximumBytes)
+        replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
         snapshots = state.machines.enumerated().map { place, machine in
             PartitionSnapshot(
@@ -155,7 +155,7 @@ package final class StateMachineHost: Application {
     private func executeHere(_ job: ExecutionJob) {
         let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
         let machine = state.machines[0]
-        replies.beginBatch(count: job.count, isWanted: job.isWanted)
+        replies.beginBatch(count: job.count, isWanted: job.isWanted, excess: job.excess)
         record.enter(job.call)
         if job.begin(machine, events: &replies.events) { timed.timersFired += 1 }
         if job.count > 0 {
@@ -167,6 +167,7 @@ package final class StateMachineHost: Application {
         replies.check(rules, slot: job.slot)
         if job.judged != nil { replies.finishAll() }
         let range = replies.endBatch()
+        replies.handOver()
         if since > 0 { account(commands: job.count, since: since) }
         let hasEvents = !replies.events.isEmpty
         withUnsafeMutablePointer(to: &replies) { feeds.finish(job, events: .init(start: $0, count: hasEvents ? 1 : 0)) }
@@ -186,9 +187,10 @@ package final class StateMachineHost: Application {
     package func answer(_ reads: ReadBatch, to answers: any AnswerSink) {
         var call = MachineCall(.answer)
         call.slot = reads.slot
-        let job = ExecutionJob(
+        var job = ExecutionJob(
             work: .reads, payload: reads.payload, count: reads.count, call: call, timestamp: reads.timestamp,
             version: version, isOwn: true, isWanted: true)
+        if reads.mayPostpone { job.excess = .postpone }
         if let crew {
             self.answers = answers
             readJobs += 1
@@ -199,13 +201,14 @@ package final class StateMachineHost: Application {
         let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
         // What an `apply` has said of expiry does not count.
         replies.removeAll()
-        replies.beginBatch(count: reads.count, isWanted: true)
+        replies.beginBatch(count: reads.count, isWanted: true, excess: job.excess)
         record.enter(call)
         state.machines[0].answer(
             queries: job.commands(reads.payload, count: reads.count, origins: job.origins), replies: &replies)
         record.leave()
         replies.check(rules, slot: reads.slot)
         _ = replies.endBatch()
+        replies.handOver()
         replies.events.removeAll()
         if since > 0 { account(commands: reads.count, since: since) }
         let expiresAt = replies.expiresAt

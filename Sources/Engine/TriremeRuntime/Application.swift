@@ -243,6 +243,8 @@ public protocol Gateway: AnyObject {
     var readQueues: ReadQueues? { get }
     /// How many commands of this queue's client were refused, or are in the own batches up to `sequence`.
     func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64
+    /// Whether an own batch that is not executed yet is of this queue's client.
+    func hasCommands(of queue: ReadQueue, in sequence: UInt64) -> Bool
     /// Whether this queue's client has room for more answers.
     func takesAnswers(_ queue: ReadQueue) -> Bool
     /// The reads with these numbers have seen the state at this place. `replies` are as for ``ReplySink/executed(count:replies:at:)``.
@@ -263,6 +265,7 @@ extension Gateway {
     public func sealedEmptyBatch() {}
     public var readQueues: ReadQueues? { nil }
     public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 { .max }
+    public func hasCommands(of queue: ReadQueue, in sequence: UInt64) -> Bool { true }
     public func takesAnswers(_ queue: ReadQueue) -> Bool { true }
     public func answer(
         _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition

@@ -31,6 +31,7 @@ final class KeyValueFieldMemory: Sendable {
         /// Bytes in the slabs' free lists, and the least of that since the fields last moved.
         var freeBytes: Int = 0
         var leastFreeBytes: Int = 0
+        var walks: Int = 0
         var reservedBytes: Int { regions.count * KeyValuePages.hugeBytes - empty.count * slabBytes }
 
         mutating func allocate(_ sizeClass: Int) -> UnsafeMutableRawPointer {
@@ -56,7 +57,7 @@ final class KeyValueFieldMemory: Sendable {
             slab.pointee.free = piece
             slab.pointee.used -= 1
             freeBytes += bytes
-            // The only one stays, or a field that comes and goes would cost a system call each time.
+            // The only one stays until the next review, or a field that comes and goes would cost a system call each time.
             guard slab.pointee.used == 0, withRoom[sizeClass].count > 1 else { return }
             // The last one stays the last, or a walk would leave moved fields in many slabs.
             var hole = slab.pointee.place
@@ -66,7 +67,11 @@ final class KeyValueFieldMemory: Sendable {
                 hole = place
             }
             withRoom[sizeClass].removeLast()
-            reduceFree(by: slab.pointee.carved * bytes)
+            close(slab, sizeClass)
+        }
+
+        mutating func close(_ slab: Slab, _ sizeClass: Int) {
+            reduceFree(by: slab.pointee.carved * KeyValueArena.pieceBytes(sizeClass))
             trm_memory_release(slab, slabBytes)
             empty.append(slab)
         }
@@ -116,12 +121,16 @@ final class KeyValueFieldMemory: Sendable {
         piece.deallocate()
     }
 
-    /// Whether so much has been freed that a walk over all fields pays. Says so once.
-    func takeWishToMove() -> Bool {
+    /// Frees the empty slabs. Returns a count that rises whenever so much has been freed that a walk over all fields pays.
+    func review() -> Int {
         slabs.withLock {
-            guard $0.freeBytes - $0.leastFreeBytes > 2 * Self.slabBytes + $0.reservedBytes / 9 else { return false }
-            $0.leastFreeBytes = $0.freeBytes
-            return true
+            for sizeClass in $0.withRoom.indices where $0.withRoom[sizeClass].last?.pointee.used == 0 {
+                $0.close($0.withRoom[sizeClass].removeLast(), sizeClass)
+            }
+            if $0.freeBytes - $0.leastFreeBytes > 2 * Self.slabBytes + $0.reservedBytes / 9 {
+                ($0.leastFreeBytes, $0.walks) = ($0.freeBytes, $0.walks + 1)
+            }
+            return $0.walks
         }
     }
 

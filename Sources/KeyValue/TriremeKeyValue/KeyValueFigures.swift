@@ -7,7 +7,16 @@ package final class KeyValueFigures: Sendable {
     private let expiringCount = Atomic<Int>(0)
     private let byteCount = Atomic<Int>(0)
 
+    private let limits: Mutex<KeyValueQuota> = Mutex(KeyValueQuota())
+    let sizes: KeyValueSizes = KeyValueSizes()
+
     package init() {}
+    deinit { sizes.deallocate() }
+
+    package internal(set) var quota: KeyValueQuota {
+        get { limits.withLock { $0 } }
+        set { limits.withLock { $0 = newValue } }
+    }
     package var keys: Int { keyCount.load(ordering: .relaxed) }
     /// Keys that have a deadline.
     package var expiring: Int { expiringCount.load(ordering: .relaxed) }

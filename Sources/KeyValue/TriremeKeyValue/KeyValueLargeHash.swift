@@ -13,6 +13,8 @@ final class KeyValueLargeHash {
     @exclusivity(unchecked) private var sum: UInt64 = 0
     /// Depends on the fields alone, so that replicas refuse alike.
     @exclusivity(unchecked) private(set) var usedBytes = 256
+    /// The longest name and value that it has had. It differs between replicas.
+    @exclusivity(unchecked) private var longestField: Int = 0
     /// Its place in ``KeyValueLargeHashes``; `nil` once its key is gone.
     fileprivate(set) var place: Int?
     /// Its number in the running snapshot, while that has fields of it to write.
@@ -26,6 +28,8 @@ final class KeyValueLargeHash {
 
     var memory: KeyValueFieldMemory { index.memory }
     var count: Int { index.count }
+    typealias Sizes = (field: Int, whole: Int)
+    var sizes: Sizes { (longestField, usedBytes) }
     /// Its part of the state's digest under a key.
     func digest(_ keyHash: UInt64) -> UInt64 {
         withUnsafeBytes(of: sum.littleEndian) { KeyValueHash.hash($0, seed: keyHash &+ 2) }
@@ -58,6 +62,7 @@ final class KeyValueLargeHash {
         field.digest = KeyValueHash.hash(value, seed: seed)
         sum &+= field.digest
         usedBytes += field.cost
+        longestField = max(longestField, name.count + value.count)
         return place.field == nil
     }
     /// Returns whether the field was there.
@@ -118,10 +123,18 @@ struct KeyValueLargeHashes {
     private(set) var all: [KeyValueLargeHash] = []
     /// The hashes whose fields are still to move, and how far the last of them is. A removal only puts a later hash among them.
     private var walk: (left: Int, rank: UInt64) = (0, 0)
+    /// Where its hashes have their fields, which after a RENAME may be another partition's memory, and the walks that those have asked for.
+    private var memories: [KeyValueFieldMemory] = []
+    private var walks: Int = 0
+
+    private mutating func isWalkDue(_ own: KeyValueFieldMemory) -> Bool {
+        let asked = memories.reduce(own.review()) { $0 + $1.review() }
+        return exchange(&walks, with: asked) != asked
+    }
 
     /// Takes one step of moving fields, if that pays. Returns whether it did.
     mutating func tidy(_ memory: KeyValueFieldMemory) -> Bool {
-        if walk.left > all.count || walk.left == 0 && memory.takeWishToMove() { walk = (all.count, 0) }
+        if walk.left > all.count || walk.left == 0 && isWalkDue(memory) { walk = (all.count, 0) }
         guard walk.left > 0 else { return false }
         walk = all[walk.left - 1].moveFields(from: walk.rank).map { (walk.left, $0) } ?? (walk.left - 1, 0)
         return true
@@ -131,6 +144,7 @@ struct KeyValueLargeHashes {
         hash.keyHash = keyHash
         hash.place = all.count
         all.append(hash)
+        if !memories.contains(where: { $0 === hash.memory }) { memories.append(hash.memory) }
     }
     mutating func remove(_ hash: KeyValueLargeHash) {
         guard let place = hash.place else { preconditionFailure("a large hash was removed twice") }

@@ -10,7 +10,7 @@ package struct KeyValueLimits: Sendable, Equatable {
     package var grownValueBytes = 1 << 20
     /// The same from version 4 on, where it bounds each name and each value of a hash, and not their sum.
     package var largeValueBytes = 16 << 20
-    /// Most bytes of memory for keys and values. Beyond it, commands that may need more are refused as Redis refuses them.
+    /// Most bytes of memory for keys and values. Beyond it, commands that may need more are refused as Redis refuses them. ``KeyValueQuota`` sets it.
     package var memoryBytes = Int.max
     /// Most bytes of one reply. Values are bounded, but one MGET may ask for thousands of them.
     package var replyBytes = 16 << 20

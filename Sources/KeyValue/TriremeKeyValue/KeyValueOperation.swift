@@ -73,6 +73,8 @@ public enum KeyValueOperation: UInt8, Sendable {
 
     /// Key, value, time (0: none), and the value that the key must have. From version 3 on.
     case setIfEqual = 42
+    /// A member, and the bytes that it allows each partition, in one argument. See ``KeyValueQuota``.
+    case limit = 43
 
     /// Reads change nothing, so replicas that nobody waits on skip them.
     @inlinable @inline(__always) public var isRead: Bool {
@@ -87,7 +89,8 @@ public enum KeyValueOperation: UInt8, Sendable {
 
     /// The version of the state machine from which it is executed. A program that knows less would leave the state otherwise.
     var firstVersion: Int {
-        self == .setIfEqual ? 3 : rawValue > Self.removeAll.rawValue && !isRead && self != .tick ? 2 : 1
+        if self == .limit { return KeyValueQuota.firstVersion }
+        return self == .setIfEqual ? 3 : rawValue > Self.removeAll.rawValue && !isRead && self != .tick ? 2 : 1
     }
 
     /// Whether the first argument is the only key, so that one partition has all that the command touches.
@@ -95,7 +98,7 @@ public enum KeyValueOperation: UInt8, Sendable {
         switch self {
         case .delete, .exists, .getMany, .setMany, .count, .removeAll, .transaction, .fingerprint, .say, .tick, .scan,
             .keys,
-            .anyKey, .rename, .setManyIfAbsent:
+            .anyKey, .rename, .setManyIfAbsent, .limit:
             false
         default: true
         }
@@ -114,6 +117,7 @@ public enum KeyValueOperation: UInt8, Sendable {
         case .overwrite: count == 3 && length(1) == 8
         case .range: count == 2 && length(1) == 16
         case .addDecimalToField: count == 3
+        case .limit: count == 1 && length(0) == 16
         case .scan: count == 3 && length(0) == 16
         case .setManyIfAbsent: count >= 2 && count % 2 == 0
         case .setFields: count >= 3 && count % 2 == 1

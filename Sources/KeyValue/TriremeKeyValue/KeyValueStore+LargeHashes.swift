@@ -25,13 +25,22 @@ extension KeyValueStore {
     private mutating func adopt(_ large: KeyValueLargeHash, _ record: KeyValueRecord, _ hash: UInt64) {
         largeHashes.add(large, keyHash: hash)
         record.point(to: large)
-        usedBytes += large.usedBytes
+        recount(large, from: (0, 0), to: large.sizes)
         seal(record, hash)
     }
+    @inline(__always)
+    private mutating func recount(
+        _ large: KeyValueLargeHash, from old: KeyValueLargeHash.Sizes, to new: KeyValueLargeHash.Sizes
+    ) {
+        usedBytes += new.whole - old.whole
+        sizes?.change(large.keyHash, from: old.field, to: new.field)
+        sizes?.change(~large.keyHash, from: old.whole, to: new.whole)
+    }
+
     /// The hash's key is gone or has another value. Takes no longer for many fields than for few.
     @inline(never)
     mutating func discard(_ large: KeyValueLargeHash) {
-        usedBytes -= large.usedBytes
+        recount(large, from: large.sizes, to: (0, 0))
         largeHashes.remove(large)
         // Otherwise the snapshot hands it over when it has written the fields.
         if large.snapshotNumber == nil { waste.add(large) }
@@ -59,12 +68,12 @@ extension KeyValueStore {
         _ large: KeyValueLargeHash, _ record: KeyValueRecord, _ body: (inout KeyValueCursor) -> Bool
     ) -> Bool {
         preserve(record)
-        let (digest, bytes) = (large.digest(large.keyHash), large.usedBytes)
+        let (digest, sizes) = (large.digest(large.keyHash), large.sizes)
         let result = body(&cursor)
         let difference = large.digest(large.keyHash) &- digest
         record.digest &+= difference
         sum &+= difference
-        usedBytes += large.usedBytes - bytes
+        recount(large, from: sizes, to: large.sizes)
         return result
     }
 
@@ -83,7 +92,7 @@ extension KeyValueStore {
             large.visitAll { _ = copy.set($0.name, $0.value) { _, _ in } }
             return copy
         }
-        usedBytes -= large.usedBytes
+        recount(large, from: large.sizes, to: (0, 0))
         largeHashes.remove(large)
         place.record.setValue(bytes: place.record.valueBytes, place.record.form.subtracting(.large))
         return large

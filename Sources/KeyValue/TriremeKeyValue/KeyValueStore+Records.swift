@@ -54,7 +54,7 @@ extension KeyValueStore {
             return false
         }
         let needed = moreBytes + (isNew ? Self.cost(key.count, KeyValueFields.headerBytes) : 0)
-        if needed <= max(0, limits.memoryBytes - usedBytes) { return true }
+        if needed <= room { return true }
         replies.append(KeyValueError.outOfMemory)
         return false
     }
@@ -95,6 +95,7 @@ extension KeyValueStore {
         record.setValue(bytes: valueBytes, form)
         UnsafeMutableRawBufferPointer(start: record.keyStart, count: key.count).copyMemory(from: key)
         usedBytes += Self.cost(key.count, valueBytes, form)
+        sizes?.change(hash, from: 0, to: KeyValueArena.pieceBytes(record.sizeClass))
         table.insert(record, hash)
         return record
     }
@@ -115,6 +116,7 @@ extension KeyValueStore {
             if !form.contains(.large), let large = old.large { discard(large) }
         }
         if oldClass != newClass {
+            sizes?.change(hash, from: KeyValueArena.pieceBytes(oldClass), to: KeyValueArena.pieceBytes(newClass))
             record = KeyValueRecord(arena.allocate(newClass))
             record.base.copyMemory(
                 from: old.base, byteCount: KeyValueRecord.headerBytes + old.keyBytes + min(old.valueBytes, valueBytes))
@@ -131,6 +133,7 @@ extension KeyValueStore {
         preserve(record)
         sum &-= record.digest
         usedBytes -= Self.cost(record)
+        sizes?.change(hash, from: KeyValueArena.pieceBytes(record.sizeClass), to: 0)
         if record.form.contains(.expires) { deadlines.remove(at: record.deadlinePlace) }
         if let large = record.large { discard(large) }
         table.remove(place, hash)
@@ -158,6 +161,7 @@ extension KeyValueStore {
         if cursor.isActive, cursor.frozen == nil { cursor.freeze(old) } else { waste.add(old) }
         sum = 0
         usedBytes = 0
+        sizes?.removeAll()
     }
 
     /// Counts a record whose value and deadline are complete in the digest.

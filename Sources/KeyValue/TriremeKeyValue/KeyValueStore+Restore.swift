@@ -34,7 +34,12 @@ extension KeyValueStore {
 
     /// Like the two readers after it, this returns false and reads nothing where the piece ends too early.
     private mutating func readHeader(_ reader: inout SnapshotReader) throws -> Bool {
-        let bytes = reader.peek(UInt32.self) == 3 ? 24 : 20
+        var bytes = reader.peek(UInt32.self) == 3 ? 24 : 20
+        if bytes == 24, reader.leftBytes >= bytes,
+            reader.unread.loadUnaligned(fromByteOffset: 20, as: UInt32.self) & 2 != 0
+        {
+            bytes += KeyValueQuota.bytesInSnapshots
+        }
         guard reader.leftBytes >= bytes || reader.isLast else { return false }
         let format = try reader.read(UInt32.self)
         guard (1...Self.newestFormat).contains(format) else {
@@ -44,8 +49,9 @@ extension KeyValueStore {
         restoring.left = try reader.read(UInt64.self)
         restoring.digest = try reader.read(UInt64.self)
         let flags = try format >= 3 ? reader.read(UInt32.self) : 0
-        guard flags <= 1 else { throw SnapshotError.malformed("flags that this binary does not know") }
-        hasTimer = flags == 1
+        guard flags <= 3 else { throw SnapshotError.malformed("flags that this binary does not know") }
+        hasTimer = flags & 1 != 0
+        use(flags & 2 == 0 ? KeyValueQuota() : try KeyValueQuota(from: &reader))
         restoring.hasHeader = true
         return true
     }

@@ -9,7 +9,7 @@ package struct DamagedMemory: Error, CustomStringConvertible {
 
 extension KeyValueStore {
     /// Format 2 has forms and deadlines. It is written once version 2 of the state machine is in force, which alone has any.
-    /// Format 3 has large hashes and the timer's flag, and belongs to version 4 in the same way.
+    /// Format 3 has large hashes and the timer's flag, and belongs to version 4 in the same way. A second flag says that limits follow.
     static let newestFormat: UInt32 = 3
 
     /// A record is about to change: if a snapshot still has to write it, its present image is set aside. One comparison while no
@@ -33,7 +33,9 @@ extension KeyValueStore {
         try writer.write(format)
         try writer.write(UInt64(table.count))
         try writer.write(digest)
-        if format >= 3 { try writer.write(UInt32(hasTimer ? 1 : 0)) }
+        guard format >= 3 else { return }
+        try writer.write(UInt32((hasTimer ? 1 : 0) | (quota.lowest == nil ? 0 : 2)))
+        if quota.lowest != nil { try quota.write(to: &writer) }
     }
 
     /// Format, number of keys and digest, then each key and value behind their lengths, and its deadline if it has one.

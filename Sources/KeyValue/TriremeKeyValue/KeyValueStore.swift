@@ -18,7 +18,9 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var hasTimer = false
     /// Records with this deadline or a later one stay when they have expired, since a transaction has seen some of them alive ◆.
     var keepsDeadlinesFrom: UInt64 = .max
-    let limits: KeyValueLimits
+    var limits: KeyValueLimits
+    var quota: KeyValueQuota = KeyValueQuota()
+    package static var usualSeed: UInt64 { 0x5452_4952_454D_4531 }
     private let seed: UInt64
     /// The sum of the records' digests: it depends on what is there, not on how it came there.
     var sum: UInt64 = 0
@@ -30,7 +32,9 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var waste = KeyValueWaste()
     /// The restore that is under way.
     var restoring = KeyValueRestore()
-    private let figures: KeyValueFigures?
+    let figures: KeyValueFigures?
+    /// Those of ``figures``, which keeps them alive.
+    let sizes: KeyValueSizes?
 
     let moment = KeyValueMoment()
     var now: UInt64 { moment.now }
@@ -41,16 +45,18 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     ///
     /// - Parameter figures: is told what INFO shows.
     package init(
-        limits: KeyValueLimits = KeyValueLimits(), seed: UInt64 = 0x5452_4952_454D_4531, figures: KeyValueFigures? = nil
+        limits: KeyValueLimits = KeyValueLimits(), seed: UInt64 = KeyValueStore.usualSeed,
+        figures: KeyValueFigures? = nil
     ) {
         precondition(limits.keyBytes <= KeyValueRecord.keyBytesMaximum, "a record has no room for so long a key")
         self.limits = limits
         self.seed = seed
         self.figures = figures
+        sizes = figures?.sizes
     }
 
     package var count: Int { table.count }
-    package var digest: UInt64 { Self.digest(sum: sum, count: table.count) }
+    package var digest: UInt64 { Self.digest(sum: sum, count: table.count) &+ quota.digest }
     static func digest(sum: UInt64, count: Int) -> UInt64 { sum &+ UInt64(count) &* 0x9E37_79B9_7F4A_7C15 }
     /// Bytes that the values' memory was given by the system.
     package var reservedBytes: Int { arena.reservedBytes + fieldMemory.reservedBytes }

@@ -11,7 +11,9 @@ extension KeyValueStores {
         var parts = command.arguments
         while let part = parts.take() {
             // What is within must be as whole as the whole, before any of it is executed.
-            guard let part = KeyValueCommand(part), part.operation != .transaction, part.operation != .tick else {
+            guard let part = KeyValueCommand(part), part.operation != .transaction, part.operation != .tick,
+                part.operation != .limit
+            else {
                 return replies.append(KeyValueError.malformed)
             }
             // A program of version 2 takes the whole for malformed.
@@ -28,10 +30,15 @@ extension KeyValueStores {
         guard isUnchanged else {
             return command.flags.contains(.resp3) ? replies.append("_\r\n") : replies.append("*-1\r\n")
         }
+        guard haveRoom(for: command.visitParts) else { return replies.append(KeyValueError.outOfMemory) }
         replies.append(array: count)
+        unlimited { runParts(of: command, &replies) }
+    }
+
+    private func runParts(of command: KeyValueCommand, _ replies: inout ReplyWriter) {
         var old = 0
         var read = 0
-        parts = command.arguments
+        var parts = command.arguments
         while let part = parts.take(), let part = KeyValueCommand(part) {
             guard part.operation != .unchanged else { continue }
             let isRead = part.operation.isRead

@@ -45,7 +45,10 @@ struct KeyValueStores {
         case .removeAll:
             for place in 0..<count { self[place].pointee.removeAll() }
             replies.append("+OK\r\n")
-        case .rename: rename(command, &replies)
+        case .limit: limit(command, &replies)
+        case .rename:
+            guard haveRoom(for: { $0(command) }) else { return replies.append(KeyValueError.outOfMemory) }
+            unlimited { rename(command, &replies) }
         case .scan: scan(command, &replies)
         case .keys: keys(command, &replies)
         case .anyKey: anyKey(command, &replies)
@@ -106,7 +109,7 @@ struct KeyValueStores {
                 guard store.pointee.admit(key, value.count, nil, &replies) else { return false }
                 needed += KeyValueStore.cost(key.count, value.count)
             }
-            guard needed <= store.pointee.limits.memoryBytes - store.pointee.usedBytes else {
+            guard needed <= store.pointee.room else {
                 replies.append(KeyValueError.outOfMemory)
                 return false
             }

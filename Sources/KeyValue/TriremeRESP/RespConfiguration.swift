@@ -15,10 +15,10 @@ package struct RespConfiguration: Sendable {
     /// Commands of one connection that are on their way; then its socket is not read until some have been answered. More than
     /// any benchmark's pipeline, so that it binds only who sends without end.
     package var pipelineMaximum = 1_024
-    /// Replies of one connection that are gathered before they go to its socket, in bytes; as many waiting there make a full socket.
+    /// Replies of one connection that are gathered before they go to its socket, in bytes.
     package var outputBytesMaximum = 1 << 20
-    /// Replies of one connection that its client does not read, in bytes; then nothing more of it is executed. Together with the
-    /// replies to one pipeline this bounds a connection's memory. Libraries write whole pipelines before they read, and wait for ever
+    /// Replies of one connection that its client does not read, in bytes; then nothing more of it is executed. ``RespReplyRoom``
+    /// bounds the replies in flight. Libraries write whole pipelines before they read, and wait for ever
     /// where those are not taken.
     package var unreadBytesMaximum = 64 << 20
     /// The same of all connections of one event loop together. Beyond it those whose replies wait are treated as if each had reached its own
@@ -49,13 +49,19 @@ package struct RespConfiguration: Sendable {
     /// Of the state of this replica, for INFO: one for each partition.
     package var figures: [KeyValueFigures] = []
     /// What CONFIG GET tells: name and value.
-    package var settings: [(String, String)] = [
-        ("appendonly", "yes"), ("databases", "1"), ("maxmemory", "0"), ("maxmemory-policy", "noeviction"),
-        ("replica-read-only", "no"), ("save", ""), ("slave-read-only", "no"),
-        ("timeout", "0"),
-    ]
+    var settings: [(String, String)] {
+        [
+            ("appendonly", "yes"), ("databases", "1"), ("maxmemory", "\(storeBytesMaximum)"),
+            ("maxmemory-policy", "noeviction"),
+            ("replica-read-only", "no"), ("save", ""), ("slave-read-only", "no"),
+            ("timeout", "0"),
+        ]
+    }
 
     package init() {}
+
+    /// The limit on the store's bytes that is in force; 0 for none.
+    var storeBytesMaximum: Int { figures.reduce(0) { $0 + ($1.quota.lowest ?? 0) } }
 
     /// With the node's part of the memory that all nodes of its host may hold for clients. Two of the largest commands still fit.
     var divided: RespConfiguration {

@@ -1,5 +1,6 @@
 // From arguments to what is ordered: the commands that go through the log.
 
+import Trireme
 import TriremeKeyValue
 import TriremeRuntime
 
@@ -287,6 +288,18 @@ extension RespConnection {
         }
         begin(.removeAll, count: 0)
         return submit()
+    }
+
+    /// Removing all keys counts as an administrative change.
+    func logFlush(_ outcome: CommandOutcome) {
+        let result =
+            switch outcome {
+            case .executed(let reply) where !["-", "_", "*-"].contains(where: { reply.starts(with: $0.utf8) }):
+                "it was executed"
+            case .executed, .refused: "it was refused"
+            case .unknown: "its outcome is unknown"
+            }
+        loop.logger.notice("user \(login.userName.printable) at \(address) asked for: FLUSHALL; \(result)")
     }
 
     private func scan() -> Bool {

@@ -11,6 +11,8 @@ struct RespUnread {
     /// Bytes that waited there when it was last looked at: this connection's part of the loop's sum.
     var counted = 0
     var patience: Scheduled<Void>?
+    /// While any are counted. A connection that has ended may still hold replies.
+    var channel: (any Channel)?
 }
 
 extension RespConnection {
@@ -31,19 +33,35 @@ extension RespConnection {
     /// After such a piece: stops taking commands at the bound. Who reads, if slowly, then goes on later; who reads nothing may be
     /// waiting for the commands to be taken, which cannot end well.
     func boundUnread(_ channel: any Channel) {
+        let wasCrowded = loop.replyRoom.isCrowded
+        unread.channel = channel
         count(unread: buffered(channel))
+        // Others wait from now on, so nobody may sit on replies.
+        if loop.replyRoom.isCrowded, !wasCrowded { for connection in loop.connections { connection?.stopUntilRead() } }
         let configuration = loop.configuration
-        guard !unread.isFull,
-            unread.counted >= configuration.unreadBytesMaximum
-                || loop.unreadBytes >= configuration.unreadBytesOfAllMaximum
-        else { return }
-        unread.isFull = true
-        watchUnread(channel)
+        if unread.counted >= configuration.unreadBytesMaximum
+            || loop.replyRoom.unreadBytes >= configuration.unreadBytesOfAllMaximum
+        {
+            stopUntilRead()
+        }
+    }
+
+    private func stopUntilRead() {
+        if let channel = unread.channel, !exchange(&unread.isFull, with: true) { watchUnread(channel) }
+    }
+
+    /// Only replies that were not foreseen can come this far.
+    @inline(__always)
+    func mustDrop(replyBytes: Int) -> Bool {
+        replyBytes > 4_096
+            && (unread.counted + output.readableBytes >= 4 * loop.configuration.unreadBytesMaximum
+                || loop.replyRoom.isExhausted && (replyBytes > Self.storageBytes || unread.counted > 0))
     }
 
     private func count(unread bytes: Int) {
-        loop.unreadBytes += bytes - unread.counted
+        loop.replyRoom.unreadBytes += bytes - unread.counted
         unread.counted = bytes
+        if loop.replyRoom.canServe, !loop.isClosed { loop.eventLoop.execute { [loop] in loop.replyRoom.serve() } }
     }
 
     private func watchUnread(_ channel: any Channel) {
@@ -51,9 +69,12 @@ extension RespConnection {
         unread.patience = loop.eventLoop.assumeIsolated().scheduleTask(
             in: .seconds(Int64(loop.configuration.unreadSeconds))
         ) {
-            guard self.unread.isFull, !self.isClosed else { return }
+            guard self.unread.isFull else { return }
             let buffered = self.buffered(channel)
-            guard self.unread.given - buffered == taken else { return self.watchUnread(channel) }
+            self.count(unread: buffered)
+            // A trickle must not keep the others waiting.
+            let least = self.loop.replyRoom.isCrowded ? 1 << 20 : 1
+            guard self.unread.given - buffered - taken < least else { return self.watchUnread(channel) }
             self.loop.logger.warning(
                 "RESP: a client's connection was closed, since it sent commands and did not read the replies",
                 metadata: ["client": "\(self.address)", "unreadBytes": "\(buffered)"])
@@ -65,6 +86,7 @@ extension RespConnection {
     func endUnread() {
         count(unread: 0)
         unread.isFull = false
+        unread.channel = nil
         unread.patience?.cancel()
         unread.patience = nil
     }

@@ -43,6 +43,7 @@ package final class RespConnection: ChannelInboundHandler {
     /// Whether the socket takes what is written, up to the low-water mark of what waits.
     @exclusivity(unchecked) private var isWritable = true
     @exclusivity(unchecked) var unread = RespUnread()
+    @exclusivity(unchecked) var expected: RespExpected = RespExpected()
     /// MULTI has come, and its EXEC has not.
     @exclusivity(unchecked) var isInTransaction = false
     /// A command's outcome is gathered for the transaction, and not submitted or written.
@@ -168,7 +169,9 @@ package final class RespConnection: ChannelInboundHandler {
                 switch loop.parser.parse(rest, &skip, takesLarge: takesLarge) {
                 case .command(let count):
                     guard execute() else {
-                        stop = waiting.hasCommandsBefore ? .copies : .sink
+                        stop =
+                            exchange(&expected.isHeld, with: false)
+                            ? .replies : waiting.hasCommandsBefore ? .copies : .sink
                         // It counts when it is done.
                         loop.commands &-= 1
                         return
@@ -201,7 +204,7 @@ package final class RespConnection: ChannelInboundHandler {
     }
 
     private var hasRoom: Bool {
-        outstanding &+ held.count < loop.configuration.pipelineMaximum
+        outstanding &+ held.count < loop.replyRoom.pipelineMaximum
             && output.readableBytes &+ held.bytes < loop.configuration.outputBytesMaximum && !unread.isFull
     }
 
@@ -215,7 +218,7 @@ package final class RespConnection: ChannelInboundHandler {
             if stop == .none || hasRoom {
                 stop = .none
                 process()
-            } else if stop == .sink {
+            } else if stop == .sink || stop == .replies {
                 // Its own replies come first, and then it hears of them.
                 stop = .client
             }
@@ -265,7 +268,9 @@ package final class RespConnection: ChannelInboundHandler {
                 channel.read()
             }
         }
+        unread.given += output.readableBytes
         output = loop.emptyBuffer
+        if channel.isActive, !channel.isWritable { boundUnread(channel) }
     }
 
     /// The connection ends behind the replies to what it has sent, and takes nothing more.
@@ -309,9 +314,13 @@ package final class RespConnection: ChannelInboundHandler {
             noteRefusal()
             return refuse(RespError.oversize(limitBytes: loop.commandBytesMaximum))
         }
+        var estimate = loop.forecast.estimate(loop.encoder.command, growth: expected.growth)
+        if let estimate, !loop.replyRoom.admits(replyBytes: estimate.replyBytes, of: self) { return false }
+        let number = submitted
+        defer { if let estimate, submitted != number { loop.replyRoom.expect(estimate, of: number, self) } }
         if let own = loop.ownRanges, !loop.encoder.operation.hasOneKey || transaction.isWatched,
             sessions.current == nil,
-            let isDone = spread(own)
+            let isDone = spread(own, &estimate)
         {
             return isDone
         }
@@ -361,6 +370,7 @@ package final class RespConnection: ChannelInboundHandler {
         let number = completed
         route.noteCompleted(number)
         completed &+= 1
+        if !expected.isEmpty, loop.replyRoom.settle(number, of: self)?.removesAll == true { logFlush(outcome) }
         guard !isClosed else { return }
         if isWatching, endWatch(number, outcome.reply) {
             return held.write(after: completed, to: &output)
@@ -371,7 +381,11 @@ package final class RespConnection: ChannelInboundHandler {
         {
             output.writeString(text)
         } else if let bytes = outcome.reply {
-            output.writeBytes(bytes)
+            if mustDrop(replyBytes: bytes.count) {
+                output.writeStaticString(RespError.noReplyRoom)
+            } else {
+                output.writeBytes(bytes)
+            }
         } else {
             RespError.write(outcome, batchBytes: loop.queryBytesMaximum, to: &output)
             if case .unknown(.ended) = outcome { isEnding = true }

@@ -75,6 +75,7 @@ enum RespError {
         case .refused(.stalled): output.writeStaticString(undecided)
         case .refused(.unread(let reason)): output.writeString(unread(reason))
         case .refused(.noEnvelopes): output.writeString(noLargeCommands(limitBytes: batchBytes))
+        case .refused(.overloaded), .unknown(.faulty(.dropped)): output.writeStaticString(noReplyRoom)
         case .refused: output.writeStaticString(refused)
         case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(unresolved)
         case .unknown(.ended): output.writeStaticString(unknown)
@@ -99,6 +100,8 @@ enum RespError {
     static func noLargeCommands(limitBytes: Int) -> String {
         "-ERR not executed: a command or transaction of more than \(limitBytes) bytes needs cluster version 9; 'trireme status' shows which member holds it back\r\n"
     }
+    static let noReplyRoom: StaticString =
+        "-REPLYDROPPED the command was executed, and its reply found no room, since a value grew while many reads of it were in flight: read it again\r\n"
     static let crowded: StaticString =
         "-TRYAGAIN the large commands of other clients fill this replica's buffers; the command was not executed\r\n"
     static let longLocalCommand: StaticString =

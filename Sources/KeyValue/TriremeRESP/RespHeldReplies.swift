@@ -6,6 +6,8 @@ enum RespStop {
     case none
     /// Too many commands on their way, or too many replies that the client has not read.
     case client
+    /// The next command's reply would have no room.
+    case replies
     /// The replica has no room.
     case sink
     /// WAIT: for the replies of the commands before it, or for copies.

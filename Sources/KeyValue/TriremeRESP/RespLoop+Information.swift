@@ -44,7 +44,9 @@ extension RespLoop {
                 [
                     ("used_memory", "\(used)"), ("used_memory_human", Self.short(used)),
                     ("used_memory_rss", "\(resident)"), ("used_memory_rss_human", Self.short(resident)),
-                    ("maxmemory", "0"), ("maxmemory_human", "0B"), ("maxmemory_policy", "noeviction"),
+                    ("maxmemory", "\(configuration.storeBytesMaximum)"),
+                    ("maxmemory_human", Self.short(configuration.storeBytesMaximum)),
+                    ("maxmemory_policy", "noeviction"),
                 ]
             ),
             ("Persistence", [("loading", "0")]),

@@ -49,8 +49,8 @@ package final class RespLoop: @unchecked Sendable {
     private var freeIndices: [Int] = []
     @exclusivity(unchecked) private var touched: [RespConnection] = []
     @exclusivity(unchecked) private var waiting = RespQueue()
-    /// Bytes of replies that wait for sockets which are full.
-    @exclusivity(unchecked) var unreadBytes = 0
+    let replyRoom: RespReplyRoom
+    let forecast: KeyValueForecast
 
     package init(
         _ eventLoop: any EventLoop, _ provider: any RespClientProvider, _ configuration: RespConfiguration,
@@ -62,6 +62,7 @@ package final class RespLoop: @unchecked Sendable {
         self.shared = shared
         self.logger = logger
         hasShards = configuration.node != nil
+        (replyRoom, forecast) = (RespReplyRoom(configuration), KeyValueForecast(configuration.figures))
         table = RespCommandTable(hasShards: hasShards)
         (ownRanges, usage) = (configuration.node?.ranges, configuration.node?.host.usage)
         refusals = RefusalLog("RESP") { logger.warning("\($0)") }
@@ -244,11 +245,13 @@ package final class RespLoop: @unchecked Sendable {
         }
         switch result {
         case .success(let reply):
+            replyRoom.note(foreignBytes: reply.count)
             reply.withUnsafeBytes { connection.complete(connection.submitted &- 1, .executed($0)) }
         case .failure(let refusal): connection.completeNext(.refused(.overloaded), error: refusal.text)
         }
         connection.isPaused = false
         if connection.isClosed { forget(connection) } else if !isClosed { connection.resume() }
+        if !isClosed { replyRoom.serve() }
     }
 
     private func drain() {
@@ -277,6 +280,7 @@ package final class RespLoop: @unchecked Sendable {
         }
         touched.removeAll(keepingCapacity: true)
         if !waiting.isEmpty { retry() }
+        replyRoom.serve()
     }
 
     var openConnections: [RespConnection] { connections.compactMap { $0?.isClosed == false ? $0 : nil } }

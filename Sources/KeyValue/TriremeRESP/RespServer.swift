@@ -85,10 +85,8 @@ package final class RespServer: Sendable {
                     value: AdaptiveRecvByteBufferAllocator(
                         minimum: 4_096, initial: 16_384, maximum: configuration.readBytes)
                 )
-                .childChannelOption(
-                    .writeBufferWaterMark,
-                    value: .init(low: configuration.outputBytesMaximum / 4, high: configuration.outputBytesMaximum)
-                )
+                // Replies below the mark are not counted as unread.
+                .childChannelOption(.writeBufferWaterMark, value: .init(low: 32_768, high: 65_536))
                 .childChannelInitializer { channel in
                     let id = shared.accepted.add(1, ordering: .relaxed).newValue
                     guard let loop = loops[ObjectIdentifier(channel.eventLoop)] else {
@@ -130,6 +128,10 @@ package final class RespServer: Sendable {
             try await Task.sleep(for: .milliseconds(stepMilliseconds))
             waited += stepMilliseconds
         }
+    }
+
+    package var connections: (open: Int, maximum: Int) {
+        (loops[0].shared.connections.load(ordering: .relaxed), loops[0].configuration.connectionsMaximum)
     }
 
     /// Ends listening and all connections.

@@ -113,7 +113,7 @@ struct Status: ParsableCommand {
         pages.flatMap { page in
             guard let report = page.report else { return [String]() }
             return ReportText.lines(page.subject, report) + (executionLine(page).map { ["  " + $0] } ?? [])
-                + page.accessLines.map { "  " + $0 }
+                + (page.storeLines + page.accessLines).map { "  " + $0 }
         }
     }
     /// `nil` where the program that wrote the page does not say, or has ended.

@@ -1,6 +1,7 @@
 // What a listener knows of one remote client, and what it writes to it. The listener's thread.
 import Trireme
 import TriremeClientProtocol
+import TriremeRuntime
 
 final class Connection {
     enum Stage {
@@ -13,7 +14,6 @@ final class Connection {
         case closed
     }
 
-    private static let firstWindow: Int = 16
     private static let goodbyeDelayMaximum: UInt64 = 1_000_000_000
 
     let id: UInt64
@@ -35,10 +35,8 @@ final class Connection {
     var isHeld: Bool = false
     /// Its share of the memory for large messages.
     var largeBytes: Int = 0
-    /// Requests that may be in flight. It grows with each outcome, and keeps the expected replies within a bound.
-    private var window: Int = Connection.firstWindow
-    /// About the largest recent reply.
-    private(set) var replyBytes: Int = 1
+    @exclusivity(unchecked) private var window: ReplyWindow
+    var replyBytes: Int { window.replyBytes }
     var told: Bulletin.Told = Bulletin.Told()
     /// It wants a status after so many ticks.
     var statusTicks: UInt32 = 1
@@ -62,6 +60,7 @@ final class Connection {
 
     init(id: UInt64, descriptor: Int32, peer: HostPort, tls: TLSSession?, limits: ListenerLimits) {
         (self.id, self.peer, self.limits, hasTLS) = (id, peer, limits, tls != nil)
+        window = ReplyWindow(first: 16, counts: 1...CommandID.window, expectedBytes: limits.expectedBytes)
         (stream, since) = (SocketStream(descriptor: descriptor, tls: tls), monotonicNanoseconds())
     }
 
@@ -94,7 +93,7 @@ final class Connection {
 
     /// How many more requests of a queue it may submit now.
     func room(in queue: RequestQueue) -> Int {
-        hasOutputRoom ? (queue.isRead ? min(window, limits.reads) : window) - inFlight[queue.index] : 0
+        hasOutputRoom ? (queue.isRead ? min(window.proven, limits.reads) : window.proven) - inFlight[queue.index] : 0
     }
 
     func answers(_ queue: RequestQueue) -> Bool { stage == .open && (abandoned.isEmpty || !abandoned.contains(queue)) }
@@ -125,7 +124,8 @@ final class Connection {
     /// Returns how many outcomes there were.
     func takeOutcomes(of queue: RequestQueue, from client: inout Client, limit: Int) -> Int {
         var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
-        let (output, outputMaximum) = (stream.output, 4 * limits.allOutputBytes)
+        // The client asks its reads again, and the replies to its commands would be lost.
+        let (output, outputMaximum) = (stream.output, (queue.isRead ? 1 : 4) * limits.allOutputBytes)
         let count = client.collectWithPositions(limit: limit) { _, outcome, position in
             guard isOpen else { return }
             switch outcome {
@@ -136,9 +136,9 @@ final class Connection {
                 guard output.count - largest > outputMaximum else { return }
                 // The replies have grown faster than the window could shrink.
                 writer.finish()
-                dismiss(
-                    TriremeError(
-                        .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread"))
+                let error = TriremeError(
+                    .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread")
+                if queue.isRead { fail(queue, error, mayBeExecuted: false) } else { dismiss(error) }
             case .refused(let error):
                 writer.finish()
                 fail(queue, error, mayBeExecuted: false)
@@ -150,9 +150,8 @@ final class Connection {
         }
         writer.finish()
         guard count > 0 else { return 0 }
+        window.note(outcomes: count, ofBytes: largest, inFlight: inFlight[queue.index])
         inFlight[queue.index] -= count
-        replyBytes = max(largest, replyBytes - replyBytes / 16)
-        window = max(1, min(window + count, CommandID.window, limits.expectedBytes / replyBytes))
         return count
     }
 

@@ -10,10 +10,12 @@ package struct ListenerLimits: Sendable {
     package var outputBytes: Int = 1 << 20
     /// A connection's requests wait while those in flight are expected to bring so many bytes of replies.
     package var expectedBytes: Int = 8 << 20
-    /// Of one connection and strength. The replica makes their answers all at once, however large they turn out.
+    /// Of one connection and strength.
     package var reads: Int = 256
-    /// Of all connections, beside one reply. Beyond it, the connection with the most unsent bytes is closed unless it reads them soon.
+    /// Unsent bytes of all connections, beside one reply. Beyond it, those that do not read are closed.
     package var allOutputBytes: Int = 256 << 20
+    /// Beyond this all reads wait. If that lasts for the timeout, the connection with the most unsent bytes is closed, even if it reads.
+    var crowdedOutputBytes: Int { 3 * allOutputBytes }
     /// A larger message waits for its share of ``allLargeBytes`` before it is read.
     package var largeBytes: Int = 256 << 10
     package var allLargeBytes: Int = 256 << 20

@@ -128,7 +128,7 @@ final class ListenerLoop: @unchecked Sendable {
         // Asked first, since the last outcomes come before the end.
         if served?.hasEnded == true { isStopped = true }
         touchHeld()
-        served?.requests?.deliver(touch)
+        served?.requests?.deliver(takesAnswers: outputBytes <= limits.crowdedOutputBytes, touch)
         for job in mailbox.take() { job(self) }
     }
 
@@ -161,7 +161,9 @@ final class ListenerLoop: @unchecked Sendable {
         served?.bulletin.refresh()
         for connection in connections.values {
             let stream = connection.stream
-            let isLate = now - min(now, connection.since) > limits.timeoutNanoseconds
+            // One that leaves may still be reading its last replies.
+            let since = max(connection.since, connection.stage == .leaving ? connection.drainedAt : 0)
+            let isLate = now - min(now, since) > limits.timeoutNanoseconds
             if isLate, connection.stage != .open || (connection.largeBytes > 0 && !connection.isHeld) {
                 if connection.stage != .leaving, let note = limits.admission.noteOnTimeout(hasSent: stream.received > 0)
                 {
@@ -185,18 +187,19 @@ final class ListenerLoop: @unchecked Sendable {
 
     /// Closes the connections with the most unsent bytes while all together have too many. One that reads has some time to catch up.
     private func relieveOutput(_ now: UInt64) {
-        func isOver(beside worst: Connection) -> Bool { outputBytes - worst.replyBytes > limits.allOutputBytes }
-        while outputBytes > limits.allOutputBytes,
-            let worst = connections.values.max(by: { $0.countedOutput < $1.countedOutput }), isOver(beside: worst)
-        {
+        defer { if outputBytes <= limits.crowdedOutputBytes { outputWasLowAt = now } }
+        guard outputBytes > limits.allOutputBytes else { return }
+        let isLate = now - outputWasLowAt >= limits.timeoutNanoseconds
+        let blocked = connections.values.filter { $0.countedOutput > 0 }
+        for worst in blocked.sorted(by: { $0.countedOutput > $1.countedOutput }) {
             let isReading = now - min(now, worst.drainedAt) < limits.timeoutNanoseconds / 10
-            if isReading, outputBytes < 4 * limits.allOutputBytes, now - outputWasLowAt < limits.timeoutNanoseconds {
-                return
-            }
+            let tolerated = (isReading ? 4 : 1) * limits.allOutputBytes + worst.replyBytes
+            guard outputBytes > (isLate ? min(tolerated, limits.crowdedOutputBytes) : tolerated) else { continue }
+            // One that holds little is not the cause, unless all do.
+            guard isReading || worst.countedOutput >= limits.allOutputBytes / blocked.count else { return }
             reception.note(.unread, of: worst)
             close(worst)
         }
-        outputWasLowAt = now
     }
 
     // MARK: Serving

@@ -1,10 +1,14 @@
 // A TCP port that accepts connections without blocking.
+import CTrireme
 import CTriremeSockets
 import Glibc
 import Trireme
 import TriremeClientProtocol
 
 final class ListeningSocket {
+    /// Clients leave so many descriptors to the replica and its service.
+    private static let reserve: UInt64 = 64
+
     let descriptor: Int32
     /// 0: all.
     let address: UInt32
@@ -45,6 +49,12 @@ final class ListeningSocket {
         var (address, port): (UInt32, UInt16) = (0, 0)
         let accepted = trm_socket_accept(descriptor, &address, &port)
         guard accepted >= 0 || [EMFILE, ENFILE, ENOBUFS, ENOMEM].contains(errno) else { return nil }
+        // The system gives out the lowest free number, so the highest ones stay free.
+        if accepted >= 0, case let needed = UInt64(accepted) + Self.reserve + 1, trm_raise_file_limit(needed) < needed {
+            close(accepted)
+            throw TriremeError(
+                .network, "the process may open no more files: raise LimitNOFILE of its unit, or ulimit -n")
+        }
         // A client whose host is gone acknowledges no status.
         Self.set(try checked(accepted), Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, 60_000)
         return (accepted, HostPort(address: address, port: port))

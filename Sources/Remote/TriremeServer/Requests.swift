@@ -24,9 +24,10 @@ final class Requests {
     /// Returns whether that has changed.
     func want(buffers: Bool) -> Bool { commands.want(buffers: buffers) }
 
-    func deliver(_ body: (Connection) -> Void) {
+    /// - Parameter takesAnswers: if not, the replica lets all reads wait.
+    func deliver(takesAnswers: Bool, _ body: (Connection) -> Void) {
         commands.deliver(body)
-        for reader in readers { reader.deliver(body) }
+        for reader in readers where takesAnswers { reader.deliver(body) }
     }
 
     /// Returns whether the message is done. Otherwise call it again when there may be room.

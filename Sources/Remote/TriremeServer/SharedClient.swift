@@ -15,7 +15,7 @@ final class SharedClient {
     private var wantsBuffers: Bool = false
 
     init(_ replica: Replica, bell: Bell) throws(TriremeError) {
-        client = try replica.host.client(outstanding: CommandID.window) { bell.ring() }
+        client = try replica.host.client(outstanding: CommandID.window, senders: .connections) { bell.ring() }
         client.subscribe(toBuffers: false)
     }
 

@@ -21,8 +21,8 @@ extension TriremeError {
     )
     static let replyDropped = TriremeError(
         .replyDropped,
-        "the command was executed before, and its reply was beyond what sessions keep: read the state, and raise Configuration.sessions.replyBytes "
-            + "or keptMebibytes")
+        "the command was executed, and its reply was not kept: read the state; for a retry raise Configuration.sessions.replyBytes "
+            + "or keptMebibytes, and otherwise replyBudgetMebibytes")
     static let numberRetired = TriremeError(
         .numberRetired,
         "the command's number is below an oldestUnanswered that its session has sent, so its outcome is forgotten: give a new command a new number"

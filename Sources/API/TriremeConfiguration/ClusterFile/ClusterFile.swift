@@ -166,6 +166,11 @@ package enum ClusterFile {
         read.segments = file.int("log.segments") ?? read.segments
         read.batchBytes = file.int("batchBytes") ?? read.batchBytes
         read.maximumCommandBytes = file.int("maximumCommandBytes") ?? read.maximumCommandBytes
+        read.storeMebibytes = file.int("storeMebibytes")
+        read.replyBudgetMebibytes = file.int("replyBudgetMebibytes") ?? read.replyBudgetMebibytes
+        read.sessions.maximum = file.int("sessions.maximum") ?? read.sessions.maximum
+        read.sessions.replyBytes = file.int("sessions.replyBytes") ?? read.sessions.replyBytes
+        read.sessions.keptMebibytes = file.int("sessions.keptMebibytes") ?? read.sessions.keptMebibytes
         read.windowBatches = file.int("windowBatches")
         read.sealAfterMicroseconds = file.int("sealAfterMicroseconds") ?? read.sealAfterMicroseconds
         read.pollMicroseconds = file.int("pollMicroseconds")

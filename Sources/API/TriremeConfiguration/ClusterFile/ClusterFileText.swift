@@ -58,6 +58,7 @@ package enum ClusterFileText {
         if configuration.maximumCommandBytes != Configuration.defaultMaximumCommandBytes {
             all.append(.init(name: "maximumCommandBytes", value: .integer(configuration.maximumCommandBytes)))
         }
+        all += memoryLimits(configuration)
         if let mtu = configuration.mtu { all.append(.init(name: "mtu", value: .integer(mtu))) }
         if configuration.io != .automatic {
             all.append(.init(name: "io", value: .string(configuration.io.rawValue)))
@@ -126,6 +127,22 @@ package enum ClusterFileText {
             all.append(.init(name: "founded", value: .object([founders] + json(founded.quorums, nil, epoch: 1))))
         }
         return all
+    }
+
+    private static func memoryLimits(_ configuration: Configuration) -> [JSON.Member] {
+        let (usual, sessions) = (
+            Configuration(clusterID: configuration.clusterID, members: [], interface: ""), configuration.sessions
+        )
+        var all = configuration.storeMebibytes.map { [JSON.Member(name: "storeMebibytes", value: .integer($0))] } ?? []
+        if configuration.replyBudgetMebibytes != usual.replyBudgetMebibytes {
+            all.append(.init(name: "replyBudgetMebibytes", value: .integer(configuration.replyBudgetMebibytes)))
+        }
+        guard sessions != usual.sessions else { return all }
+        let limits: JSON = .members([
+            "maximum": .integer(sessions.maximum), "replyBytes": .integer(sessions.replyBytes),
+            "keptMebibytes": .integer(sessions.keptMebibytes),
+        ])
+        return all + [.init(name: "sessions", value: limits)]
     }
 
     private static func json(_ shard: Configuration.Shard) -> JSON {

@@ -44,6 +44,8 @@ package final class Participant {
     func holds(_ lock: UInt64) -> Bool {
         votes.isLocked(lock) || [.frozen, .prepared].contains(ranges[KeyRange.of(lock: lock)])
     }
+    /// In an order that differs between replicas.
+    package var preparedCommands: [TransactionPart] { votes.preparedCommands }
     /// A freeze counts as a lock.
     package var oldestLockTime: UInt64? {
         [votes.oldestLockTime, ranges.stored.departure?.move?.frozenAt].compactMap(\.self).min()

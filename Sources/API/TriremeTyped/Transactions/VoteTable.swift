@@ -37,6 +37,7 @@ struct VoteTable {
     /// How many of the commits name each partner.
     private var partners: [Int: Int] = [:]
 
+    var preparedCommands: [TransactionPart] { prepared.values.flatMap(\.commands) }
     var hasLocks: Bool { !locks.isEmpty }
     var isEmpty: Bool { prepared.isEmpty && finished.isEmpty }
     func isLocked(_ lock: UInt64) -> Bool { locks.contains(lock) }

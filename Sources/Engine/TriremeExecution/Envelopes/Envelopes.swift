@@ -15,6 +15,8 @@ final class Envelopes {
     private var batches: [JudgedBatch] = []
     private var spare: [JudgedBatch] = []
 
+    /// No session keeps a longer reply. Whether a writer drops one differs between replicas, so it must not drop a shorter one ◆.
+    @exclusivity(unchecked) private var shortBytes: Int = ReplyBudget.shortBytes
     private static var lookAhead: Int { 8 }
 
     /// The cluster version of the batches that are judged next.
@@ -68,6 +70,10 @@ final class Envelopes {
         judged.narrow(&job)
         // Any replica may get the retry ◆.
         if judged.keepsReplies { job.isWanted = true }
+        for limits in judged.limits { shortBytes = max(shortBytes, limits.replyBytes) }
+        if judged.keepsReplies {
+            job.excess = job.isOwn ? .charge(shortBytes: shortBytes) : .drop(shortBytes: shortBytes)
+        }
     }
 
     /// A batch of the lane was passed over. It may have been a piece, and later pieces must not join those before it ◆.
@@ -160,6 +166,7 @@ final class Envelopes {
         table = try SessionTable(from: &reader)
         unfinished = try UnfinishedCommands(from: &reader)
         kept = try KeptReplies(from: &reader, places: table.places)
+        shortBytes = max(shortBytes, kept.limits.replyBytes)
         guard reader.leftBytes == 0 else { throw .malformed("\(reader.leftBytes) bytes follow its sessions") }
     }
 }

@@ -51,7 +51,7 @@ final class KeptReplies {
 
     /// By the places of their sessions.
     @exclusivity(unchecked) private var queues = UnsafeMutableBufferPointer<Queue>(start: nil, count: 0)
-    @exclusivity(unchecked) private var limits = SessionLimits(sessions: 0, replyBytes: 0, keptBytes: 0)
+    @exclusivity(unchecked) private(set) var limits = SessionLimits(sessions: 0, replyBytes: 0, keptBytes: 0)
     @exclusivity(unchecked) private(set) var byteCount = 0
 
     init() {}
@@ -126,7 +126,8 @@ final class KeptReplies {
             while number < numbers.upperBound {
                 let footprint = replyFootprint(replies, at: offset)
                 let length = replies.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
-                guard length <= limits.replyBytes || length >= ReplyFault.lowestRawValue,
+                // What this replica has dropped is too long at the others ◆.
+                guard length <= limits.replyBytes || length > ReplyFault.dropped.rawValue,
                     offset &+ footprint &- start <= room
                 else { break }
                 offset &+= footprint

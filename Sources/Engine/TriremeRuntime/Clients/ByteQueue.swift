@@ -9,7 +9,7 @@ struct ByteQueue {
     private var bytes: [UInt8] = []
     private var head = 0
 
-    var isEmpty: Bool { head == bytes.count }
+    var count: Int { bytes.count - head }
 
     mutating func append(_ new: UnsafeRawBufferPointer) { bytes.append(contentsOf: new) }
 

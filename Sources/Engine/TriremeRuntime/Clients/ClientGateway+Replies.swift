@@ -8,6 +8,7 @@ extension ClientGateway {
     public func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {
         guard let (port, commands) = takeOldest() else { return }
         precondition(count == commands.count, "a batch came back with another number of commands")
+        defer { charge(port) }
         guard port.copies == 0 else {
             batchesAwaitingCopies += 1
             return port.held.add(executedSequence, commands, replies: replies, at: place)
@@ -19,7 +20,9 @@ extension ClientGateway {
     public func answer(
         _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
     ) {
-        if let port = ports[queue.place] { answer(port, numbers, replies: replies, at: place) }
+        guard let port = ports[queue.place] else { return }
+        answer(port, numbers, replies: replies, at: place)
+        charge(port)
     }
     public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
         if let port = ports[queue.place] { fail(port, numbers, .refused(refusal)) }
@@ -87,7 +90,7 @@ extension ClientGateway {
 
     private func deliver(_ entry: UnsafeRawPointer, footprint: Int, to port: ClientPort) {
         if !port.overflow.isEmpty || !port.replies.push(entry, footprint: footprint) {
-            port.overflow.append(UnsafeRawBufferPointer(start: entry, count: footprint))
+            port.overflow.append(entry: UnsafeRawBufferPointer(start: entry, count: footprint))
         }
     }
 
@@ -97,28 +100,19 @@ extension ClientGateway {
         guard !port.overflow.isEmpty else { return false }
         // Either the client sees that room is wanted, or the room that it made is seen here.
         port.ask(forRoom: true)
-        let moved = moveOverflow(port)
+        let moved = port.overflow.move(to: port.replies)
+
         if port.overflow.isEmpty {
             port.ask(forRoom: false)
             port.forgetLook()
-            if port.reads.hasWaiting { hasReadsToResume = true }
+            if port.reads.hasWaiting { wantsTurn = true }
         } else {
             port.news.insert(.outcome)
         }
         return moved
     }
-    private func moveOverflow(_ port: ClientPort) -> Bool {
-        let moved = port.overflow.withBytes { bytes in
-            var offset = 0
-            while offset < bytes.count {
-                let length = UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
-                let footprint = ReplyRing.footprint(length)
-                guard port.replies.push(bytes.baseAddress! + offset, footprint: footprint) else { break }
-                offset += footprint
-            }
-            return offset
-        }
-        port.overflow.removeFirst(moved)
-        return moved > 0
+    func charge(_ port: ClientPort) {
+        let bytes = port.overflow.byteCount + port.held.byteCount
+        if bytes != port.chargedBytes { budget?.set(&port.chargedBytes, toBytes: bytes) }
     }
 }

@@ -1,6 +1,7 @@
 // The gateway stage: gathers what the client threads have filled, and gives them their replies. The reactor's thread.
 import CTrireme
 import TriremeCore
+import TriremeStateMachine
 
 /// Any number of client ports over one engine. Ports are added from any thread, through a ring.
 public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
@@ -41,8 +42,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public var pendingSince: UInt64? { pending?.since }
     /// A partial batch was not to be had, since its client was writing into it.
     @exclusivity(unchecked) private var isBusy = false
-    /// A client has made room for the answers to reads that wait.
-    @exclusivity(unchecked) var hasReadsToResume = false
+    /// A client has made room so that its reads or commands can go on.
+    @exclusivity(unchecked) var wantsTurn = false
     /// Own batches that were executed, here or by others: the sequence of the last one (PROTOCOL §3.1: they start at 1).
     @exclusivity(unchecked) private(set) var executedSequence: UInt64 = 0
     @exclusivity(unchecked) public var batchesAwaitingCopies = 0
@@ -51,6 +52,11 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public let answerTimes = TimeBuckets()
     @exclusivity(unchecked) private var envelopes: EnvelopeGate
     private let envelopeSignal = EnvelopeSignal()
+    /// Set before the first port is made.
+    package var budget: ReplyBudget? {
+        get { reads.budget }
+        set { reads.budget = newValue }
+    }
     public let reads = ReadQueues()
     public var readQueues: ReadQueues? { reads }
 
@@ -94,6 +100,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///   - onReplies: called on the reactor's thread after a turn that brought replies; must not block.
     public func makePort(
         capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int = 1 << 20, wantsBuffers: Bool = true,
+        readsPrecede: ReadQueue.Precedence = .allCommands,
         onReplies: (@Sendable () -> Void)? = nil
     ) -> ClientPort? {
         guard trm_fetch_add_u64(clients, 1) < UInt64(Self.ports) else {
@@ -102,7 +109,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         }
         let port = ClientPort(
             pool: pool, capacity: capacity, copies: copies, addsQuorum: addsQuorum, replyBytes: replyBytes,
-            reads: ReadQueue(windowBatches: spare), envelopes: envelopeSignal, wake: wake,
+            reads: ReadQueue(windowBatches: spare, precedes: readsPrecede), envelopes: envelopeSignal, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)
@@ -160,7 +167,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     private func dismiss(_ port: ClientPort) {
         batchesAwaitingCopies -= port.held.count
         port.held.removeAll()
-        port.overflow = ByteQueue()
+        port.overflow = ReplyBacklog()
+        charge(port)
         if !port.reads.isClosed { reads.remove(port.reads) }
         if port.reclaim() {
             ports[port.place] = nil
@@ -193,7 +201,9 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     }
 
     private func take(from index: Int, now: UInt64, mustSeal: Bool) -> Submission? {
-        guard let port = ports[index], mayTake(from: port) else { return nil }
+        guard let port = ports[index] else { return nil }
+        port.wasPassedOver = !mayTake(from: port)
+        if port.wasPassedOver { return nil }
         var taken = port.take(mustSeal: mustSeal, isBusy: &isBusy)
         if let special = taken, special.form != .plain { taken = admit(special, of: port, now: now) }
         guard let submission = taken else {
@@ -212,7 +222,10 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     }
 
     /// A client that does not take its replies gets no more of them. But its large command must not hold up those of others.
-    private func mayTake(from port: ClientPort) -> Bool { port.overflow.isEmpty || envelopes.owner == port.place }
+    private func mayTake(from port: ClientPort) -> Bool {
+        let holdsMuch = port.chargedBytes > 0 && port.chargedBytes > (budget?.bytes ?? .max) / 4
+        return port.overflow.isEmpty && !port.reads.holdsCommands && !holdsMuch || envelopes.owner == port.place
+    }
 
     /// Returns what can be sealed now of an enveloped batch or a large command.
     private func admit(_ submission: Submission, of port: ClientPort, now: UInt64) -> Submission? {
@@ -246,10 +259,18 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         return ports[queue.place]?.taken ?? .max
     }
 
+    public func hasCommands(of queue: ReadQueue, in sequence: UInt64) -> Bool {
+        for i in 0..<orderCount {
+            let sealed = order[(orderHead + i) % order.count]
+            if sealed.sequence >= sequence { return sealed.sequence == sequence && sealed.port == queue.place }
+        }
+        return false
+    }
+
     private func findPending() {
         pending = nil
         for port in ports {
-            guard let port, let since = port.pendingSince, port.overflow.isEmpty else { continue }
+            guard let port, let since = port.pendingSince, mayTake(from: port) else { continue }
             if since < pending?.since ?? .max { pending = (port.place, since) }
         }
     }
@@ -259,7 +280,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     private static let busyNanoseconds: UInt64 = 20_000
 
     public func nextDue(now: UInt64) -> UInt64 {
-        if exchange(&hasReadsToResume, with: false) { return now }
+        if exchange(&wantsTurn, with: false) { return now }
         guard isBusy else { return .max }
         isBusy = false
         return now + Self.busyNanoseconds
@@ -339,9 +360,12 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         // Also while nothing may be sealed, so that a new client can submit at once.
         if takeArrivals() { tend() }
         for port in ports {
-            guard let port, !port.news.isEmpty else { continue }
+            guard let port else { continue }
+            defer { if port.wasPassedOver, mayTake(from: port) { (port.wasPassedOver, wantsTurn) = (false, true) } }
+            if port.news.isEmpty { continue }
             var news = exchange(&port.news, with: [])
             if flushOverflow(port) { news.insert(.outcome) }
+            if port.chargedBytes > 0 { charge(port) }
             port.wakeClient(for: news)
             if !news.isDisjoint(with: port.subscribed) { port.onReplies?() }
         }

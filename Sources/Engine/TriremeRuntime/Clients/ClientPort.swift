@@ -43,7 +43,11 @@ public final class ClientPort: @unchecked Sendable {
     @exclusivity(unchecked) private var seenUse: UInt64 = 0
     @exclusivity(unchecked) private(set) var lent = 0
     /// Replies that found the ring full: of the batches that were under way then, since nothing more is taken meanwhile.
-    @exclusivity(unchecked) var overflow = ByteQueue()
+    @exclusivity(unchecked) var overflow: ReplyBacklog = ReplyBacklog()
+    /// What ``overflow`` and ``held`` count in the replica's budget.
+    @exclusivity(unchecked) var chargedBytes: Int = 0
+    /// Its commands were not taken, since its replies wait.
+    @exclusivity(unchecked) var wasPassedOver: Bool = false
     /// Since when a partial batch has been waiting, if one is: nanoseconds.
     @exclusivity(unchecked) var pendingSince: UInt64?
     /// What was taken from it and is not sealed, or not whole. Everything after it waits.

@@ -18,6 +18,7 @@ struct HeldReplies {
     private var bytes = ByteQueue()
 
     var count: Int { batches.count }
+    var byteCount: Int { bytes.count }
 
     mutating func add(
         _ sequence: UInt64, _ commands: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition

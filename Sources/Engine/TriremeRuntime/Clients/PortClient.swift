@@ -10,11 +10,17 @@ public struct PortClient {
     @usableFromInline var tags: TagTable
     @usableFromInline var readTags: TagTable
     private var reads: ReadRing.Writer
+    private var window: ReplyWindow
+    /// What the ring had handed out at the last poll, and the answers to reads since.
+    @usableFromInline var takenBytes: UInt64 = 0
     /// A tag was given up. A reactor that was left behind may still answer it, so the ring is read no more.
     @usableFromInline var hasGivenUp = false
 
-    /// - Parameter capacity: commands and reads that may be outstanding at a time.
-    public init(port: ClientPort, capacity: Int) {
+    /// - Parameters:
+    ///   - capacity: commands and reads that may be outstanding at a time.
+    ///   - expectedBytes: fewer commands may be if replies like the recent ones would add up to more.
+    public init(port: ClientPort, capacity: Int, expectedBytes: Int = .max) {
+        window = ReplyWindow(first: 64, counts: 16...max(16, capacity), expectedBytes: expectedBytes)
         self.port = port
         tags = TagTable(capacity: capacity)
         readTags = TagTable(capacity: capacity, firstNumber: ReplyRing.firstReadNumber)
@@ -29,7 +35,11 @@ public struct PortClient {
 
     /// Commands and reads that were submitted and whose outcomes were not taken yet.
     @inlinable public var outstanding: Int { tags.count &+ readTags.count }
-    @inlinable public var isFull: Bool { outstanding == tags.capacity }
+    /// Whether only an outcome makes room for another command.
+    public var isFull: Bool { room <= 0 }
+    private var room: Int { min(tags.capacity &- outstanding, window.limit &- tags.count) }
+    /// Whether a command that can wait unnoticed should. Replies that wait for copies may never come, so they hold nothing up.
+    public var isBeyondProven: Bool { tags.count >= window.proven && port.copies == 0 }
     public var hasOutstandingCommands: Bool { tags.count > 0 }
 
     /// Copies a command. One that no batch holds travels in pieces. Returns why it was not taken; else its tag comes back with its outcome.
@@ -48,7 +58,7 @@ public struct PortClient {
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
         guard length <= port.batchedBytes else { return submit(commands, each: length, Envelope(), tag: tag) }
         if let refusal = port.refusal { return (0, refusal) }
-        let wanted = min(commands.count / length, tags.capacity - outstanding)
+        let wanted = min(commands.count / length, room)
         var taken = 0
         while taken < wanted {
             let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
@@ -75,7 +85,7 @@ public struct PortClient {
         _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope, tag: UInt64
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
         if let refusal = refusalOfEnvelopes { return (0, refusal) }
-        let wanted = min(commands.count / length, tags.capacity - outstanding, envelope.room)
+        let wanted = min(commands.count / length, room, envelope.room)
         var (taken, envelope) = (0, envelope)
         while taken < wanted {
             let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
@@ -101,7 +111,8 @@ public struct PortClient {
         var mode = mode
         // Reads that need not wait share one mode, and so one call of the state machine.
         if mode.slot < port.replies.shownSlot { mode.slot = 0 }
-        guard !isFull, let maySleep = reads.append(query, mode: mode, commands: tags.nextNumber) else {
+        guard outstanding < tags.capacity, let maySleep = reads.append(query, mode: mode, commands: tags.nextNumber)
+        else {
             return .overloaded
         }
         readTags.append(tag, count: 1)
@@ -113,10 +124,12 @@ public struct PortClient {
     @inlinable @inline(__always)
     public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome, OrderPosition) -> Void) -> Int {
         var reader = port.read(limit: hasGivenUp ? 0 : min(limit, outstanding))
+        let commands = tags.count
         while let run = reader.next() {
             // Apart, so that the loop for replies to commands is compiled without the other cases.
             if run.first >= ReplyRing.firstReadNumber {
                 let (outcome, place) = (run.outcome, reader.place(of: run.first))
+                takenBytes &+= UInt64(outcome.reply?.count ?? 0)
                 readTags.remove(from: run.first, count: run.count) { body($0, outcome, place) }
             } else if case .executed(let reply) = run.outcome {
                 var number = run.first
@@ -129,7 +142,17 @@ public struct PortClient {
                 tags.remove(from: run.first, count: run.count) { body($0, outcome, OrderPosition(slot: 0, index: 0)) }
             }
         }
-        return port.finish(&reader)
+        return finish(&reader, commandsBefore: commands)
+    }
+
+    @usableFromInline mutating func finish(_ reader: inout ReplyReader, commandsBefore: Int) -> Int {
+        let count = port.finish(&reader)
+        guard count > 0 else { return 0 }
+        let bytes = port.replies.takenBytes &- exchange(&takenBytes, with: port.replies.takenBytes)
+        if case let outcomes = commandsBefore - tags.count, outcomes > 0 {
+            window.note(outcomes: outcomes, ofBytes: Int(bytes) / outcomes, inFlight: commandsBefore)
+        }
+        return count
     }
     @inlinable @inline(__always)
     public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome) -> Void) -> Int {

@@ -137,6 +137,9 @@ import TriremeStateMachine
         return isPushed
     }
 
+    /// Consumer: bytes of all entries that it has taken.
+    var takenBytes: UInt64 { head.pointee &+ largeBytesRead.pointee }
+
     /// Consumer: whether there is no entry.
     var isEmpty: Bool { head.pointee == trm_load_acquire_u64(tail) }
 
@@ -245,7 +248,9 @@ public struct ReplyReader {
         default:
             guard let fault = ReplyFault(rawValue: mark) else { preconditionFailure("an entry of no known kind") }
             position += 4
-            return take(CommandOutcome(fault))
+            return take(
+                fault == .dropped && number >= ReplyRing.firstReadNumber ? .refused(.overloaded) : CommandOutcome(fault)
+            )
         }
     }
 

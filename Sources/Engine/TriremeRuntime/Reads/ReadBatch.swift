@@ -7,6 +7,8 @@ public struct ReadBatch {
     /// The last slot that execution has begun, and its time. A read never sees a clock (PROTOCOL §11 ◆).
     public var slot: UInt64
     public var timestamp: UInt64
+    /// Whether the reads can be asked again, so that their answers need not all be stored.
+    public var mayPostpone: Bool = false
 }
 
 /// Takes the answers to read batches, in the order in which these were handed over. Called on the reactor's thread.

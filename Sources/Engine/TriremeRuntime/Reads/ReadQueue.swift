@@ -1,6 +1,7 @@
 // One client's reads as the reactor sees them: when each arrived, and which are being executed. The reactor's thread.
 import CTrireme
 import Synchronization
+import TriremeStateMachine
 
 /// Reads are answered in the order of their submission.
 public final class ReadQueue: @unchecked Sendable {
@@ -15,10 +16,28 @@ public final class ReadQueue: @unchecked Sendable {
         var commands: UInt64 = 0
         var at: UInt64 = 0
     }
+    /// The later commands that a read must not see. Before those it runs even if its client has no room for the answer.
+    public enum Precedence: Sendable {
+        /// Its client also submits through other ports.
+        case allCommands
+        case ownCommands
+        /// Its reads and commands come from senders that have no order.
+        case nothing
+    }
+
+    /// No run has more reads.
+    private static let runMaximum: Int = 16_384
     /// So many arrivals are kept apart for their times alone.
     private static let timedArrivals = 16
 
     let ring = ReadRing()
+    let precedes: Precedence
+    /// Most reads of the next run: about as many as fit into ``ReplyBudget/freeBytes``.
+    @exclusivity(unchecked) private var runLimit: Int = ReadQueue.runMaximum
+    /// Reads could run, and wait for room while batches pass them.
+    @exclusivity(unchecked) var waitsForRoom: Bool = false
+    /// When that was last so. A client that is slow does not make the cluster look stalled.
+    @exclusivity(unchecked) var waitedForRoomAt: UInt64 = 0
     /// Its client's place in the gateway.
     @exclusivity(unchecked) public var place = 0
     /// The client is gone, and gets no outcomes.
@@ -43,7 +62,8 @@ public final class ReadQueue: @unchecked Sendable {
     @exclusivity(unchecked) private(set) var seen: UInt64 = 0
 
     /// - Parameter windowBatches: own batches in flight at most. Each may have an arrival of its own.
-    public init(windowBatches: Int) {
+    public init(windowBatches: Int, precedes: Precedence = .allCommands) {
+        self.precedes = precedes
         capacity = 2 * (windowBatches + Self.timedArrivals)
         arrivals = .allocate(capacity: capacity)
         arrivals.initialize(repeating: Arrival(), count: capacity)
@@ -57,6 +77,21 @@ public final class ReadQueue: @unchecked Sendable {
     var hasWaiting: Bool { next.offset < seen && !isClosed }
     var waitingBytes: UInt64 { seen - next.offset }
     var hasUnanswered: Bool { count > 0 || hasArrivals }
+    var hasLongAnswers: Bool { runLimit < 256 }
+    /// A command would force all answers out at once. And where many batches have passed, arrivals merge, so a read could see it ◆.
+    var holdsCommands: Bool {
+        (waitsForRoom || isRunning && count > capacity / 2) && precedes == .ownCommands && !isClosed
+    }
+
+    func note(answers: Int, bytes: Int) {
+        runLimit = max(1, min(2 * runLimit, Self.runMaximum, answers * (ReplyBudget.freeBytes / 2) / max(1, bytes)))
+    }
+
+    /// Only so many answers of the oldest run were stored. All reads without an outcome wait again.
+    func postpone(after answers: Int) {
+        (runLimit, waitsForRoom) = (max(1, answers), true)
+        rewind()
+    }
     private func arrival(_ index: Int) -> UnsafeMutablePointer<Arrival> {
         arrivals + (first + index < capacity ? first + index : first + index - capacity)
     }
@@ -103,7 +138,7 @@ public final class ReadQueue: @unchecked Sendable {
     /// Takes the next reads out of the queue, for the state machine or for a refusal. ``finish(at:now:times:)`` or ``drop()`` follows.
     func take(before limit: UInt64) -> (bytes: UnsafeRawBufferPointer, numbers: Range<UInt64>) {
         let number = next.number
-        let bytes = ring.takeRun(&next, before: limit)
+        let bytes = ring.takeRun(&next, before: limit, reads: runLimit)
         running += 1
         return (bytes, number..<next.number)
     }
@@ -149,6 +184,7 @@ public final class ReadQueues: @unchecked Sendable {
     /// How long reads took, from when this replica saw them until they had their outcome.
     public let times = TimeBuckets()
     let hasFallback = Atomic(false)
+    @exclusivity(unchecked) var budget: ReplyBudget?
 
     public init() { all.reserveCapacity(ClientGateway.ports) }
 

@@ -131,12 +131,12 @@ public struct ReadMode: Equatable, Sendable {
         cursor.offset += Self.modeBytes
     }
 
-    /// Moves a cursor over reads of one mode: up to `limit`, and no more than a batch holds. Returns their bytes.
-    func takeRun(_ cursor: inout Cursor, before limit: UInt64) -> UnsafeRawBufferPointer {
+    /// Moves a cursor over reads of one mode: up to `limit`, and no more than `reads` or than a batch holds. Returns their bytes.
+    func takeRun(_ cursor: inout Cursor, before limit: UInt64, reads: Int) -> UnsafeRawBufferPointer {
         let start = address(cursor.offset)
         let most = min(limit - cursor.offset, Self.bytesToEnd(cursor.offset), UInt64(Limits.batchBytesMaximum))
         var (bytes, count): (UInt64, UInt64) = (0, 0)
-        while bytes < most {
+        while bytes < most, count < reads {
             let length = start.load(fromByteOffset: Int(bytes), as: UInt32.self)
             let end = bytes &+ Self.footprint(Int(UInt32(littleEndian: length)))
             // A marker's value is no length that fits.

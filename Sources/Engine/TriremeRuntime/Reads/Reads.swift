@@ -37,6 +37,7 @@ final class Reads: AnswerSink {
         var begunAt: UInt64 = 0
         /// The agreed time when it began, if answers that have expired by then do not count.
         var clock: UInt64?
+        var mayPostpone: Bool = false
     }
     /// Most runs in flight, and most runs that one turn begins. The limit lets receiving and voting go on meanwhile.
     private static let runsMaximum = 4
@@ -60,6 +61,8 @@ final class Reads: AnswerSink {
     @exclusivity(unchecked) private var resumedAt: UInt64 = 0
     @exclusivity(unchecked) private var waitsUntil = UInt64.max
     @exclusivity(unchecked) private var isServing = false
+    /// The own batch that is to be executed after this look at the reads.
+    @exclusivity(unchecked) private var nextBatch: UInt64?
     @exclusivity(unchecked) private var tally = ReadCounters()
     /// Whether ``serve(_:before:core:application:reason:)`` may have something to do.
     @exclusivity(unchecked) private(set) var isActive = false
@@ -146,6 +149,7 @@ final class Reads: AnswerSink {
         (wantsBatch, waitsUntil, isServing) = (false, .max, true)
         defer { isServing = false }
         runsLeft = Self.runsMaximum
+        nextBatch = batch
         var surroundings = surroundings
         if runCount > 0, hasWaitedTooLong(since: runs[firstRun].begunAt) { surroundings.refusal = .unread(.stuck) }
         var (isBusy, hasWaiting) = (false, false)
@@ -164,8 +168,22 @@ final class Reads: AnswerSink {
         for index in 0..<runCount {
             let run = runs[(firstRun + index) % Self.runsMaximum]
             if run.clock != nil, run.queue?.oldestBatch ?? .max <= rules.reachedBatch { return false }
+            // So may one that finds no room.
+            if run.mayPostpone, let queue = run.queue, queue.oldestBatch <= rules.reachedBatch, precedesNextBatch(queue)
+            {
+                return false
+            }
         }
         return !isBusy
+    }
+
+    /// Whether this queue's reads that arrived before the next batch was sealed have to run before it.
+    private func precedesNextBatch(_ queue: ReadQueue) -> Bool {
+        switch queue.precedes {
+        case .allCommands: true
+        case .ownCommands: nextBatch.map { gateway.hasCommands(of: queue, in: $0) } ?? false
+        case .nothing: false
+        }
     }
 
     /// Returns false if the next read waits for nothing but the threads that execute.
@@ -180,6 +198,7 @@ final class Reads: AnswerSink {
             default: false
             }
         if isUnusable, queue.isRunning { queue.rewind() }
+        if exchange(&queue.waitsForRoom, with: false) { queue.waitedForRoomAt = rules.now }
         while queue.hasWaiting {
             let (arrival, mode) = queue.peek()
             let follows = mode.followsCommands && queue.next.offset >= queue.settledEnd
@@ -198,19 +217,28 @@ final class Reads: AnswerSink {
             case .run, .runTentatively:
                 // A client that takes no answers gets no more, unless its later commands are about to be executed.
                 let isDue = arrival.batch <= rules.reachedBatch
-                guard isDue || gateway.takesAnswers(queue) else { return true }
-                guard isDue || runsLeft > 0 else {
+                let isBound = isDue && precedesNextBatch(queue)
+                if isBound, queue.hasLongAnswers, queues.budget?.isSpent == true, !gateway.takesAnswers(queue) {
+                    refusal = .overloaded
+                    break
+                }
+                let isUrgent = isBound || isDue && !queue.hasLongAnswers
+                queue.waitsForRoom = isDue || queue.hasLongAnswers
+                guard isBound || gateway.takesAnswers(queue) else { return true }
+                guard isUrgent || runsLeft > 0 else {
                     waitsUntil = rules.now
                     return true
                 }
-                guard runCount < Self.runsMaximum, application.hasRoomForReads else { return false }
+                guard runCount < Self.runsMaximum, application.hasRoomForReads else { return !isUrgent }
+                queue.waitsForRoom = false
                 let end = min(queue.end { judge($0) == verdict }, isOutdated ? queue.outdatedEnd : .max)
                 let clock = verdict == .run ? nil : core.clock.time ?? .max - 1
-                run(queue, before: end, clock: clock, surroundings, application)
+                run(queue, before: end, clock: clock, mayPostpone: !isBound, surroundings, application)
                 continue
             case .refuse(let why): refusal = why
             case .awaitRound, .awaitBatch, .awaitState, .awaitCommands:
-                refusal = wait(verdict, arrival, mode, surroundings, core: core, reason: reason)
+                let since = max(arrival.at, queue.waitedForRoomAt)
+                refusal = wait(verdict, arrival, since: since, mode, surroundings, core: core, reason: reason)
             }
             guard let refusal else { return true }
             guard !queue.isRunning else { return false }
@@ -224,7 +252,8 @@ final class Reads: AnswerSink {
 
     /// Asks for what a read waits for. Returns why it waits no longer, if so.
     private func wait(
-        _ verdict: ReadRules.Verdict, _ arrival: ReadQueue.Arrival, _ mode: ReadMode, _ surroundings: Surroundings,
+        _ verdict: ReadRules.Verdict, _ arrival: ReadQueue.Arrival, since: UInt64, _ mode: ReadMode,
+        _ surroundings: Surroundings,
         core: borrowing ReplicaCore, reason: () -> Standstill
     ) -> CommandOutcome.Refusal? {
         var batchAt = UInt64.max
@@ -245,7 +274,7 @@ final class Reads: AnswerSink {
         // A new cluster raises its version before it orders anything else.
         let isTooOld = !queues.mayUseLog && surroundings.timestamp > 0
         if isTooOld, verdict == .awaitBatch, arrival.batch > surroundings.sealed { return .clusterVersion }
-        guard hasWaitedTooLong(since: arrival.at) else { return nil }
+        guard hasWaitedTooLong(since: since) else { return nil }
         if verdict == .awaitRound { stalledAt = (rules.passedRound, rules.reachedBatch) }
         if verdict == .awaitBatch, !queues.mayUseLog { return .clusterVersion }
         return .unread(verdict == .awaitState ? .catchingUp : reason())
@@ -256,7 +285,7 @@ final class Reads: AnswerSink {
     }
 
     private func run(
-        _ queue: ReadQueue, before end: UInt64, clock: UInt64?, _ surroundings: Surroundings,
+        _ queue: ReadQueue, before end: UInt64, clock: UInt64?, mayPostpone: Bool, _ surroundings: Surroundings,
         _ application: any Application
     ) {
         precondition(surroundings.isStateWhole, "a read would see a part of a state")
@@ -265,11 +294,13 @@ final class Reads: AnswerSink {
         let place = slot > rules.executedSlot ? application.placeOfRead(within: slot) : .end(of: slot)
         runs[(firstRun + runCount) % Self.runsMaximum] = Run(
             queue: queue, numbers: numbers, end: queue.next, rewinds: queue.rewinds, place: place,
-            begunAt: rules.now, clock: clock)
+            begunAt: rules.now, clock: clock, mayPostpone: mayPostpone)
         runCount += 1
         runsLeft -= 1
         application.answer(
-            ReadBatch(payload: bytes, count: numbers.count, slot: surroundings.slot, timestamp: surroundings.timestamp),
+            ReadBatch(
+                payload: bytes, count: numbers.count, slot: surroundings.slot, timestamp: surroundings.timestamp,
+                mayPostpone: mayPostpone),
             to: self)
     }
 
@@ -281,6 +312,12 @@ final class Reads: AnswerSink {
         // Answers of other threads may come after the turn's last look at the reads that wait for their room.
         if !isServing { waitsUntil = rules.now }
         guard run.rewinds == queue.rewinds, !queue.isClosed else { return queue.drop() }
+        if run.mayPostpone, replies.count > ReplyBudget.freeBytes, let stored = Replies(replies).countBeforeDropped {
+            queue.postpone(after: stored)
+            waitsUntil = rules.now
+            return queue.drop()
+        }
+        queue.note(answers: run.numbers.count, bytes: replies.count)
         // Without this no key would expire under reads alone ◆.
         if let clock = run.clock, expiresAt <= clock {
             queue.outdatedEnd = max(queue.outdatedEnd, run.end.offset)

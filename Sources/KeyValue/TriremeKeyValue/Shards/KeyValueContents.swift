@@ -7,6 +7,7 @@ struct KeyValueContents: ShardContents {
     let version: Int
     let store: UnsafeMutablePointer<KeyValueStore>
     let index: KeyValueRangeIndex
+    let participant: Participant
     /// Whether somebody waits for the outputs.
     let isWanted: Bool
 
@@ -34,6 +35,18 @@ struct KeyValueContents: ShardContents {
                     $0.operation == .unchanged && store.pointee.fingerprint($0.first) != UInt64(bitPattern: $0.amount)
             }
             if isChanged { throw .declined(reply: TransactionPart(index: part.index, bytes: [])) }
+        }
+        let fits = withUnsafePointer(to: store) {
+            KeyValueStores($0, count: 1).haveRoom {
+                for part in commands { part.withCommand($0) }
+            } beside: {
+                for part in participant.preparedCommands { part.withCommand($0) }
+            }
+        }
+        guard fits else {
+            throw .declined(
+                reply: TransactionPart(
+                    index: commands[0].index, bytes: KeyValueError.outOfMemory.withUTF8Buffer { Array($0) }))
         }
         return commands.map { TransactionPart(index: $0.index, bytes: []) }
     }
@@ -70,7 +83,11 @@ struct KeyValueContents: ShardContents {
     private func run(_ command: KeyValueCommand, _ writer: inout ReplyWriter) {
         guard command.operation != .unchanged, writer.isWanted || !command.operation.isRead else { return }
         if index.isActive { command.visitKeys { index.note($0, in: store.pointee) } }
-        withUnsafePointer(to: store) { KeyValueStores($0, count: 1).run(command, &writer) }
+        // ◆ The vote has promised the room.
+        withUnsafePointer(to: store) {
+            let stores = KeyValueStores($0, count: 1)
+            stores.unlimited { stores.run(command, &writer) }
+        }
     }
 
     func noteRelease() {}

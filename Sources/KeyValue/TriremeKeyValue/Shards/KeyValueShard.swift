@@ -61,7 +61,9 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         let standing = withUnsafeMutablePointer(to: &store) {
             participant.execute(
                 step,
-                on: KeyValueContents(now: now, version: $0.pointee.version, store: $0, index: index, isWanted: isWanted)
+                on: KeyValueContents(
+                    now: now, version: $0.pointee.version, store: $0, index: index, participant: participant,
+                    isWanted: isWanted)
             )
         }
         if isWanted { replies.write(TransactionCoding.standings.encode(standing)) }

@@ -113,6 +113,7 @@ package struct KeyValueSpread: Sendable {
     }
 
     package func reply(to outcome: Coordinator.Outcome) throws(Refusal) -> [UInt8] {
+        if case .declined(let error) = outcome, !error.bytes.isEmpty { return error.bytes }
         guard case .committed(_, let parts) = outcome else { return Array(declined.utf8) }
         let outputs = Dictionary(parts.map { ($0.index, $0.bytes) }) { first, _ in first }
         var reply = isTransaction ? Array("*\(elements.count)\r\n".utf8) : []

@@ -101,7 +101,7 @@ extension RespConnection {
     /// meanwhile.
     ///
     /// - Returns: `nil` if the command is this shard's alone; otherwise as ``submit()``.
-    func spread(_ own: RespOwnRanges) -> Bool? {
+    func spread(_ own: RespOwnRanges, _ estimate: inout KeyValueForecast.Estimate?) -> Bool? {
         var foreign: [Int] = []
         KeyValueCommand(loop.encoder.command)?.visitKeys { key in
             let range = KeyRange.of(key)
@@ -118,6 +118,12 @@ extension RespConnection {
         }
         waiting.hasCommandsBefore = outstanding > 0
         guard !waiting.hasCommandsBefore else { return false }
+        if ![.setMany, .setManyIfAbsent, .delete, .exists, .fingerprint].contains(loop.encoder.operation) {
+            var widened = estimate ?? KeyValueForecast.Estimate()
+            widened.replyBytes += loop.replyRoom.foreignBytes
+            guard loop.replyRoom.admits(replyBytes: widened.replyBytes, of: self) else { return false }
+            estimate = widened
+        }
         let spread: KeyValueSpread
         do { spread = try KeyValueSpread(loop.encoder.command) } catch {
             noteRefusal()

@@ -1,10 +1,9 @@
 // What `trireme status` says of users and TLS. A replica of `trireme serve` keeps it beside its counters.
-import FoundationEssentials
 import Trireme
 
-package struct AccessNote: Codable, Equatable, Sendable {
-    /// Tells a note from that of an earlier process.
-    private let processID: Int32
+package struct AccessNote: ProcessNote {
+    package static var fileName: String { "access" }
+    package let processID: Int32
     let summary: String
     let warnings: [String]
 
@@ -25,22 +24,11 @@ package struct AccessNote: Codable, Equatable, Sendable {
         )
     }
 
-    init?(in directory: String, of processID: Int32) {
-        guard let bytes = try? Self.file(in: directory).read(),
-            let note = try? JSONDecoder().decode(Self.self, from: Data(bytes)),
-            note.processID == processID
-        else { return nil }
-        self = note
-    }
+    package func write(in directory: String) -> Bool { Self.file(in: directory).write(encoded) }
 
     package static func word(needsUsers: Bool, tls: Configuration.TLS?) -> String {
         let tls = tls.map { $0.clientAuthority == nil ? "tls" : "certificates" }
         return (needsUsers ? "users+" : "open+") + (tls ?? "plain")
     }
 
-    package func write(in directory: String) -> Bool {
-        (try? JSONEncoder().encode(self)).map { Self.file(in: directory).write(Array($0)) } ?? false
-    }
-
-    private static func file(in directory: String) -> SmallFile { SmallFile(path: directory + "/access") }
 }

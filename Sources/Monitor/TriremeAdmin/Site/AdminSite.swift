@@ -14,6 +14,7 @@ package final class AdminSite: AdminPages {
         var failure: String?
         var ownAddress: HostPort?
         var samples: [LiveSample] = []
+        var store: StoreNote?
     }
     private static let samplesKept = 6
 
@@ -50,6 +51,9 @@ package final class AdminSite: AdminPages {
     package func note(failure: String) { state.withLock { ($0.failure, $0.hasStarted) = (failure, true) } }
     private var failure: String? { state.withLock { $0.failure } ?? host?.failure.map(wording.of) }
     var hasEnded: Bool { failure != nil || host?.hasEnded ?? isGone }
+    package func show(_ store: StoreNote) { state.withLock { $0.store = store } }
+    private var store: StoreNote? { hasEnded ? nil : state.withLock { $0.store } }
+
     package func listens(at address: HostPort) { state.withLock { $0.ownAddress = address } }
     var host: ReplicaHost? { state.withLock { $0.host } }
     /// Whether the replica has ended, and nobody refers to it any more. The reference leaves the lock, since the last one stops the replica.
@@ -130,7 +134,7 @@ package final class AdminSite: AdminPages {
             MetricFamily(
                 name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
                 samples: [.init(value: report?.readiness == .ready ? 1 : 0)]),
-        ] + families
+        ] + families + (store?.metrics ?? [])
     }
 
     package func sample() {

@@ -20,6 +20,7 @@ extension StatusPage {
         let isHung: Bool
         let counters: [Counter]
         let access: AccessNote?
+        let store: StoreNote?
     }
 
     package var bytesToSend: [UInt8] {
@@ -31,7 +32,7 @@ extension StatusPage {
                 ]
             }, processID: processID, startNanoseconds: startNanoseconds, readNanoseconds: readNanoseconds,
             isLive: isLive, isHung: isHung, counters: entries.map { Sent.Counter(name: $0.name, value: $0.value) },
-            access: access)
+            access: access, store: store)
         return Array((try? JSONEncoder().encode(sent)) ?? Data())
     }
 
@@ -43,7 +44,8 @@ extension StatusPage {
         self.init(
             name: nil, processID: sent.processID, startNanoseconds: sent.startNanoseconds,
             readNanoseconds: sent.readNanoseconds, entries: sent.counters.map { ($0.name, $0.value) },
-            isLive: sent.isLive, isHung: sent.isHung, stuck: sent.stuck.flatMap(Self.stuckCall), access: sent.access)
+            isLive: sent.isLive, isHung: sent.isHung, stuck: sent.stuck.flatMap(Self.stuckCall), access: sent.access,
+            store: sent.store)
         guard report.map({ (1...Limits.members).contains($0.members.count) }) ?? true else { return nil }
     }
 

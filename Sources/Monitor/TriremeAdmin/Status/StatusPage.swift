@@ -17,6 +17,7 @@ package struct StatusPage: Sendable {
     let isHung: Bool
     let stuck: StuckCall?
     var access: AccessNote?
+    var store: StoreNote?
 }
 
 extension StatusPage {
@@ -32,6 +33,7 @@ extension StatusPage {
         startNanoseconds = reader.startNanoseconds
         readNanoseconds = trm_realtime_nanoseconds()
         access = isLive ? AccessNote(in: path, of: processID) : nil
+        store = isLive ? StoreNote(in: path, of: processID) : nil
     }
 
     /// In a sentence.
@@ -49,8 +51,10 @@ extension StatusPage {
     package var warnings: [String] {
         let stranger = StrangerWarning.line(subject, { self[$0] }, now: readNanoseconds)
         return damageWarnings + (stranger.map { [$0] } ?? [])
+            + (store?.warnings ?? []).map { "\(subject): \($0.printable)" }
     }
 
+    package var storeLines: [String] { store.map { [$0.summary] } ?? [] }
     package var accessWarnings: [String] { (access?.warnings ?? []).map { "access: \($0.printable)" } }
     package var accessLines: [String] { (access.map { [$0.summary.printable] } ?? []) + accessWarnings }
 
@@ -73,6 +77,7 @@ extension StatusPage {
             members.append(.init(name: "access", value: .string(access.summary)))
             members.append(.init(name: "accessWarnings", value: .array(access.warnings.map(JSON.string))))
         }
+        members += store?.json ?? []
         if let report { members += ReportText.json(report) }
         for (name, value) in entries where !ReplicaReport.holds(name) {
             let isNumber = name != "stateHash" && name != "strangerAddress"

@@ -100,7 +100,9 @@ package struct ClusterDirectory {
         if configuration.durability == .memory {
             // No replica of it runs any more, so all have forgotten the same: everything.
             for directory in [replica(id)] + ShardDisks.directories(in: replica(id)).map(\.path) {
-                for name in ["memory", "counters", "executing", "shards", "access", "access.new", "required-access"] {
+                for name in [
+                    "memory", "counters", "executing", "shards", "access", "access.new", "required-access", "store",
+                ] {
                     unlink("\(directory)/\(name)")
                 }
             }

@@ -85,7 +85,10 @@ struct ServedReplica: Sendable {
         site?.control.attach(control)
         supervisor.serves(at: server.map { "\(address):\($0.port)" })
         var watch = AccessWatch(host, access, directory: directory)
+        let store = StoreWatch(
+            host, figures, server, mebibytes: configuration.storeMebibytes, directory: directory, logger: logger)
         while supervisor.goesOn() {
+            store.review(for: site)
             watch.review()
             control.serve(milliseconds: 100)
             guard let failure = host.failure else { continue }

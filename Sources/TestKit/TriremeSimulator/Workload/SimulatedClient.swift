@@ -43,7 +43,8 @@ final class SimulatedClient {
         self.referee = referee
         guard
             let port = gateway.makePort(
-                capacity: Self.capacity, copies: isImpatient ? 0 : copies, replyBytes: Self.replyBytes)
+                capacity: Self.capacity, copies: isImpatient ? 0 : copies, replyBytes: Self.replyBytes,
+                readsPrecede: .ownCommands)
         else { preconditionFailure("more simulated clients than ports") }
         self.port = PortClient(port: port, capacity: Self.capacity)
     }

@@ -130,6 +130,7 @@ struct Execution {
             case .tooMany(let replies, let commands), .tooFew(let replies, let commands):
                 mistake = "apply has finished \(replies) replies for \(commands) commands"
             case .tooLarge(let limit): mistake = "a reply has more than \(limit) bytes"
+            case .overBudget: break
             }
         }
         return mistake

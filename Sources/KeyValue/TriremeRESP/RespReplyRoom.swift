@@ -1,0 +1,94 @@
+// The memory that the connections of one event loop may take for replies. Owned by the event loop's thread.
+import TriremeKeyValue
+
+/// One connection's commands in flight that ``KeyValueForecast`` has an estimate for.
+struct RespExpected {
+    private var commands: [(number: UInt32, estimate: KeyValueForecast.Estimate)] = []
+    private var first: Int = 0
+    private(set) var replyBytes: Int = 0
+    private(set) var growth: Int = 0
+    /// Its next command has found no room.
+    var isHeld: Bool = false
+    fileprivate var isQueued: Bool = false
+
+    var isEmpty: Bool { commands.isEmpty }
+
+    fileprivate mutating func append(_ estimate: KeyValueForecast.Estimate, of number: UInt32) {
+        commands.append((number, estimate))
+        (replyBytes, growth) = (replyBytes + estimate.replyBytes, growth + estimate.growth)
+    }
+
+    fileprivate mutating func remove(_ number: UInt32) -> KeyValueForecast.Estimate? {
+        guard !isEmpty, case (let oldest, let estimate) = commands[first], oldest == number else { return nil }
+        (replyBytes, growth, first) = (replyBytes - estimate.replyBytes, growth - estimate.growth, first + 1)
+        if 2 * first >= commands.count { commands.removeFirst(exchange(&first, with: 0)) }
+        return estimate
+    }
+}
+
+/// A command with a long reply is submitted only when that has room. Its connection waits meanwhile, and those with short replies go on.
+final class RespReplyRoom {
+    /// Bytes that the commands in flight may bring, beside the last one's: of one connection, and of all.
+    private static var ownBytes: Int { 8 << 20 }
+    private static var allBytes: Int { 32 << 20 }
+    /// A connection that holds nothing may always ask for so much.
+    private static var modestBytes: Int { 65_536 }
+
+    private let unreadMaximum: Int
+    private let usualPipeline: Int
+    @exclusivity(unchecked) private var expectedBytes: Int = 0
+    /// Bytes of replies that wait for sockets which are full.
+    @exclusivity(unchecked) var unreadBytes: Int = 0
+    private var queue: RespQueue = RespQueue()
+    /// The connection whose turn has come.
+    private var served: Int?
+    private var recentForeignBytes: Int = 0
+
+    init(_ configuration: RespConfiguration) {
+        (unreadMaximum, usualPipeline) = (configuration.unreadBytesOfAllMaximum, configuration.pipelineMaximum)
+    }
+
+    // As the unread replies grow, first long replies wait, then pipelines get short, and last unforeseen replies are dropped.
+    var isCrowded: Bool { unreadBytes >= unreadMaximum + unreadMaximum / 4 }
+    var pipelineMaximum: Int { unreadBytes < unreadMaximum &+ unreadMaximum / 2 ? usualPipeline : 16 }
+    var isExhausted: Bool { unreadBytes >= 2 * unreadMaximum }
+
+    /// This node knows no sizes of other shards' values, so it goes by their recent replies.
+    var foreignBytes: Int { max(256 << 10, recentForeignBytes) }
+    func note(foreignBytes bytes: Int) { recentForeignBytes = max(bytes, recentForeignBytes - recentForeignBytes / 16) }
+
+    private var hasRoom: Bool { expectedBytes < Self.allBytes && !isCrowded }
+    var canServe: Bool { !queue.isEmpty && hasRoom }
+
+    /// If not, the connection is resumed by its own replies or by ``serve()``.
+    func admits(replyBytes: Int, of connection: RespConnection) -> Bool {
+        let own = connection.expected.replyBytes
+        if replyBytes == 0 || own + replyBytes + connection.unread.counted <= Self.modestBytes { return true }
+        if own < Self.ownBytes, hasRoom, queue.isEmpty || served == connection.index { return true }
+        connection.expected.isHeld = true
+        if own < Self.ownBytes, !exchange(&connection.expected.isQueued, with: true) { queue.add(connection) }
+        return false
+    }
+
+    func expect(_ estimate: KeyValueForecast.Estimate, of number: UInt32, _ connection: RespConnection) {
+        connection.expected.append(estimate, of: number)
+        expectedBytes += estimate.replyBytes
+    }
+
+    /// A command has its outcome. Returns its estimate, if it had one.
+    func settle(_ number: UInt32, of connection: RespConnection) -> KeyValueForecast.Estimate? {
+        let estimate = connection.expected.remove(number)
+        expectedBytes -= estimate?.replyBytes ?? 0
+        return estimate
+    }
+
+    /// Resumes those that wait, the longest waiting first.
+    func serve() {
+        while hasRoom, let connection = queue.first {
+            queue.removeFirst()
+            (connection.expected.isQueued, served) = (false, connection.index)
+            connection.resume()
+            served = nil
+        }
+    }
+}
