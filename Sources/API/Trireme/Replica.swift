@@ -1,7 +1,6 @@
 // What a service embeds: one replica of its state machine.
 import CTrireme
 import Logging
-import Synchronization
 import TriremeExecution
 import TriremeRuntime
 
@@ -17,13 +16,7 @@ import TriremeRuntime
 public final class Replica: Sendable {
     package let host: ReplicaHost
     package let configuration: Configuration
-    private let submitter: AsyncSubmitter
-    /// Each class gets its own client with its first use, so no class holds up another.
-    private enum WaitClass: Hashable {
-        case commands(moreCopies: Int)
-        case reads(ReadStrength.Kind)
-    }
-    private let others = Mutex<[WaitClass: AsyncSubmitter]>([:])
+let submitters: Submitters
     private let logger: Logger
     package let dataDirectory: String
     let isDurable: Bool
@@ -145,7 +138,7 @@ public final class Replica: Sendable {
         self.logger = logger
         self.dataDirectory = dataDirectory
         isDurable = configuration.durability == .disk
-        submitter = try Self.submitter(of: host, .quorum)
+        submitters = try Submitters(host)
     }
 
     /// What the thread that starts a replica is given. Nobody else touches the state machine.
@@ -157,10 +150,10 @@ public final class Replica: Sendable {
 
     /// Submits one command and waits for its reply.
     ///
-    /// Costs an allocation, a continuation, and the wake-up of the thread that resumes the task. A busy thread
-    /// uses ``client(outstanding:durability:)``.
+    /// Costs an allocation, a continuation, and the wake-up of the thread that resumes the task. Busy callers use
+/// `submit(contentsOf:)`, ``taskExecutor()`` or ``client(outstanding:durability:)``.
     ///
-    /// It ends at once when its task is cancelled. A command that is under way then may be executed or not.
+    /// It ends when its task is cancelled: at once, or within 20 ms if the command has just left. That one may be executed or not.
     ///
     /// - Parameters:
     ///   - id: for a caller that numbers a session's commands itself, such as a gateway that passes on its clients' retries. A ``Session`` does
@@ -176,13 +169,15 @@ public final class Replica: Sendable {
     ///   up before the replica took the command; or `outcomeUnknown` when either happened later, and when the replica ended, or found that
     ///   it can execute nothing more, with the command in flight. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
     ///   `sessionEnded`, `replyDropped`, `numberRetired`, `wrongCluster` or `invalidArgument`.
-    public func submit(
-        _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
+    @inlinable public func submit(
+_ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {
-        try await submitWithPosition(
-            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout
-        ).reply
+        let submission = try submission(command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+await submission.run()
+// The replica runs while a task waits for it.
+extendLifetime(self)
+return try submission.reply()
     }
 
     /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.
@@ -190,11 +185,20 @@ public final class Replica: Sendable {
         _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        let submitter =
-            durability.more == 0 ? submitter : try submitter(for: .commands(moreCopies: durability.more), durability)
-        return try await submitter.submit(
-            command, Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout)
-    }
+        try await reply(to: submission(command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout))
+}
+
+@usableFromInline func submission(_ command: [UInt8], id: CommandID?, deadline: Deadline?, durability: ReplyDurability, whenFull: WhenFull, timeout: Duration?) throws(TriremeError) -> Submission {
+try submitters.forCommands(durability).submission(command, Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout)
+}
+
+/// An executor on which awaiting a command costs less than in Swift's pool. It has one thread, which also takes the replies, so its tasks
+/// must not block or compute for long. Each call returns the same one, which takes one of the replica's 64 clients.
+///
+/// ```swift
+/// Task(executorPreference: try replica.taskExecutor()) { try await serve(connection) }
+/// ```
+public func taskExecutor() throws(TriremeError) -> any TaskExecutor { try submitters.executor() }
 
     /// Opens a session, whose commands are executed once however often they are sent.
     ///
@@ -222,8 +226,7 @@ public final class Replica: Sendable {
     }
     func submit(control: [UInt8], for id: CommandID?, timeout: Duration?) async throws(TriremeError) -> Submission.Reply
     {
-        try await submitter.submit(
-            control, Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout)
+        try await reply(to: submitters.forCommands(.quorum).submission(control, Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout))
     }
 
     /// The time that a command would see now, in microseconds since 1970; `nil` while this replica does not know it.
@@ -256,28 +259,13 @@ public final class Replica: Sendable {
     public func readWithPosition(
         _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await submitter(for: .reads(strength.kind), .quorum)
-            .submit(query, reading: strength, whenFull: .wait, timeout: timeout)
+        try await reply(to: submitters.forReads(strength).submission(query, reading: strength, whenFull: .wait, timeout: timeout))
     }
 
-    private func submitter(for kind: WaitClass, _ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
-        try others.withLock { others in
-            Result { () throws(TriremeError) in
-                if let known = others[kind] { return known }
-                let new = try Self.submitter(of: host, durability)
-                others[kind] = new
-                return new
-            }
-        }.get()
-    }
-    private static func submitter(
-        of host: ReplicaHost, _ durability: ReplyDurability
-    ) throws(TriremeError) -> AsyncSubmitter {
-        let new = AsyncSubmitter()
-        new.attach(
-            try host.client(durability: durability, senders: .tasks, onReplies: new.onReplies(through: host.relay)))
-        return new
-    }
+@inline(__always) private func reply(to submission: Submission) async throws(TriremeError) -> Submission.Reply {
+await submission.run()
+return (try submission.reply(), submission.position(at: self))
+}
 
     /// A client for one thread: no lock, no allocation.
     ///
@@ -332,7 +320,7 @@ public final class Replica: Sendable {
     ///   keeps the ports and the data directory until it returns.
     public func stop(within patience: Duration) async {
         let deadline = trm_monotonic_nanoseconds() + patience.wholeNanoseconds
-        let submitters = others.withLock { [submitter] + $0.values }
+        let submitters = submitters.all
         for submitter in submitters { submitter.retire() }
         await host.letGo(milliseconds: Int(patience.wholeNanoseconds / 2_000_000))
         while trm_monotonic_nanoseconds() < deadline, submitters.contains(where: \.isBusy) {

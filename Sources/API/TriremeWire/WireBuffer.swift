@@ -17,7 +17,7 @@ public struct WireBuffer: ~Copyable {
     @inlinable public var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: count) }
 
     /// The buffer stays alive while `body` runs, which the last use of ``bytes`` does not ensure.
-    borrowing func withBytes<Result, Failure>(_ body: (UnsafeRawBufferPointer) throws(Failure) -> Result)
+    @inlinable borrowing func withBytes<Result, Failure>(_ body: (UnsafeRawBufferPointer) throws(Failure) -> Result)
         throws(Failure) -> Result
     {
         try body(bytes)

@@ -135,3 +135,21 @@ void trm_buffers_publish(trm_buffers *buffers) {
     io_uring_buf_ring_advance(buffers->ring, (int)buffers->unpublished);
     buffers->unpublished = 0;
 }
+
+int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds) {
+    if (ring->threads) return -EOPNOTSUPP;
+    // IORING_REGISTER_NAPI and its argument, which older headers lack.
+    enum { register_napi = 27 };
+    struct {
+        uint32_t microseconds;
+        uint8_t is_preferred, padding[3];
+        uint64_t reserved;
+    } napi = {.microseconds = microseconds, .is_preferred = 1};
+    return io_uring_register((unsigned)ring->uring.ring_fd, register_napi, &napi, 1);
+}
+
+bool trm_socket_has_napi(int descriptor) {
+    unsigned id = 0;
+    socklen_t length = sizeof id;
+    return getsockopt(descriptor, SOL_SOCKET, SO_INCOMING_NAPI_ID, &id, &length) == 0 && id != 0;
+}

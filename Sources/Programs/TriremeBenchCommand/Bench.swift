@@ -86,6 +86,10 @@ package struct Bench: ParsableCommand {
             "Tasks of each replica with clients; with --rate, the most at a time (default: 1024). Implies --clients tasks.",
             valueName: "n"))
     var tasks: Int?
+@Option(help: ArgumentHelp("Commands that a task submits in one await. Implies --clients tasks; with --clients remote, the tasks share a RemoteCluster.", valueName: "n"))
+var together: Int?
+@Flag(help: "Run the tasks on the replica's own executor. Implies --clients tasks.")
+var executor: Bool = false
     @Option(
         help: ArgumentHelp(
             "Send the commands in so many sessions, in turn; each replica with clients has one at least. Implies --clients threads.",
@@ -239,7 +243,8 @@ package struct Bench: ParsableCommand {
             Terminal.complain("trireme bench: \(error)")
             throw ExitCode(2)
         }
-        let signals = SignalWatch()
+        if json == "-" { OutputFile.reserveStandardOutput() }
+let signals = SignalWatch()
         throw ExitCode(BenchRun(options, service: try chosenService(), signals: signals).run())
     }
 
@@ -314,8 +319,10 @@ package struct Bench: ParsableCommand {
         options.partitions = partitions ?? file?.partitions ?? options.partitions
         options.execution = execution ?? file?.execution ?? options.execution
         options.commandMicroseconds = commandCost
-        options.clients = clients ?? (tasks != nil ? .tasks : sessions == nil ? .inprocess : .threads)
-        options.tasks = tasks
+        options.clients = clients ?? (tasks != nil || together != nil || executor ? .tasks : sessions == nil ? .inprocess : .threads)
+        // As many commands are in flight as from a thread.
+options.tasks = tasks ?? together.map { min(BenchOptions.defaultTasks, max(1, 16_384 / max(1, $0))) }
+(options.together, options.usesExecutor) = (together, executor)
         options.sessions = sessions
         guard let readPercent = Int(reads) else {
             throw ValidationError("--reads is \"\(reads)\"; it must be a whole number from 0 to 100")

@@ -20,6 +20,8 @@ package struct BenchReplicaCommand: ParsableCommand {
     @Option var clients: BenchClients = .inprocess
     @Option var sessions = 0
     @Option var tasks: Int = BenchOptions.defaultTasks
+@Option var together: Int?
+@Flag var executor: Bool = false
     @Option var payload: PayloadKind = .padding
     @Option var readPath: BenchReadPath?
     @Option var lanes = 1
@@ -44,7 +46,7 @@ package struct BenchReplicaCommand: ParsableCommand {
             replica.networkNamespace = networkNamespace
             replica.clients = clients
             replica.sessions = sessions
-            replica.tasks = tasks
+            (replica.tasks, replica.together, replica.usesExecutor) = (tasks, together, executor)
             replica.payload = try BenchPayload(payload, commandsPath: BenchWorkspace.commands(beside: config))
             replica.readPath = readPath
             replica.lanes = lanes

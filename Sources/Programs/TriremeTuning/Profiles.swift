@@ -43,7 +43,7 @@ package enum Profiles {
     private static let latency = Profile(
         name: "latency",
         purpose: "a server with CPUs to spare: the reactor never sleeps, and the kernel polls the network card",
-        tuned: "trireme-latency", placement: .init(.own, idle: .spin),
+        tuned: "trireme-latency", placement: .init(.own, idle: .spin, busyPollMicroseconds: 200),
         settings: server.merging(
             [
                 "net.core.busy_read": .atLeast(50), "net.core.busy_poll": .atLeast(50),

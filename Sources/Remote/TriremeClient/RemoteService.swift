@@ -9,7 +9,7 @@
 public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
     /// The same client in the raw layer.
     public let raw: RemoteCluster
-    private let coder: ServiceCoder<Service>
+    @usableFromInline let coder: ServiceCoder<Service>
 
     /// Returns once a replica has let the client in.
     ///
@@ -60,7 +60,7 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
 }
 
 extension ServiceCoder {
-    func remoteReply(_ bytes: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
+    @usableFromInline func remoteReply(_ bytes: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
         try Self.decoding { () throws(TriremeError) in try reply(bytes, to: command) }
     }
     func remoteAnswer(_ bytes: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {

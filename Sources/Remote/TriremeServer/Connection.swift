@@ -126,11 +126,11 @@ final class Connection {
         var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
         // The client asks its reads again, and the replies to its commands would be lost.
         let (output, outputMaximum) = (stream.output, (queue.isRead ? 1 : 4) * limits.allOutputBytes)
-        let count = client.collectWithPositions(limit: limit) { _, outcome, position in
+        let count = client.collectRuns(limit: limit) { outcome, count, position in
             guard isOpen else { return }
             switch outcome {
-            case .reply(let reply):
-                writer.append(reply, slot: position?.slot ?? 0, index: position?.index ?? 0)
+            case .executed(let reply):
+writer.append(reply, count: count, stride: CommandLayout.footprint(reply.count), slot: position.slot, index: position.index)
                 guard reply.count > largest || reply.count > 1_024 else { return }
                 largest = max(largest, reply.count)
                 guard output.count - largest > outputMaximum else { return }
@@ -139,12 +139,12 @@ final class Connection {
                 let error = TriremeError(
                     .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread")
                 if queue.isRead { fail(queue, error, mayBeExecuted: false) } else { dismiss(error) }
-            case .refused(let error):
-                writer.finish()
-                fail(queue, error, mayBeExecuted: false)
-            case .unknown(let error):
-                writer.finish()
-                fail(queue, error, mayBeExecuted: true)
+            case .refused(let refusal):
+writer.finish()
+for _ in 0..<count { fail(queue, TriremeError(refusal), mayBeExecuted: false) }
+            case .unknown(let doubt):
+writer.finish()
+for _ in 0..<count { fail(queue, TriremeError(doubt), mayBeExecuted: true) }
             }
             isOpen = answers(queue)
         }

@@ -13,7 +13,7 @@ import Logging
 public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     /// The same replica in the raw layer.
     public let raw: Replica
-    let coder: ServiceCoder<Service>
+    @usableFromInline let coder: ServiceCoder<Service>
 
     /// Opens the data directory, recovers from it, and joins the others. The parameters are those of ``Replica``.
     ///
@@ -73,13 +73,17 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     ///
     /// - Throws: also `unsupportedVersion` while the command's version is not in force, and `invalidArgument` when the service has refused it
     ///   for another reason. It was not executed then.
-    @discardableResult public func submit(
+    @inlinable @discardableResult public func submit(
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        try await submitWithPosition(
-            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout
-        ).reply
+        let submission = try raw.submission(coder.wires.command.encode(command), id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+await submission.run()
+extendLifetime(raw)
+var quick: Service.Reply?
+try submission.withReply { quick = coder.wires.reply.value(from: $0) }
+if let quick { return quick }
+return try coder.reply(submission.reply(), to: submission.command)
     }
 
     /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.

@@ -174,7 +174,8 @@ package enum ClusterFile {
         read.windowBatches = file.int("windowBatches")
         read.sealAfterMicroseconds = file.int("sealAfterMicroseconds") ?? read.sealAfterMicroseconds
         read.pollMicroseconds = file.int("pollMicroseconds")
-        read.rangesFollowSeconds = file.int("rangesFollowSeconds")
+        read.busyPollMicroseconds = file.int("busyPollMicroseconds")
+read.rangesFollowSeconds = file.int("rangesFollowSeconds")
         read.refuseAfterMilliseconds = file.int("refuseAfterMilliseconds") ?? read.refuseAfterMilliseconds
         read.catchUpPercent = file.int("catchUpPercent") ?? read.catchUpPercent
         read.level = file.int("level")

@@ -98,6 +98,13 @@ int trm_ring_update_file(trm_ring *ring, unsigned index, int descriptor);
 int trm_ring_register_region(trm_ring *ring, void *base, size_t length, char *message,
                              size_t message_capacity);
 
+/// Has each wait poll the receive queues of the ring's sockets for so long before it sleeps (NAPI,
+/// Linux 6.9). Returns 0 or -errno.
+int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds);
+
+/// Whether a socket has received through a queue that can be polled. Loopback has none.
+bool trm_socket_has_napi(int descriptor);
+
 // MARK: submissions
 //
 // All return 0, or -EBUSY when the submission ring is full and the kernel took nothing in the one

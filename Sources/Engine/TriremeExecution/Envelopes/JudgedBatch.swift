@@ -38,8 +38,10 @@ final class JudgedBatch {
     /// Commands that have a verdict, and those of them that are executed.
     @exclusivity(unchecked) private(set) var judged = 0
     @exclusivity(unchecked) private(set) var executed = 0
-    /// A session keeps one of the replies.
-    @exclusivity(unchecked) private(set) var keepsReplies = false
+    /// Segments whose replies a session keeps.
+@exclusivity(unchecked) private var keptSegments: Int = 0
+var keepsReplies: Bool { keptSegments > 0 }
+var isOneForEachSession: Bool { keptSegments == judged }
     /// Partitions hear of expired sessions before the commands, and of closed ones after them.
     @exclusivity(unchecked) var expired: [UInt64] = []
     @exclusivity(unchecked) var closed: [UInt64] = []
@@ -61,7 +63,7 @@ final class JudgedBatch {
     var segments: UnsafeBufferPointer<Segment> { UnsafeBufferPointer(start: segmentMemory, count: segmentCount) }
 
     func removeAll() {
-        (segmentCount, judged, executed, keepsReplies, assembly) = (0, 0, 0, false, nil)
+        (segmentCount, judged, executed, keptSegments, assembly) = (0, 0, 0, 0, nil)
         if !expired.isEmpty || !closed.isEmpty || !limits.isEmpty { (expired, closed, limits) = ([], [], []) }
         if !holdControls.isEmpty { (holdControls, holdReplies) = ([], []) }
     }
@@ -73,9 +75,9 @@ final class JudgedBatch {
         (segmentMemory + segmentCount).initialize(to: segment)
         segmentCount &+= 1
         if case .execute = segment.verdict {
-            (sessions + judged).initialize(repeating: segment.session, count: count)
+            if count == 1 { sessions[judged] = segment.session } else { (sessions + judged).initialize(repeating: segment.session, count: count) }
             executed &+= count
-            if segment.session != 0 { keepsReplies = true }
+            if segment.session != 0 { keptSegments &+= 1 }
         }
         judged &+= count
     }

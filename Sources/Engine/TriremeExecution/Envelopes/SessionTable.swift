@@ -49,7 +49,8 @@ final class SessionTable {
 
     /// A session's number is a count that rises with each opening, above its place ◆. So none is given twice, and finding one takes no search.
     @exclusivity(unchecked) private var openings: UInt64 = 0
-    @exclusivity(unchecked) private var entries: [Entry] = []
+    @exclusivity(unchecked) private var entries: UnsafeMutableBufferPointer<Entry> = .init(start: nil, count: 0)
+@exclusivity(unchecked) private var capacity: Int = 0
     private var freePlaces: [Int] = []
     private var exceptions: [Int: Exceptions] = [:]
     /// For each session, a time before which it cannot expire. Commands do not move it, so it differs between replicas.
@@ -69,19 +70,32 @@ final class SessionTable {
 
     @inline(__always)
     private func update(_ place: Int, _ body: (inout Entry) -> Void) {
-        var entry = entries[place]
-        let former = entry.digest
-        body(&entry)
-        sum &+= entry.digest &- former
-        entries[place] = entry
-    }
+        precondition(place < entries.count, "a session has a place beyond the table")
+let former = entries[place].digest
+body(&entries[place])
+sum &+= entries[place].digest &- former
+}
+
+/// An array would check for each command whether it is shared.
+private func addPlace() {
+let count = entries.count
+if count == capacity {
+capacity = max(16, 2 * count)
+let larger = UnsafeMutableBufferPointer<Entry>.allocate(capacity: capacity)
+_ = larger.moveInitialize(fromContentsOf: entries)
+exchange(&entries, with: larger).deallocate()
+}
+entries = UnsafeMutableBufferPointer(start: entries.baseAddress, count: count + 1)
+entries.initializeElement(at: count, to: Entry())
+}
+deinit { entries.deallocate() }
 
     // MARK: Beginning and end
 
     func open(idleMicroseconds: UInt64, at time: UInt64) -> UInt64 {
         let place = freePlaces.popLast() ?? entries.count
         precondition(place < Limits.sessions, "more sessions were opened than there are places")
-        if place == entries.count { entries.append(Entry()) }
+        if place == entries.count { addPlace() }
         // With the time in it, a cluster that has lost an opening does not give that number again.
         openings = max(openings + 1, time / 1_000)
         let session = openings &* UInt64(Limits.sessions) | UInt64(place)
@@ -91,13 +105,15 @@ final class SessionTable {
     }
     func end(_ session: UInt64) {
         let place = Self.place(of: session)
-        precondition(entries[place].session == session, "a session ended twice")
+        precondition(place < entries.count && entries[place].session == session, "a session ended twice")
         update(place) { $0 = Entry() }
         sum &-= exceptions.removeValue(forKey: place)?.digest(of: place) ?? 0
         freePlaces.append(place)
         checks.cancel(session)
         nextCheckAt = checks.next ?? .max
-        if checks.isEmpty { (entries, freePlaces) = ([], []) }
+        guard checks.isEmpty else { return }
+entries.deallocate()
+(entries, capacity, freePlaces) = (.init(start: nil, count: 0), 0, [])
     }
     /// Ends the sessions that have been idle for too long, and returns them. Their order follows from the replicated state alone ◆.
     func expire(at time: UInt64) -> [UInt64] {
@@ -132,7 +148,7 @@ final class SessionTable {
         entry.activeAt = time
         entry.floor = max(entry.floor, oldestUnanswered)
         entry.end = max(entry.end, entry.floor)
-        update(place) { $0 = entry }
+        update(place) { ($0.activeAt, $0.floor, $0.end) = (entry.activeAt, entry.floor, entry.end) }
         if entry.hasExceptions { change(place) { _ in } }
         return entry.floor
     }
@@ -207,7 +223,7 @@ final class SessionTable {
         openings = try reader.read()
         for place in 0..<min(Int(clamping: try reader.read(UInt64.self)), Limits.sessions) {
             let session: UInt64 = try reader.read()
-            entries.append(Entry())
+            addPlace()
             guard session != 0 else { continue }
             entries[place] = Entry(
                 session: session, floor: try reader.read(), end: try reader.read(), activeAt: try reader.read(),

@@ -46,8 +46,8 @@ public final class CountersPage {
     /// Shows readers that the writer lives; negative where the file system has no such locks.
     private var mark: Int32 = -1
     /// How many counters, from the first on, the next publication shows.
-    public var count: Int
-    private var shownCount: Int
+    @exclusivity(unchecked) public var count: Int
+@exclusivity(unchecked) private var shownCount: Int
     private let fileBytes: Int
     private var usedBytes: Int { CountersLayout.headerBytes + count * CountersLayout.entryBytes }
 

@@ -263,7 +263,8 @@ public final class ClientPort: @unchecked Sendable {
         seenUse = use
         return use != 0 || trm_spsc_count(full) > 0 || parked != nil
     }
-    /// Whether anything waits that no ``look()`` has seen.
+    var isEmpty: Bool { pendingSince == nil && parked == nil && openUse == 0 && trm_spsc_count(full) == 0 }
+/// Whether anything waits that no ``look()`` has seen.
     var hasNewWork: Bool {
         guard parked == nil else { return false }
         if trm_spsc_count(full) > 0 { return true }

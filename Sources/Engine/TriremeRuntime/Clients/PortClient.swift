@@ -38,8 +38,8 @@ public struct PortClient {
     /// Whether only an outcome makes room for another command.
     public var isFull: Bool { room <= 0 }
     private var room: Int { min(tags.capacity &- outstanding, window.limit &- tags.count) }
-    /// Whether a command that can wait unnoticed should. Replies that wait for copies may never come, so they hold nothing up.
-    public var isBeyondProven: Bool { tags.count >= window.proven && port.copies == 0 }
+    /// The room for commands that can wait unnoticed. Replies that wait for copies may never come, so they hold nothing up.
+    public var provenRoom: Int { port.copies == 0 ? window.proven - tags.count : tags.capacity }
     public var hasOutstandingCommands: Bool { tags.count > 0 }
 
     /// Copies a command. One that no batch holds travels in pieces. Returns why it was not taken; else its tag comes back with its outcome.
@@ -145,7 +145,21 @@ public struct PortClient {
         return finish(&reader, commandsBefore: commands)
     }
 
-    @usableFromInline mutating func finish(_ reader: inout ReplyReader, commandsBefore: Int) -> Int {
+    /// As `collect`, for a client that needs no tags. `body` gets the first of some equal outcomes, and their count. Replies of one length count as
+/// equal, and follow each other as in a batch.
+public mutating func collectRuns(limit: Int, _ body: (CommandOutcome, _ count: Int, OrderPosition) -> Void) -> Int {
+guard !port.isClosed else { return collect(limit: limit) { body($1, 1, $2) } }
+let commands = tags.count
+var reader = port.read(limit: min(limit, outstanding))
+while let run = reader.next() {
+let count = run.count + (run.outcome.reply.map { reader.takeMore(like: $0) } ?? 0)
+if run.first >= ReplyRing.firstReadNumber { readTags.remove(from: run.first, count: count) { _ in } } else { tags.remove(from: run.first, count: count) { _ in } }
+body(current(run.outcome), count, reader.place(of: run.first))
+}
+return finish(&reader, commandsBefore: commands)
+}
+
+@usableFromInline mutating func finish(_ reader: inout ReplyReader, commandsBefore: Int) -> Int {
         let count = port.finish(&reader)
         guard count > 0 else { return 0 }
         let bytes = port.replies.takenBytes &- exchange(&takenBytes, with: port.replies.takenBytes)

@@ -33,7 +33,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         gateway.tell(EnvelopeSupport(core: core, hearsQuorum: hearsQuorum), now: now)
         // The agreed time may have run slower than this host's clock.
         if execution.timers.dueAt <= now { reviewTimers() }
-        for _ in 0..<sealsPerTurn {
+        // Asking for room costs more than asking the clients.
+if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, gateway.isEmpty(now: now) { return }
+for _ in 0..<sealsPerTurn {
             if paceHolds { snapshots.pace.writes.hadToWait(now: now) }
             guard maySeal else { return }
             let waited = gateway.pendingSince.map { now >= sealDueAt(pendingSince: min(now, $0)) } ?? false

@@ -75,8 +75,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             tally: &tally)
         if rounds.isNow { endRound() }
         stages.end(.order, work: 0)
-        beginWrites()
-        finishWhatIsDone()
+        // In memory only new records and a round's snapshots give the log work.
+if log.device.isDurable || log.recordsQueued > 0 || rounds.isNow {
+beginWrites()
+finishWhatIsDone()
+}
         reads.noteRecovery(core: core, isDurable: log.device.isDurable)
         if reads.isActive {
             if reads.hasMany { flush() }

@@ -62,7 +62,7 @@ extension Reactor {
         let rest = idling.rest(
             now: start, due: due, lightLoadAt: shard.engine.lightLoadAt,
             expectsDecisionSoon: shard.engine.expectsDecisionSoon)
-        switch rest {
+        switch shard.card.adjusted(rest, now: start, due: due) {
         case .skip:
             try ground.enter()
             return false

@@ -22,13 +22,15 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     /// The engine takes a request for a snapshot only once the one before is over.
     private var snapshotRequest: UInt64 = 0
     private let mayRest: Bool
-    private var trim: BufferTrim = BufferTrim()
+    private(set) var card: CardPolling
+private var trim: BufferTrim = BufferTrim()
 
     init(
         _ engine: consuming Engine<Device, UDPNetwork>, _ neighbours: Neighbours, pages: CountersPublisher,
         directory: consuming MemoryDirectory?, _ reactor: Reactor
     ) {
         mayRest = engine.core.rest.isEnabled
+card = CardPolling(microseconds: reactor.options.busyPollMicroseconds)
         self.engine = engine
         self.neighbours = neighbours
         self.pages = pages
@@ -126,6 +128,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             let mayTell = engine.network.level >= Versions.introductionLevel && !engine.core.membership.isAlone
             reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
+if let line = card.review(ring: ring, hasCard: engine.network.hasCardToPoll) { reactor.options.tell(line) }
             pages.count(systemCalls: UDPNetwork.refreshCalls)
         }
         for request in reactor.requests.take() { take(request) }

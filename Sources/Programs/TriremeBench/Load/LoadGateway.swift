@@ -105,7 +105,8 @@ package final class LoadGateway: Gateway, ReplySink {
     private func intended(_ number: UInt64) -> UInt64 {
         page.intended(number, every: interval, offset: plan.offset)
     }
-    /// Commands whose intended time has come and which are not sealed yet.
+    private var nextIntended: UInt64 { intended(issued) }
+/// Commands whose intended time has come and which are not sealed yet.
     private func due(_ now: UInt64) -> UInt64 {
         let start = page.startNanoseconds
         guard now >= start else { return 0 }
@@ -117,7 +118,12 @@ package final class LoadGateway: Gateway, ReplySink {
 
     // MARK: Gateway
 
-    package func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
+    package func isEmpty(now: UInt64) -> Bool {
+lastPoll = max(lastPoll, now)
+return isSending && isOpenLoop && lastPoll < nextIntended
+}
+
+package func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
         lastPoll = max(lastPoll, now)
         look()
         guard isSending, now >= page.startNanoseconds else {
@@ -147,7 +153,7 @@ package final class LoadGateway: Gateway, ReplySink {
 
     package var pendingSince: UInt64? {
         guard isOpenLoop, isSending else { return nil }
-        let first = intended(issued)
+        let first = nextIntended
         return first <= lastPoll ? first : nil
     }
 
@@ -174,7 +180,8 @@ package final class LoadGateway: Gateway, ReplySink {
         guard now >= start else { return start }
         // In a closed loop, and when a whole batch waits already, the next chance comes with a completion.
         guard isOpenLoop else { return .max }
-        let waiting = due(max(now, lastPoll))
+        if case let next = nextIntended, next > max(now, lastPoll) { return next }
+let waiting = due(max(now, lastPoll))
         if waiting == 0 { return intended(issued) }
         let full = UInt64(source.count(fitting: payloadBytes))
         return waiting >= full ? .max : intended(issued &+ full &- 1)

@@ -20,7 +20,18 @@ final class TaskLoad: Sendable {
         init(source: any LoadSource) { self.source = source }
         deinit { buffer.deallocate() }
 
-        /// A new array, as a service makes one for each command.
+        mutating func nextCommands(_ count: Int) -> TaskGroups.Commands {
+let (source, stride) = (source, source.stride)
+guard stride > 0 else { return .mixed((0..<count).map { _ in nextCommand() }) }
+let bytes = [UInt8](unsafeUninitializedCapacity: count * stride) { memory, filled in
+while case let left = count - filled / stride, left > 0 {
+filled += source.fill(memory.baseAddress! + filled, count: min(left, source.count(fitting: Self.bufferBytes)))
+}
+}
+return .even(bytes, each: stride)
+}
+
+/// A new array, as a service makes one for each command.
         mutating func nextCommand() -> [UInt8] {
             if left == 0 {
                 (offset, left) = (0, min(256, source.count(fitting: Self.bufferBytes)))
@@ -39,11 +50,14 @@ final class TaskLoad: Sendable {
     private let page: BenchPage
     private let plan: LoadPlan
     private let tasksMaximum: Int
+private let executor: (any TaskExecutor)?
+private let groups: TaskGroups?
     private let ledger: Mutex<Ledger>
     private let runningTasks = Atomic<Int>(0)
     private let failure = Mutex<TriremeError?>(nil)
 
-    init(_ replica: Replica, page: BenchPage, plan: LoadPlan, tasks: Int, source: @Sendable () -> any LoadSource) {
+    init(_ replica: Replica, page: BenchPage, plan: LoadPlan, tasks: Int, on executor: (any TaskExecutor)? = nil, groups: TaskGroups?, source: @Sendable () -> any LoadSource) {
+(self.executor, self.groups) = (executor, groups)
         self.replica = replica
         self.page = page
         self.plan = plan
@@ -85,7 +99,7 @@ final class TaskLoad: Sendable {
 
     private func start(_ body: @escaping @Sendable (TaskLoad) async throws(TriremeError) -> Void) {
         runningTasks.add(1, ordering: .relaxed)
-        Task { [self] in
+        Task(executorPreference: executor) { [self] in
             do throws(TriremeError) { try await body(self) } catch { failure.withLock { $0 = error } }
             runningTasks.subtract(1, ordering: .releasing)
         }
@@ -97,7 +111,24 @@ final class TaskLoad: Sendable {
         ledger.withLock { note(hasReply ? now - intended : nil, in: &$0) }
     }
 
-    private func submitMany() async throws(TriremeError) {
+    private func submit(in groups: TaskGroups) async throws(TriremeError) {
+while isSending {
+let (commands, sent) = (ledger.withLock { $0.nextCommands(groups.size) }, trm_monotonic_nanoseconds())
+var (replies, failure): (UInt64, TriremeError?) = (0, nil)
+for outcome in try await groups.submit(commands) {
+if case .failure(let error) = outcome { failure = error } else { replies += 1 }
+}
+ledger.withLock {
+page.latencies.record(nanoseconds: trm_monotonic_nanoseconds() - sent, count: replies)
+$0.answered += UInt64(groups.size)
+page.answered = $0.answered
+}
+if let failure { try await pause(after: failure) }
+}
+}
+
+private func submitMany() async throws(TriremeError) {
+if let groups { return try await submit(in: groups) }
         var command = ledger.withLock { $0.nextCommand() }
         var sent = trm_monotonic_nanoseconds()
         while isSending {
@@ -117,11 +148,15 @@ final class TaskLoad: Sendable {
             _ = try await replica.submit(command)
             return true
         } catch {
-            guard error.code != .stopped, error.code != .commandTooLarge else { throw error }
-            try? await Task.sleep(for: .milliseconds(1))
-            return false
-        }
-    }
+            try await pause(after: error)
+return false
+}
+}
+
+private func pause(after error: TriremeError) async throws(TriremeError) {
+guard error.code != .stopped, error.code != .commandTooLarge else { throw error }
+try? await Task.sleep(for: .milliseconds(1))
+}
 
     private func note(_ nanoseconds: UInt64?, in ledger: inout Ledger) {
         if let nanoseconds { page.latencies.record(nanoseconds: nanoseconds, count: 1) }

@@ -3,6 +3,14 @@ import Glibc
 import TriremeTerminal
 
 package enum OutputFile {
+nonisolated(unsafe) private static var standardOutput: Int32 = STDOUT_FILENO
+
+/// From here on all else that this process and its children print goes to standard error. Call it before any thread starts.
+package static func reserveStandardOutput() {
+standardOutput = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3)
+dup2(STDERR_FILENO, STDOUT_FILENO)
+}
+
     /// Why `path` cannot be written, if that can be told beforehand; "-" is standard output.
     package static func refusal(_ path: String, _ option: String) -> CLIError? {
         guard path != "-" else { return nil }
@@ -23,7 +31,7 @@ package enum OutputFile {
 
     /// Writes a whole file; "-" is standard output.
     package static func write(_ text: String, to path: String, _ option: String) throws(CLIError) {
-        if path == "-" { return Terminal.write(text, to: STDOUT_FILENO) }
+        if path == "-" { return Terminal.write(text, to: standardOutput) }
         guard let file = fopen(path, "we") else {
             throw CLIError(
                 "\(path) cannot be written (\(String(cString: strerror(errno)))): choose another file for \(option)")

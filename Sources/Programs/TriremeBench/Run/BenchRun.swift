@@ -247,8 +247,7 @@ package final class BenchRun {
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
             + (options.encrypts ? "encrypted, " : "")
             + (options.clients == .remote ? "clients over TCP, " : "")
-            + (options.clients == .tasks
-                ? "\(Format.grouped(options.tasks ?? BenchOptions.defaultTasks)) tasks each, " : "")
+            + options.taskWords
             + (options.sessions.map { "\(Format.grouped(max($0, lanes))) sessions, " } ?? "")
             + (options.readPercent > 0
                 ? "\(options.readPercent) % reads\(options.readPath == .log ? " through the log" : ""), " : "")
@@ -264,7 +263,7 @@ package final class BenchRun {
             offset: Double(replica) / Double(lanes), isActive: replica < lanes, clients: options.clients,
             commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet,
             readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica),
-            payload: options.payload.kind, tasks: options.tasks)
+            payload: options.payload.kind, tasks: options.tasks, together: options.together, usesExecutor: options.usesExecutor)
     }
     func sessions(of replica: Int) -> Int? {
         options.sessions.map { ClientSessions.share(of: $0, lane: replica, lanes: lanes) }

@@ -6,6 +6,7 @@ import TriremeClientProtocol
 final class ClientThread: @unchecked Sendable {
     enum Job {
         case call(Call)
+case group(CommandGroup)
         case subscribe(FeedKind, FeedStart, FeedBuffer)
         case unsubscribe(FeedBuffer)
         /// The buffer wants another time.
@@ -28,7 +29,10 @@ final class ClientThread: @unchecked Sendable {
     private var nextTag: UInt64 = 0
     /// Calls that the client had no room for.
     private var queue: Fifo<Call> = Fifo()
-    private var calls: [UInt64: Call] = [:]
+    @exclusivity(unchecked) private var groups: GroupQueue = GroupQueue()
+/// Calls and groups take turns at the room that comes free.
+private var groupsGoFirst: Bool = false
+private var calls: [UInt64: Call] = [:]
     private var feeds: [UInt64: FeedBuffer] = [:]
     /// The earliest timeout of a call.
     private var alarm: UInt64 = .max
@@ -76,7 +80,8 @@ final class ClientThread: @unchecked Sendable {
     private static func refuse(_ job: Job) {
         switch job {
         case .call(let call): call.end(.failure(.clientIsClosed))
-        case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
+        case .group(let group): group.refuse(.clientIsClosed)
+case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
         case .unsubscribe, .ask: break
         case .close(_, let waiter): waiter?.resume()
         }
@@ -108,21 +113,26 @@ final class ClientThread: @unchecked Sendable {
                 case .call(let call):
                     queue.append(call)
                     alarm = min(alarm, call.timesOutAt)
-                case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
+                case .group(let group): groups.append(group)
+case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
                 case .unsubscribe(let buffer): feeds.first { $0.value === buffer }.map { unsubscribe($0.key) }
                 case .ask(let buffer): feeds.first { $0.value === buffer }.map { ask($0.key, for: buffer) }
                 case .close(let timeout, _): return close(timeout: timeout, refusing: [job] + jobs)
                 }
             }
-            submitQueued()
-            collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
+            groupsGoFirst.toggle()
+if groupsGoFirst { submitGroups() }
+submitQueued()
+if !groupsGoFirst { submitGroups() }
+collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
         }
     }
 
     private func close(timeout: Duration, refusing jobs: [Job]) {
         client.close(timeout: timeout)
         collect(waitingAtMost: nil)
-        while let call = queue.popFirst() { Self.refuse(.call(call)) }
+        groups.refuseWaiting(.clientIsClosed)
+while let call = queue.popFirst() { Self.refuse(.call(call)) }
         (inbox.withLock { $0.take() ?? [] } + jobs).forEach(Self.refuse)
     }
 
@@ -147,7 +157,15 @@ final class ClientThread: @unchecked Sendable {
         }
     }
 
-    private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
+    private func submitGroups() {
+groups.offer { (commands, length, deadline) throws(TriremeError) in
+guard length == 0 else { return try client.submit(commands, each: length, deadline: deadline, tag: GroupQueue.firstTag) }
+try client.submit(commands, deadline: deadline, tag: GroupQueue.firstTag)
+return 1
+}
+}
+
+private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
         do {
             try client.subscribe(to: feed, from: start, tag: nextTag)
             ask(nextTag, for: buffer)
@@ -164,10 +182,15 @@ final class ClientThread: @unchecked Sendable {
 
     private func collect(waitingAtMost timeout: Duration?) {
         var answered: [(Call, Result<Call.Reply, TriremeError>)] = []
-        client.collect(waitingAtMost: timeout) { tag, entry in
+        var isPublished = false
+client.collect(waitingAtMost: timeout) { tag, entry in
             if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
         } _: { tag, outcome, position in
-            switch (outcome, calls.removeValue(forKey: tag), position) {
+            guard tag < GroupQueue.firstTag else {
+if !exchange(&isPublished, with: true) { publish() }
+return groups.note(outcome, at: position)
+}
+switch (outcome, calls.removeValue(forKey: tag), position) {
             case (.reply(let bytes), let call?, let position?):
                 answered.append((call, .success((Array(bytes), position))))
             case (.refused(let error), let call?, _), (.unknown(let error), let call?, _):
@@ -178,7 +201,8 @@ final class ClientThread: @unchecked Sendable {
         }
         // A task that has its reply sees the session of that reply.
         publish()
-        for (call, result) in answered { call.end(result) }
+        groups.publish()
+for (call, result) in answered { call.end(result) }
         for (tag, buffer) in feeds {
             client.progress(of: tag).map(buffer.note)
             buffer.announce()

@@ -1,0 +1,49 @@
+// The clients through which a replica's tasks submit. Any thread.
+import Synchronization
+
+/// Each class of requests gets its own client with its first use, so no class holds up another.
+final class Submitters: Sendable {
+    private enum WaitClass: Hashable {
+        case commands(moreCopies: Int)
+        case reads(ReadStrength.Kind)
+    }
+
+    private let host: ReplicaHost
+    private let usual: AsyncSubmitter
+    private let others: Mutex<[WaitClass: AsyncSubmitter]> = Mutex([:])
+    private let madeExecutor: AtomicLazyReference<ReplicaExecutor> = AtomicLazyReference()
+
+    init(_ host: ReplicaHost) throws(TriremeError) {
+        (self.host, usual) = (host, try AsyncSubmitter(for: host, .quorum, through: host.relay))
+    }
+
+    var all: [AsyncSubmitter] { others.withLock { [usual] + $0.values + (madeExecutor.load().map { [$0.submitter] } ?? []) } }
+
+    func executor() throws(TriremeError) -> ReplicaExecutor {
+        try others.withLock { _ in
+            Result { () throws(TriremeError) in
+                if let known = madeExecutor.load() { return known }
+                return madeExecutor.storeIfNil(try ReplicaExecutor(for: host))
+            }
+        }.get()
+    }
+
+    func forCommands(_ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
+        guard durability.more == 0 else { return try other(.commands(moreCopies: durability.more), durability) }
+        guard let executor = madeExecutor.load(), executor.isCurrent else { return usual }
+        return executor.submitter
+    }
+
+    func forReads(_ strength: ReadStrength) throws(TriremeError) -> AsyncSubmitter { try other(.reads(strength.kind), .quorum) }
+
+    private func other(_ kind: WaitClass, _ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
+        try others.withLock { others in
+            Result { () throws(TriremeError) in
+                if let known = others[kind] { return known }
+                let new = try AsyncSubmitter(for: host, durability, through: host.relay)
+                others[kind] = new
+                return new
+            }
+        }.get()
+    }
+}

@@ -1,0 +1,60 @@
+// The groups of commands that share one client, local or remote. One thread at a time.
+import TriremeConfiguration
+
+/// A client gives the outcomes of commands in their order, so their tags only have to say that they belong to a group.
+package struct GroupQueue {
+    /// The tags of groups count up from here.
+    package static var firstTag: UInt64 { 1 << 63 }
+
+    private var waiting: Fifo<CommandGroup> = Fifo()
+    /// With so many waiting, those that are over are removed.
+    private var sweepCount: Int = 64
+    private var inFlight: Fifo<(group: CommandGroup, indexes: Range<Int>)> = Fifo()
+    /// Of the oldest entry in flight: the commands without an outcome, and the outcomes that its group does not have yet.
+    private var open: Range<Int> = 0..<0
+    private var replies: ByteList = ByteList(expected: 0)
+    private var failures: [GroupOutcomes.Failure] = []
+    private var position: CommandPosition?
+
+    package init() {}
+
+    package var hasWaiting: Bool { !waiting.isEmpty }
+
+    package mutating func append(_ group: CommandGroup) {
+        waiting.append(group)
+        guard waiting.count >= sweepCount else { return }
+        for _ in 0..<waiting.count { if let next = waiting.popFirst(), !next.isOver { waiting.append(next) } }
+        sweepCount = max(64, 2 * waiting.count)
+    }
+
+    /// Submits what waits, until the client is overloaded.
+    package mutating func offer(to submit: CommandGroup.Submit) {
+        while !waiting.isEmpty, case let group = waiting[0], group.offer(to: submit, taken: { inFlight.append((group, $0)) }) {
+            waiting.popFirst()
+        }
+    }
+
+    package mutating func refuseWaiting(_ error: TriremeError) { while let group = waiting.popFirst() { group.refuse(error) } }
+
+    /// Call ``publish()`` after a row of these.
+    package mutating func note(_ outcome: RawOutcome, at place: CommandPosition?) {
+        if open.isEmpty { (open, replies) = (inFlight[0].indexes, ByteList(expected: inFlight[0].indexes.count)) }
+        switch outcome {
+        case .reply(let bytes): replies.append(bytes)
+        case .refused(let error), .unknown(let error): failures.append((open.lowerBound, error))
+        }
+        // A remote client's retry may have an earlier one.
+        if let place, position.map({ ($0.slot, $0.index) < (place.slot, place.index) }) ?? true { position = place }
+        open = open.lowerBound + 1..<open.upperBound
+        guard open.isEmpty else { return }
+        publish()
+        inFlight.popFirst()
+    }
+
+    /// A group that times out then has the outcomes that have come.
+    package mutating func publish() {
+        guard replies.count + failures.count > 0 else { return }
+        inFlight[0].group.add(replies, failures, at: position, before: open.lowerBound)
+        (replies, failures, position) = (ByteList(expected: open.count), [], nil)
+    }
+}
