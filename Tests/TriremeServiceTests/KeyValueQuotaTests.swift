@@ -47,6 +47,18 @@ private func randomWrite(_ random: inout Xorshift) -> [UInt8] {
         #expect(replies == [":1\r\n", "+OK\r\n", ":1\r\n", "*1\r\n:1\r\n", "+OK\r\n"])
     }
 
+    @Test func aFullStoreTakesWritesThatDoNotGrowIt() {
+        var store = KeyValueStore()
+        _ = store.run([encode(.setMany, ["a", value, "b", value, "c", value]), limit(10)], version: 4)
+        let set = encode(.set, ["c", value])
+        let commands = [
+            encode(.set, ["a", "1"]), encode(.setMany, ["b", "1"]), encode(.transaction, bytes: [set]),
+            encode(.transaction, bytes: [encode(.rename, ["c", "d"]), set]),
+        ]
+        let replies = store.run(commands, version: 4)
+        #expect(replies.map { $0.hasPrefix("-OOM") } == [false, false, false, true])
+    }
+
     @Test func aForecastTakesAnyGrowth() {
         let scan = encode(.allFields, bytes: [[1], bytes(0) + bytes(.max)], flags: [.asScan, .hasPage])
         #expect(scan.withUnsafeBytes { KeyValueForecast([]).estimate($0, growth: 1 << 50) }?.replyBytes == 16 << 20)

@@ -88,12 +88,20 @@ private final class FullSocket: ChannelOutboundHandler {
         _ = try client.ask("SET k \(Self.value)\r\n")
         socket.fill()
         for _ in 0..<10 { _ = try client.ask(String(repeating: "GET k\r\n", count: 50)) }
-        client.harness.eventLoop.advanceTime(by: .milliseconds(4_999))
+        client.harness.eventLoop.advanceTime(by: .milliseconds(59_999))
         #expect(!client.isClosed)
         #expect(try other.ask("GET k\r\n") == Self.reply)
         client.harness.eventLoop.advanceTime(by: .milliseconds(1))
         #expect(client.isClosed)
         #expect(try other.ask("GET k\r\n") == Self.reply)
+    }
+
+    @Test func whoIsStillWritingMayPassItsOwnBound() throws {
+        let (client, socket) = try connect(unreadBytes: 100_000)
+        socket.fill()
+        for _ in 0..<20 { _ = try client.ask(String(repeating: "SET k \(Self.value) GET\r\n", count: 50)) }
+        _ = try client.ask("SET last 1\r\n")
+        #expect(try client.harness.connect(id: 8).ask("EXISTS last\r\n") == ":1\r\n")
     }
 
     /// Each is far from its own bound, and together they are over that of all.
@@ -106,8 +114,8 @@ private final class FullSocket: ChannelOutboundHandler {
         _ = try clients[0].ask("SET k \(Self.value)\r\n")
         for socket in sockets { socket.fill() }
         for client in clients { _ = try client.ask(String(repeating: "GET k\r\n", count: 90)) }
-        sockets[0].drain()
         harness.eventLoop.advanceTime(by: .seconds(5))
+        sockets[0].drain()
         #expect(
             clients.map(\.isClosed) == [false, false, false, true], "the last one was told to wait, and read nothing")
         // Its replies are gone, and so there is room for others'.

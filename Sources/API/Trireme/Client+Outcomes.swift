@@ -4,9 +4,10 @@ import TriremeRuntime
 extension Client {
     /// Whether `onReplies` also reports each free buffer. Either the next submission finds one that came meanwhile, or it is reported.
     package func subscribe(toBuffers: Bool) { base.port.subscribe(toBuffers: toBuffers) }
-    package mutating func collectRuns(limit: Int, _ body: (CommandOutcome, _ count: Int, OrderPosition) -> Void) -> Int { base.collectRuns(limit: limit, body) }
+    package mutating func collectRuns(limit: Int, _ body: (CommandOutcome, _ count: Int, OrderPosition) -> Void) -> Int
+    { base.collectRuns(limit: limit, body) }
 
-/// What became of a command or a read.
+    /// What became of a command or a read.
     public typealias Outcome = RawOutcome
 
     /// Submits one command, and sleeps while the replica has no room. Its tag comes back exactly once: in this call, in a later one, or in

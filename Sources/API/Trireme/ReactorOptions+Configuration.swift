@@ -131,7 +131,7 @@ extension ReactorOptions {
             countersPath: countersPath)
         if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
         partitions = configuration.partitions
-busyPollMicroseconds = UInt32(configuration.busyPollMicroseconds ?? 0)
+        busyPollMicroseconds = UInt32(configuration.busyPollMicroseconds ?? 0)
         logDevice = own.logDevice
         pollsLogDevice = own.pollsLogDevice
         introduction = Introduction(

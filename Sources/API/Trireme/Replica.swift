@@ -16,7 +16,7 @@ import TriremeRuntime
 public final class Replica: Sendable {
     package let host: ReplicaHost
     package let configuration: Configuration
-let submitters: Submitters
+    let submitters: Submitters
     private let logger: Logger
     package let dataDirectory: String
     let isDurable: Bool
@@ -151,7 +151,7 @@ let submitters: Submitters
     /// Submits one command and waits for its reply.
     ///
     /// Costs an allocation, a continuation, and the wake-up of the thread that resumes the task. Busy callers use
-/// `submit(contentsOf:)`, ``taskExecutor()`` or ``client(outstanding:durability:)``.
+    /// `submit(contentsOf:)`, ``taskExecutor()`` or ``client(outstanding:durability:)``.
     ///
     /// It ends when its task is cancelled: at once, or within 20 ms if the command has just left. That one may be executed or not.
     ///
@@ -170,14 +170,15 @@ let submitters: Submitters
     ///   it can execute nothing more, with the command in flight. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
     ///   `sessionEnded`, `replyDropped`, `numberRetired`, `wrongCluster` or `invalidArgument`.
     @inlinable public func submit(
-_ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
+        _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {
-        let submission = try submission(command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
-await submission.run()
-// The replica runs while a task waits for it.
-extendLifetime(self)
-return try submission.reply()
+        let submission = try submission(
+            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+        await submission.run()
+        // The replica runs while a task waits for it.
+        extendLifetime(self)
+        return try submission.reply()
     }
 
     /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.
@@ -185,20 +186,26 @@ return try submission.reply()
         _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(to: submission(command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout))
-}
+        try await reply(
+            to: submission(
+                command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout))
+    }
 
-@usableFromInline func submission(_ command: [UInt8], id: CommandID?, deadline: Deadline?, durability: ReplyDurability, whenFull: WhenFull, timeout: Duration?) throws(TriremeError) -> Submission {
-try submitters.forCommands(durability).submission(command, Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout)
-}
+    @usableFromInline func submission(
+        _ command: [UInt8], id: CommandID?, deadline: Deadline?, durability: ReplyDurability, whenFull: WhenFull,
+        timeout: Duration?
+    ) throws(TriremeError) -> Submission {
+        try submitters.forCommands(durability).submission(
+            command, Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout)
+    }
 
-/// An executor on which awaiting a command costs less than in Swift's pool. It has one thread, which also takes the replies, so its tasks
-/// must not block or compute for long. Each call returns the same one, which takes one of the replica's 64 clients.
-///
-/// ```swift
-/// Task(executorPreference: try replica.taskExecutor()) { try await serve(connection) }
-/// ```
-public func taskExecutor() throws(TriremeError) -> any TaskExecutor { try submitters.executor() }
+    /// An executor on which awaiting a command costs less than in Swift's pool. It has one thread, which also takes the replies, so its tasks
+    /// must not block or compute for long. Each call returns the same one, which takes one of the replica's 64 clients.
+    ///
+    /// ```swift
+    /// Task(executorPreference: try replica.taskExecutor()) { try await serve(connection) }
+    /// ```
+    public func taskExecutor() throws(TriremeError) -> any TaskExecutor { try submitters.executor() }
 
     /// Opens a session, whose commands are executed once however often they are sent.
     ///
@@ -226,7 +233,9 @@ public func taskExecutor() throws(TriremeError) -> any TaskExecutor { try submit
     }
     func submit(control: [UInt8], for id: CommandID?, timeout: Duration?) async throws(TriremeError) -> Submission.Reply
     {
-        try await reply(to: submitters.forCommands(.quorum).submission(control, Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout))
+        try await reply(
+            to: submitters.forCommands(.quorum).submission(
+                control, Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout))
     }
 
     /// The time that a command would see now, in microseconds since 1970; `nil` while this replica does not know it.
@@ -259,13 +268,14 @@ public func taskExecutor() throws(TriremeError) -> any TaskExecutor { try submit
     public func readWithPosition(
         _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(to: submitters.forReads(strength).submission(query, reading: strength, whenFull: .wait, timeout: timeout))
+        try await reply(
+            to: submitters.forReads(strength).submission(query, reading: strength, whenFull: .wait, timeout: timeout))
     }
 
-@inline(__always) private func reply(to submission: Submission) async throws(TriremeError) -> Submission.Reply {
-await submission.run()
-return (try submission.reply(), submission.position(at: self))
-}
+    @inline(__always) private func reply(to submission: Submission) async throws(TriremeError) -> Submission.Reply {
+        await submission.run()
+        return (try submission.reply(), submission.position(at: self))
+    }
 
     /// A client for one thread: no lock, no allocation.
     ///

@@ -95,7 +95,7 @@ extension Configuration {
         try Self.check("feeds.commandBytes", feeds.commandBytes, 0...1 << 40)
         try Self.check("feeds.holdBytes", feeds.holdBytes, 0...1 << 40)
         if let busyPollMicroseconds { try Self.check("busyPollMicroseconds", busyPollMicroseconds, 0...10_000) }
-if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
+        if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
         if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)

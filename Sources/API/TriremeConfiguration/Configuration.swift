@@ -287,8 +287,8 @@ public struct Configuration: Sendable, Equatable {
     /// busy meanwhile. 0: the thread never polls. `nil`: 50 with four processors or more for the replica; with fewer, the thread polls only while
     /// its clients wait for a decision that comes quickly.
     public var pollMicroseconds: Int?
-/// How long the kernel polls the network card whenever the replica waits, up to 10,000 (NAPI busy polling). `nil` or 0: it waits for interrupts.
-public var busyPollMicroseconds: Int?
+    /// How long the kernel polls the network card whenever the replica waits, up to 10,000 (NAPI busy polling). `nil` or 0: it waits for interrupts.
+    public var busyPollMicroseconds: Int?
     /// With shards: a range moves to a shard in another site once that site has sent three quarters of its commands for so long. `nil`: ranges
     /// move only on request.
     public var rangesFollowSeconds: Int?

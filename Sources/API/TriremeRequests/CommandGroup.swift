@@ -75,7 +75,7 @@ package final class CommandGroup: Sendable {
                         guard isDone else { return }
                         state.outcomes.failures.append((first, error))
                         noteTaken(before: first)
-(state.offered, begun) = (first + 1, first + 1)
+                        (state.offered, begun) = (first + 1, first + 1)
                     }
                 }
             }
@@ -95,7 +95,8 @@ package final class CommandGroup: Sendable {
 
     private func abandon(_ reason: String) {
         change { state in
-            let unknown = TriremeError(.outcomeUnknown, "\(reason): the command may have been executed, or may be later")
+            let unknown = TriremeError(
+                .outcomeUnknown, "\(reason): the command may have been executed, or may be later")
             state.outcomes.failures += exchange(&state.inFlight, with: RangeSet()).ranges.joined().map { ($0, unknown) }
             refuseRest(TriremeError(.notSubmitted, "\(reason): the command was not executed"), in: &state)
         }

@@ -29,12 +29,16 @@ package struct GroupQueue {
 
     /// Submits what waits, until the client is overloaded.
     package mutating func offer(to submit: CommandGroup.Submit) {
-        while !waiting.isEmpty, case let group = waiting[0], group.offer(to: submit, taken: { inFlight.append((group, $0)) }) {
+        while !waiting.isEmpty, case let group = waiting[0],
+            group.offer(to: submit, taken: { inFlight.append((group, $0)) })
+        {
             waiting.popFirst()
         }
     }
 
-    package mutating func refuseWaiting(_ error: TriremeError) { while let group = waiting.popFirst() { group.refuse(error) } }
+    package mutating func refuseWaiting(_ error: TriremeError) {
+        while let group = waiting.popFirst() { group.refuse(error) }
+    }
 
     /// Call ``publish()`` after a row of these.
     package mutating func note(_ outcome: RawOutcome, at place: CommandPosition?) {

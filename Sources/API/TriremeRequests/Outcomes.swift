@@ -44,7 +44,9 @@ extension Outcomes: Sendable where Reply: Sendable {}
 
     /// - Parameter decode: gets a command's index, and where its reply is.
     @inlinable @inline(__always)
-    package func decoded<Reply>(_ decode: (Int, borrowing [UInt8], Range<Int>) -> Result<Reply, TriremeError>) -> Outcomes<Reply> {
+    package func decoded<Reply>(_ decode: (Int, borrowing [UInt8], Range<Int>) -> Result<Reply, TriremeError>)
+        -> Outcomes<Reply>
+    {
         let count = replies.reduce(failures.count) { $0 + $1.count }
         let results = [Result<Reply, TriremeError>](unsafeUninitializedCapacity: count) { results, index in
             var failed = 0
@@ -52,7 +54,9 @@ extension Outcomes: Sendable where Reply: Sendable {}
             for list in replies {
                 let bytes = list.bytes
                 for place in 0..<list.count {
-                    while failed < failures.count, failures[failed].index == index { (failed, index) = (failed + 1, index + 1) }
+                    while failed < failures.count, failures[failed].index == index {
+                        (failed, index) = (failed + 1, index + 1)
+                    }
                     results.initializeElement(at: index, to: decode(index, bytes, list.range(of: place)))
                     index += 1
                 }

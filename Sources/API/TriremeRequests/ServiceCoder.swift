@@ -15,25 +15,28 @@ import TriremeWire
     }
 
     @inlinable package func encode(_ commands: some Sequence<Service.Command>) -> ByteList {
-var list = ByteList(expected: commands.underestimatedCount)
-var buffer = WireBuffer()
-for command in commands { wires.command.withBytes(of: command, using: &buffer) { list.append($0) } }
-return list
-}
+        var list = ByteList(expected: commands.underestimatedCount)
+        var buffer = WireBuffer()
+        for command in commands { wires.command.withBytes(of: command, using: &buffer) { list.append($0) } }
+        return list
+    }
 
-/// - Parameter explain: decodes a reply to a command where the quick way has failed, or says why that cannot be.
-@inlinable package func decode(
-_ outcomes: GroupOutcomes, of commands: ByteList, explain: ([UInt8], [UInt8]) throws(TriremeError) -> Service.Reply
-) -> Outcomes<Service.Reply> {
-let wire = wires.reply
-return outcomes.decoded { index, bytes, range in
-if let reply = bytes.withUnsafeBytes({ wire.value(from: .init(rebasing: $0[range])) }) { return .success(reply) }
-let (reply, command) = (Array(bytes[range]), Array(commands.bytes[commands.range(of: index)]))
-return Result { () throws(TriremeError) in try explain(reply, command) }
-}
-}
+    /// - Parameter explain: decodes a reply to a command where the quick way has failed, or says why that cannot be.
+    @inlinable package func decode(
+        _ outcomes: GroupOutcomes, of commands: ByteList,
+        explain: ([UInt8], [UInt8]) throws(TriremeError) -> Service.Reply
+    ) -> Outcomes<Service.Reply> {
+        let wire = wires.reply
+        return outcomes.decoded { index, bytes, range in
+            if let reply = bytes.withUnsafeBytes({ wire.value(from: .init(rebasing: $0[range])) }) {
+                return .success(reply)
+            }
+            let (reply, command) = (Array(bytes[range]), Array(commands.bytes[commands.range(of: index)]))
+            return Result { () throws(TriremeError) in try explain(reply, command) }
+        }
+    }
 
-@usableFromInline package func reply(_ reply: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
+    @usableFromInline package func reply(_ reply: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
         guard !reply.isEmpty else { throw refusal(of: command) }
         if let notice = wires.reply.notice(in: reply) { throw TriremeError(notice) }
         do {

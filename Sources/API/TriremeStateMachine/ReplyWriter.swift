@@ -323,9 +323,9 @@ extension ReplyWriter {
         // What was begun and not finished is no reply.
         (end, limit) = (start + 4, maximumBytes)
         let bytes = 4 * exchange(&left, with: 0)
-if capacity - end < bytes + 16 { resize(to: 2 * capacity + bytes) }
-(base + start).initializeMemory(as: UInt8.self, repeating: 0, count: bytes)
-(start, end) = (start + bytes, end + bytes)
+        if capacity - end < bytes + 16 { resize(to: 2 * capacity + bytes) }
+        (base + start).initializeMemory(as: UInt8.self, repeating: 0, count: bytes)
+        (start, end) = (start + bytes, end + bytes)
     }
 
     /// Gives a finished reply, which begins at an offset, to another writer as its next one. Returns the bytes that it takes.

@@ -27,7 +27,7 @@ public struct Wire<Value>: @unchecked Sendable {
     /// There is at least one byte, unless the value nests more than 64 levels deep or has a count above `UInt32.max`. Such a
     /// value has no encoding, and gives no bytes.
     @inlinable public func encode(_ value: Value) -> [UInt8] {
-if _isPOD(Value.self), plan.pointee.isBitwise { return withUnsafeBytes(of: value) { Array($0) } }
+        if _isPOD(Value.self), plan.pointee.isBitwise { return withUnsafeBytes(of: value) { Array($0) } }
         var buffer = WireBuffer()
         encode(value, into: &buffer)
         return buffer.withBytes { Array($0) }

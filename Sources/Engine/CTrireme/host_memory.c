@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <numa.h>
 #include <numaif.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -106,3 +107,5 @@ void trm_region_unmap(trm_region *region) {
     memset(region, 0, sizeof *region);
     region->node = -1;
 }
+
+void trm_memory_trim(void) { malloc_trim(0); }

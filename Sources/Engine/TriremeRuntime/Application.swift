@@ -207,8 +207,8 @@ public protocol Gateway: AnyObject {
     /// The next own batch: a full one, or with `mustSeal` a partial one too; nil when there is none. Takes its buffer from `pool`.
     func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission?
     /// Whether a poll would find nothing. If so, this has done all else that a poll does.
-func isEmpty(now: UInt64) -> Bool
-/// Since when a partial batch has been waiting (nanoseconds), if one is.
+    func isEmpty(now: UInt64) -> Bool
+    /// Since when a partial batch has been waiting (nanoseconds), if one is.
     var pendingSince: UInt64? { get }
     /// Whether something has come that no poll has seen: asked before the reactor sleeps.
     var hasWork: Bool { get }
@@ -257,7 +257,7 @@ func isEmpty(now: UInt64) -> Bool
 extension Gateway {
     public var batchesAwaitingCopies: Int { 0 }
     public var isFedByThreads: Bool { false }
-public func isEmpty(now: UInt64) -> Bool { false }
+    public func isEmpty(now: UInt64) -> Bool { false }
     public var hasRepliesToMove: Bool { false }
     public var hasWaitingClients: Bool { false }
     public func copied(_ reach: CopyReach) {}

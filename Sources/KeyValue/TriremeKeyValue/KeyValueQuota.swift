@@ -83,16 +83,21 @@ extension KeyValueStores {
     /// - Parameter promised: the commands of transactions that were admitted and have not run yet.
     func haveRoom(for commands: Visit, beside promised: Visit = { _ in }) -> Bool {
         guard self[0].pointee.limits.memoryBytes != .max else { return true }
-        let (own, others) = (needs(of: commands), needs(of: promised))
+        let (own, others) = (needs(of: commands, reusesOld: true), needs(of: promised, reusesOld: false))
         return (0..<count).allSatisfy { own[$0] == 0 || own[$0] + others[$0] <= self[$0].pointee.room }
     }
 
     /// By partition.
-    private func needs(of commands: Visit) -> InlineArray<64, Int> {
+    private func needs(of commands: Visit, reusesOld: Bool) -> InlineArray<64, Int> {
+        var reusesOld = reusesOld
         var needs = InlineArray<64, Int>(repeating: 0)
         func add(_ command: KeyValueCommand, key: UnsafeRawBufferPointer, bytes: Int) {
             let place = count == 1 ? 0 : KeyValueStore.place(of: key, among: count)
-            needs[place] += self[place].pointee.need(of: command, key: key, bytes: bytes)
+            // After a RENAME the old value may live on under another key.
+            if command.operation == .rename { reusesOld = false }
+            let replaces = reusesOld && [.set, .setUntil, .setIfEqual, .setMany].contains(command.operation)
+            let old = replaces ? self[place].pointee.value(of: key).map(KeyValueStore.cost) : nil
+            needs[place] += max(0, self[place].pointee.need(of: command, key: key, bytes: bytes) - (old ?? 0))
         }
         commands { command in
             var arguments = command.arguments

@@ -38,7 +38,7 @@ extension KeyValueStore {
         }
         if limits.memoryBytes == .max { return true }
         let old = place.map { Self.cost($0.record) } ?? 0
-        if Self.cost(key.count, valueBytes) - old <= limits.memoryBytes - usedBytes { return true }
+        if Self.cost(key.count, valueBytes) - old <= room { return true }
         replies.append(KeyValueError.outOfMemory)
         return false
     }

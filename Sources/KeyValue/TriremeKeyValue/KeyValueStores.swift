@@ -106,8 +106,11 @@ struct KeyValueStores {
             var pairs = command.arguments
             while let key = pairs.take(), let value = pairs.take() {
                 guard self[key] == store else { continue }
-                guard store.pointee.admit(key, value.count, nil, &replies) else { return false }
-                needed += KeyValueStore.cost(key.count, value.count)
+                let old =
+                    store.pointee.limits.memoryBytes == .max ? nil : store.pointee.find(key, store.pointee.hash(key))
+                guard store.pointee.admit(key, value.count, old, &replies) else { return false }
+                needed += max(
+                    0, KeyValueStore.cost(key.count, value.count) - (old.map { KeyValueStore.cost($0.record) } ?? 0))
             }
             guard needed <= store.pointee.room else {
                 replies.append(KeyValueError.outOfMemory)

@@ -26,6 +26,8 @@ package struct RespConfiguration: Sendable {
     package var unreadBytesOfAllMaximum = 512 << 20
     /// How long a client may read nothing while it has so many unread replies, in seconds; then its connection is closed.
     package var unreadSeconds = 5
+    /// The same as long as all connections together are within their bound.
+    package var calmUnreadSeconds: Int = 60
     /// Most bytes that the connections of one event loop hold of large commands and transactions that they have not submitted yet. Beyond it,
     /// those that are larger than a batch are refused.
     package var largeInputBytesMaximum = 512 << 20

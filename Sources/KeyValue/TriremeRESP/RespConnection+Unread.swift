@@ -11,6 +11,10 @@ struct RespUnread {
     /// Bytes that waited there when it was last looked at: this connection's part of the loop's sum.
     var counted = 0
     var patience: Scheduled<Void>?
+    /// Bytes of commands that have come since.
+    var received: Int = 0
+    /// Such a client may be blocked in writing, and read only once all its commands are taken.
+    var isStillWriting: Bool { received >= 256 << 10 }
     /// While any are counted. A connection that has ended may still hold replies.
     var channel: (any Channel)?
 }
@@ -38,12 +42,22 @@ extension RespConnection {
         count(unread: buffered(channel))
         // Others wait from now on, so nobody may sit on replies.
         if loop.replyRoom.isCrowded, !wasCrowded { for connection in loop.connections { connection?.stopUntilRead() } }
-        let configuration = loop.configuration
-        if unread.counted >= configuration.unreadBytesMaximum
-            || loop.replyRoom.unreadBytes >= configuration.unreadBytesOfAllMaximum
-        {
-            stopUntilRead()
-        }
+        if isAtBound { stopUntilRead() }
+    }
+
+    private var ownBound: Int {
+        max(
+            loop.configuration.unreadBytesMaximum,
+            unread.isStillWriting ? loop.configuration.unreadBytesOfAllMaximum / 4 * 3 : 0)
+    }
+    private var isAtBound: Bool { unread.counted >= ownBound || loop.replyRoom.isScarce }
+
+    /// Commands have come while replies wait.
+    func noteUnread(inputBytes: Int) {
+        unread.received += inputBytes
+        guard unread.isFull, unread.isStillWriting, !isAtBound else { return }
+        unread.isFull = false
+        unread.patience.take()?.cancel()
     }
 
     private func stopUntilRead() {
@@ -54,17 +68,17 @@ extension RespConnection {
     @inline(__always)
     func mustDrop(replyBytes: Int) -> Bool {
         replyBytes > 4_096
-            && (unread.counted + output.readableBytes >= 4 * loop.configuration.unreadBytesMaximum
+            && (unread.counted + output.readableBytes >= ownBound + (192 << 20)
                 || loop.replyRoom.isExhausted && (replyBytes > Self.storageBytes || unread.counted > 0))
     }
 
     private func count(unread bytes: Int) {
-        loop.replyRoom.unreadBytes += bytes - unread.counted
+        loop.replyRoom.add(unreadBytes: bytes - unread.counted, on: loop.eventLoop)
         unread.counted = bytes
         if loop.replyRoom.canServe, !loop.isClosed { loop.eventLoop.execute { [loop] in loop.replyRoom.serve() } }
     }
 
-    private func watchUnread(_ channel: any Channel) {
+    private func watchUnread(_ channel: any Channel, idleSeconds: Int = 0) {
         let taken = unread.given - buffered(channel)
         unread.patience = loop.eventLoop.assumeIsolated().scheduleTask(
             in: .seconds(Int64(loop.configuration.unreadSeconds))
@@ -75,10 +89,17 @@ extension RespConnection {
             // A trickle must not keep the others waiting.
             let least = self.loop.replyRoom.isCrowded ? 1 << 20 : 1
             guard self.unread.given - buffered - taken < least else { return self.watchUnread(channel) }
+            // A slow reader's system takes bytes in large steps.
+            if case let idle = idleSeconds + self.loop.configuration.unreadSeconds,
+                idle < self.loop.configuration.calmUnreadSeconds, !self.loop.replyRoom.isScarce
+            {
+                return self.watchUnread(channel, idleSeconds: idle)
+            }
+            defer { channel.close(promise: nil) }
+            guard self.loop.replyRoom.mayWarn(at: self.loop.eventLoop.now) else { return }
             self.loop.logger.warning(
                 "RESP: a client's connection was closed, since it sent commands and did not read the replies",
                 metadata: ["client": "\(self.address)", "unreadBytes": "\(buffered)"])
-            channel.close(promise: nil)
         }
     }
 
@@ -86,7 +107,7 @@ extension RespConnection {
     func endUnread() {
         count(unread: 0)
         unread.isFull = false
-        unread.channel = nil
+        (unread.channel, unread.received) = (nil, 0)
         unread.patience?.cancel()
         unread.patience = nil
     }

@@ -108,6 +108,7 @@ package final class RespConnection: ChannelInboundHandler {
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard !isClosed else { return }
         var bytes = unwrapInboundIn(data)
+        if unread.counted > 0 { noteUnread(inputBytes: bytes.readableBytes) }
         if input.readableBytes == 0 {
             input = bytes
         } else {
@@ -229,6 +230,10 @@ package final class RespConnection: ChannelInboundHandler {
         if stop == .sink, !isWaitingForSink {
             isWaitingForSink = true
             loop.waitForSink(self)
+        }
+        // This finds out whether it is still writing.
+        if unread.isFull, !unread.isStillWriting, inputBytes < 1 << 20, !isInputClosed, !loop.replyRoom.isScarce {
+            read()
         }
         guard stop == .none, !isEnding, !waiting.isUnderWay, !isPaused else { return }
         if isRetiring, outstanding == 0, !hasInput { return end() }

@@ -1,4 +1,6 @@
 // The memory that the connections of one event loop may take for replies. Owned by the event loop's thread.
+import CTrireme
+import NIOCore
 import TriremeKeyValue
 
 /// One connection's commands in flight that ``KeyValueForecast`` has an estimate for.
@@ -38,7 +40,9 @@ final class RespReplyRoom {
     private let usualPipeline: Int
     @exclusivity(unchecked) private var expectedBytes: Int = 0
     /// Bytes of replies that wait for sockets which are full.
-    @exclusivity(unchecked) var unreadBytes: Int = 0
+    @exclusivity(unchecked) private var unreadBytes: Int = 0
+    private var isTrimPlanned: Bool = false
+    private var warnedAt: NIODeadline?
     private var queue: RespQueue = RespQueue()
     /// The connection whose turn has come.
     private var served: Int?
@@ -48,10 +52,32 @@ final class RespReplyRoom {
         (unreadMaximum, usualPipeline) = (configuration.unreadBytesOfAllMaximum, configuration.pipelineMaximum)
     }
 
-    // As the unread replies grow, first long replies wait, then pipelines get short, and last unforeseen replies are dropped.
+    // As the unread replies grow, first their clients wait, then all long replies, then pipelines get short, and last unforeseen replies are dropped.
+    var isScarce: Bool { unreadBytes >= unreadMaximum }
     var isCrowded: Bool { unreadBytes >= unreadMaximum + unreadMaximum / 4 }
     var pipelineMaximum: Int { unreadBytes < unreadMaximum &+ unreadMaximum / 2 ? usualPipeline : 16 }
     var isExhausted: Bool { unreadBytes >= 2 * unreadMaximum }
+
+    func add(unreadBytes bytes: Int, on eventLoop: any EventLoop) {
+        unreadBytes += bytes
+        if unreadBytes > Self.allBytes, !exchange(&isTrimPlanned, with: true) { planTrim(on: eventLoop) }
+    }
+
+    /// The system's allocator would keep the memory of a burst for good.
+    private func planTrim(on eventLoop: any EventLoop) {
+        eventLoop.assumeIsolated().scheduleTask(in: .seconds(10)) {
+            guard self.unreadBytes + self.expectedBytes < Self.ownBytes else { return self.planTrim(on: eventLoop) }
+            self.isTrimPlanned = false
+            trm_memory_trim()
+        }
+    }
+
+    /// Thousands of clients may be closed at once.
+    func mayWarn(at now: NIODeadline) -> Bool {
+        guard warnedAt.map({ now - $0 >= .seconds(1) }) ?? true else { return false }
+        warnedAt = now
+        return true
+    }
 
     /// This node knows no sizes of other shards' values, so it goes by their recent replies.
     var foreignBytes: Int { max(256 << 10, recentForeignBytes) }

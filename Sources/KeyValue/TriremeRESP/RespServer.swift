@@ -85,6 +85,8 @@ package final class RespServer: Sendable {
                     value: AdaptiveRecvByteBufferAllocator(
                         minimum: 4_096, initial: 16_384, maximum: configuration.readBytes)
                 )
+                // The system would take megabytes from each client that reads nothing, and then drop the packets of all.
+                .childChannelOption(.tcpOption(.init(rawValue: TCP_NOTSENT_LOWAT)), value: 128 << 10)
                 // Replies below the mark are not counted as unread.
                 .childChannelOption(.writeBufferWaterMark, value: .init(low: 32_768, high: 65_536))
                 .childChannelInitializer { channel in

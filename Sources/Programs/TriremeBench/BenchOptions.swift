@@ -22,9 +22,9 @@ package struct BenchOptions: Sendable {
     /// Tasks of each replica with clients; `nil`: ``defaultTasks``.
     package var tasks: Int?
     package static let defaultTasks: Int = 1_024
-/// Commands in one await; `nil`: one, by the plain call.
-package var together: Int?
-package var usesExecutor: Bool = false
+    /// Commands in one await; `nil`: one, by the plain call.
+    package var together: Int?
+    package var usesExecutor: Bool = false
     /// Sessions of the whole cluster, which get the commands in turn; `nil`: commands have none.
     package var sessions: Int?
     /// The share of operations that are reads.
@@ -148,17 +148,23 @@ package var usesExecutor: Bool = false
     }
 
     var taskWords: String {
-guard clients == .tasks || together != nil else { return "" }
-return "\(Format.grouped(tasks ?? Self.defaultTasks)) tasks each\(usesExecutor ? " on its executor" : ""), " + (together.map { "\(Format.grouped($0)) commands an await, " } ?? "")
-}
+        guard clients == .tasks || together != nil else { return "" }
+        return "\(Format.grouped(tasks ?? Self.defaultTasks)) tasks each\(usesExecutor ? " on its executor" : ""), "
+            + (together.map { "\(Format.grouped($0)) commands an await, " } ?? "")
+    }
 
-private func validateTasks() throws(CLIError) {
-        if let together, !(1...16_384).contains(together) { throw CLIError("--together is \(together); it must be 1 to 16384") }
-guard together == nil || [.tasks, .remote].contains(clients) && commandsPerSecond == nil && !sweep else {
-throw CLIError("--together needs tasks at full load: use --clients tasks or remote, and leave --rate and --sweep out")
-}
-guard !usesExecutor || clients == .tasks else { throw CLIError("--executor needs clients in tasks: leave --clients \(clients.rawValue) out") }
-guard tasks == nil || clients == .tasks || together != nil else {
+    private func validateTasks() throws(CLIError) {
+        if let together, !(1...16_384).contains(together) {
+            throw CLIError("--together is \(together); it must be 1 to 16384")
+        }
+        guard together == nil || [.tasks, .remote].contains(clients) && commandsPerSecond == nil && !sweep else {
+            throw CLIError(
+                "--together needs tasks at full load: use --clients tasks or remote, and leave --rate and --sweep out")
+        }
+        guard !usesExecutor || clients == .tasks else {
+            throw CLIError("--executor needs clients in tasks: leave --clients \(clients.rawValue) out")
+        }
+        guard tasks == nil || clients == .tasks || together != nil else {
             throw CLIError("--tasks needs clients in tasks: leave --clients \(clients.rawValue) out")
         }
         if let tasks, !(1...100_000).contains(tasks) { throw CLIError("--tasks is \(tasks); it must be 1 to 100000") }
@@ -194,7 +200,7 @@ guard tasks == nil || clients == .tasks || together != nil else {
             "service": .string(service), "partitions": .integer(partitions), "execution": .string(execution.rawValue),
             "commandMicroseconds": .number(commandMicroseconds), "clients": .string(clients.rawValue),
             "together": together.map(JSON.integer) ?? .null, "executor": .bool(usesExecutor),
-"tasks": clients == .tasks || together != nil ? .integer(tasks ?? Self.defaultTasks) : .null,
+            "tasks": clients == .tasks || together != nil ? .integer(tasks ?? Self.defaultTasks) : .null,
             "sessions": sessions.map(JSON.integer) ?? .null,
             "rate": commandsPerSecond.map(JSON.number) ?? "max", "lanes": .string(oneLane ? "one" : "all"),
             "readPercent": .integer(readPercent), "readPath": .string(readPath.rawValue),

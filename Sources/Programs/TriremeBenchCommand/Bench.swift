@@ -86,10 +86,13 @@ package struct Bench: ParsableCommand {
             "Tasks of each replica with clients; with --rate, the most at a time (default: 1024). Implies --clients tasks.",
             valueName: "n"))
     var tasks: Int?
-@Option(help: ArgumentHelp("Commands that a task submits in one await. Implies --clients tasks; with --clients remote, the tasks share a RemoteCluster.", valueName: "n"))
-var together: Int?
-@Flag(help: "Run the tasks on the replica's own executor. Implies --clients tasks.")
-var executor: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            "Commands that a task submits in one await. Implies --clients tasks; with --clients remote, the tasks share a RemoteCluster.",
+            valueName: "n"))
+    var together: Int?
+    @Flag(help: "Run the tasks on the replica's own executor. Implies --clients tasks.")
+    var executor: Bool = false
     @Option(
         help: ArgumentHelp(
             "Send the commands in so many sessions, in turn; each replica with clients has one at least. Implies --clients threads.",
@@ -244,7 +247,7 @@ var executor: Bool = false
             throw ExitCode(2)
         }
         if json == "-" { OutputFile.reserveStandardOutput() }
-let signals = SignalWatch()
+        let signals = SignalWatch()
         throw ExitCode(BenchRun(options, service: try chosenService(), signals: signals).run())
     }
 
@@ -319,10 +322,11 @@ let signals = SignalWatch()
         options.partitions = partitions ?? file?.partitions ?? options.partitions
         options.execution = execution ?? file?.execution ?? options.execution
         options.commandMicroseconds = commandCost
-        options.clients = clients ?? (tasks != nil || together != nil || executor ? .tasks : sessions == nil ? .inprocess : .threads)
+        options.clients =
+            clients ?? (tasks != nil || together != nil || executor ? .tasks : sessions == nil ? .inprocess : .threads)
         // As many commands are in flight as from a thread.
-options.tasks = tasks ?? together.map { min(BenchOptions.defaultTasks, max(1, 16_384 / max(1, $0))) }
-(options.together, options.usesExecutor) = (together, executor)
+        options.tasks = tasks ?? together.map { min(BenchOptions.defaultTasks, max(1, 16_384 / max(1, $0))) }
+        (options.together, options.usesExecutor) = (together, executor)
         options.sessions = sessions
         guard let readPercent = Int(reads) else {
             throw ValidationError("--reads is \"\(reads)\"; it must be a whole number from 0 to 100")

@@ -20,8 +20,8 @@ package struct BenchReplicaCommand: ParsableCommand {
     @Option var clients: BenchClients = .inprocess
     @Option var sessions = 0
     @Option var tasks: Int = BenchOptions.defaultTasks
-@Option var together: Int?
-@Flag var executor: Bool = false
+    @Option var together: Int?
+    @Flag var executor: Bool = false
     @Option var payload: PayloadKind = .padding
     @Option var readPath: BenchReadPath?
     @Option var lanes = 1

@@ -236,7 +236,7 @@ struct Serve: ParsableCommand {
         guard let placement else { return nil }
         let processors = Placement.processors
         let wanted = try Profile.find(placement).placement
-configuration.busyPollMicroseconds = configuration.busyPollMicroseconds ?? wanted.busyPollMicroseconds
+        configuration.busyPollMicroseconds = configuration.busyPollMicroseconds ?? wanted.busyPollMicroseconds
         let chosen = try Placement(wanted, processors: processors, node: { Int(trm_cpu_node(Int32($0))) })
         if let execution = wanted.execution.flatMap({ Configuration.Execution(rawValue: $0.rawValue) }) {
             configuration.execution = execution

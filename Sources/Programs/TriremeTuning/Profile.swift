@@ -29,11 +29,14 @@ package struct Profile: Sendable, Equatable {
         package var spinMicroseconds: Int
         /// `nil`: as the cluster's file says.
         package var execution: Execution?
-/// Holds unless the cluster's file has this setting.
-package var busyPollMicroseconds: Int?
+        /// Holds unless the cluster's file has this setting.
+        package var busyPollMicroseconds: Int?
 
-        package init(_ processor: Processor, isOnNode: Bool = false, idle: Idle, spinMicroseconds: Int = 50, busyPollMicroseconds: Int? = nil) {
-self.busyPollMicroseconds = busyPollMicroseconds
+        package init(
+            _ processor: Processor, isOnNode: Bool = false, idle: Idle, spinMicroseconds: Int = 50,
+            busyPollMicroseconds: Int? = nil
+        ) {
+            self.busyPollMicroseconds = busyPollMicroseconds
             self.processor = processor
             self.isOnNode = isOnNode
             self.idle = idle

@@ -55,10 +55,12 @@ private struct Document: Decodable {
         var memory: String
         var idle: String
         var spinMicroseconds: Int?
-var busyPollMicroseconds: Int?
+        var busyPollMicroseconds: Int?
         var execution: String?
 
-        enum CodingKeys: String, CodingKey, CaseIterable { case cpu, memory, idle, spinMicroseconds, busyPollMicroseconds, execution }
+        enum CodingKeys: String, CodingKey, CaseIterable {
+            case cpu, memory, idle, spinMicroseconds, busyPollMicroseconds, execution
+        }
         init(from decoder: any Decoder) throws {
             try AnyKey.refuseOthers(than: CodingKeys.allCases.map(\.rawValue), in: decoder)
             let values = try decoder.container(keyedBy: CodingKeys.self)
@@ -67,7 +69,7 @@ var busyPollMicroseconds: Int?
             idle = try values.decode(String.self, forKey: .idle)
             spinMicroseconds = try values.decodeIfPresent(Int.self, forKey: .spinMicroseconds)
             busyPollMicroseconds = try values.decodeIfPresent(Int.self, forKey: .busyPollMicroseconds)
-execution = try values.decodeIfPresent(String.self, forKey: .execution)
+            execution = try values.decodeIfPresent(String.self, forKey: .execution)
         }
     }
 
@@ -129,10 +131,11 @@ execution = try values.decodeIfPresent(String.self, forKey: .execution)
             throw TuningError("placement.spinMicroseconds is \(spin); 1 to 1000000 are possible")
         }
         if let poll = placement.busyPollMicroseconds, !(0...10_000).contains(poll) {
-throw TuningError("placement.busyPollMicroseconds is \(poll); 0 to 10000 are possible")
-}
-var place = Profile.Placement(
-            processor, isOnNode: placement.memory == "own", idle: idle, spinMicroseconds: spin, busyPollMicroseconds: placement.busyPollMicroseconds)
+            throw TuningError("placement.busyPollMicroseconds is \(poll); 0 to 10000 are possible")
+        }
+        var place = Profile.Placement(
+            processor, isOnNode: placement.memory == "own", idle: idle, spinMicroseconds: spin,
+            busyPollMicroseconds: placement.busyPollMicroseconds)
         if let execution = placement.execution {
             place.execution = Profile.Placement.Execution(rawValue: execution)
             guard place.execution != nil else {

@@ -42,29 +42,37 @@
     }
 
     /// So many replies of one length, each `stride` bytes after the one before.
-package mutating func append(_ first: UnsafeRawBufferPointer, count total: Int, stride: Int, slot: UInt64, index: UInt32) {
-let length = first.count
-var done = 0
-func start(_ number: Int) -> UnsafeRawPointer? { first.baseAddress.map { $0 + number &* stride } }
-while done < total {
-append(UnsafeRawBufferPointer(start: start(done), count: length), slot: slot, index: index &+ step &* UInt32(done))
-done += 1
-guard done < total, each == length else { continue }
-// The rest of the open message. An empty reply is its length alone.
-let size = length == 0 ? 4 : length
-let more = max(0, min(total - done, (end - output.count) / size))
-let (target, source) = (output.reserve(more * size), start(done).unsafelyUnwrapped)
-switch length {
-case 0: target.initializeMemory(as: UInt8.self, repeating: 0, count: more * size)
-case 8: for place in 0..<more { (target + 8 &* place).copyMemory(from: source + place &* stride, byteCount: 8) }
-default: for place in 0..<more { (target + length &* place).copyMemory(from: source + place &* stride, byteCount: length) }
-}
-output.commit(more * size)
-(done, count, nextIndex) = (done + more, count + more, nextIndex &+ step &* UInt32(more))
-}
-}
+    package mutating func append(
+        _ first: UnsafeRawBufferPointer, count total: Int, stride: Int, slot: UInt64, index: UInt32
+    ) {
+        let length = first.count
+        var done = 0
+        func start(_ number: Int) -> UnsafeRawPointer? { first.baseAddress.map { $0 + number &* stride } }
+        while done < total {
+            append(
+                UnsafeRawBufferPointer(start: start(done), count: length), slot: slot,
+                index: index &+ step &* UInt32(done))
+            done += 1
+            guard done < total, each == length else { continue }
+            // The rest of the open message. An empty reply is its length alone.
+            let size = length == 0 ? 4 : length
+            let more = max(0, min(total - done, (end - output.count) / size))
+            let (target, source) = (output.reserve(more * size), start(done).unsafelyUnwrapped)
+            switch length {
+            case 0: target.initializeMemory(as: UInt8.self, repeating: 0, count: more * size)
+            case 8:
+                for place in 0..<more { (target + 8 &* place).copyMemory(from: source + place &* stride, byteCount: 8) }
+            default:
+                for place in 0..<more {
+                    (target + length &* place).copyMemory(from: source + place &* stride, byteCount: length)
+                }
+            }
+            output.commit(more * size)
+            (done, count, nextIndex) = (done + more, count + more, nextIndex &+ step &* UInt32(more))
+        }
+    }
 
-@usableFromInline mutating func begin(slot: UInt64, index: UInt32, each: Int) {
+    @usableFromInline mutating func begin(slot: UInt64, index: UInt32, each: Int) {
         finish()
         (self.slot, nextIndex, self.each) = (slot, index, each)
         start = output.beginMessage(ReplicaMessage.repliesKind)

@@ -130,7 +130,9 @@ final class Connection {
             guard isOpen else { return }
             switch outcome {
             case .executed(let reply):
-writer.append(reply, count: count, stride: CommandLayout.footprint(reply.count), slot: position.slot, index: position.index)
+                writer.append(
+                    reply, count: count, stride: CommandLayout.footprint(reply.count), slot: position.slot,
+                    index: position.index)
                 guard reply.count > largest || reply.count > 1_024 else { return }
                 largest = max(largest, reply.count)
                 guard output.count - largest > outputMaximum else { return }
@@ -140,11 +142,11 @@ writer.append(reply, count: count, stride: CommandLayout.footprint(reply.count),
                     .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread")
                 if queue.isRead { fail(queue, error, mayBeExecuted: false) } else { dismiss(error) }
             case .refused(let refusal):
-writer.finish()
-for _ in 0..<count { fail(queue, TriremeError(refusal), mayBeExecuted: false) }
+                writer.finish()
+                for _ in 0..<count { fail(queue, TriremeError(refusal), mayBeExecuted: false) }
             case .unknown(let doubt):
-writer.finish()
-for _ in 0..<count { fail(queue, TriremeError(doubt), mayBeExecuted: true) }
+                writer.finish()
+                for _ in 0..<count { fail(queue, TriremeError(doubt), mayBeExecuted: true) }
             }
             isOpen = answers(queue)
         }

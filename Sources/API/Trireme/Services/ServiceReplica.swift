@@ -77,13 +77,15 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        let submission = try raw.submission(coder.wires.command.encode(command), id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
-await submission.run()
-extendLifetime(raw)
-var quick: Service.Reply?
-try submission.withReply { quick = coder.wires.reply.value(from: $0) }
-if let quick { return quick }
-return try coder.reply(submission.reply(), to: submission.command)
+        let submission = try raw.submission(
+            coder.wires.command.encode(command), id: id, deadline: deadline, durability: durability, whenFull: whenFull,
+            timeout: timeout)
+        await submission.run()
+        extendLifetime(raw)
+        var quick: Service.Reply?
+        try submission.withReply { quick = coder.wires.reply.value(from: $0) }
+        if let quick { return quick }
+        return try coder.reply(submission.reply(), to: submission.command)
     }
 
     /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.

@@ -16,14 +16,14 @@ final class AsyncSubmitter: @unchecked Sendable {
         /// What the client had no room for.
         var queue = Submissions()
         var groups: GroupQueue = GroupQueue()
-/// Single commands and groups take turns at the room that comes free.
-var groupsGoFirst: Bool = false
-/// What the client has, each with a reference, oldest first. The oldest ones were there at the last patrol.
-var inFlight: Fifo<Unmanaged<Submission>> = Fifo()
-var seenInFlight: Int = 0
-var oldestTag: UInt64 = 0
-var isPatrolled: Bool = false
-/// What has a deadline.
+        /// Single commands and groups take turns at the room that comes free.
+        var groupsGoFirst: Bool = false
+        /// What the client has, each with a reference, oldest first. The oldest ones were there at the last patrol.
+        var inFlight: Fifo<Unmanaged<Submission>> = Fifo()
+        var seenInFlight: Int = 0
+        var oldestTag: UInt64 = 0
+        var isPatrolled: Bool = false
+        /// What has a deadline.
         var timed = Submissions()
         /// The earliest deadline for which a task sleeps; `UInt64.max` for none.
         var alarm = UInt64.max
@@ -31,7 +31,7 @@ var isPatrolled: Bool = false
         var wantsBuffers: Bool = false
     }
     /// A cancellation of a command in flight takes effect within twice this time.
-private static let patrolNanoseconds: UInt64 = 10_000_000
+    private static let patrolNanoseconds: UInt64 = 10_000_000
     /// How often the inbox's owner drains it before a new task takes over. The owner's own task waits meanwhile.
     private static let drainsMaximum: Int = 16
 
@@ -42,39 +42,42 @@ private static let patrolNanoseconds: UInt64 = 10_000_000
     private let isRetired: Atomic<Bool> = Atomic(false)
     private let isPosted = Atomic(false)
 
-/// - Parameter relay: its thread takes the replies, and resumes the tasks.
-init(for host: ReplicaHost, _ durability: ReplyDurability, through relay: Relay) throws(TriremeError) {
-let held = Held(try host.client(durability: durability, senders: .tasks, onReplies: onReplies(through: relay)))
+    /// - Parameter relay: its thread takes the replies, and resumes the tasks.
+    init(for host: ReplicaHost, _ durability: ReplyDurability, through relay: Relay) throws(TriremeError) {
+        let held = Held(try host.client(durability: durability, senders: .tasks, onReplies: onReplies(through: relay)))
         held.client.base.port.subscribe(toBuffers: false)
         lock.withLock { _ in state.held = held }
     }
 
-/// The task then runs it.
-///
-/// - Parameter strength: makes it a read.
-func submission(
-_ command: [UInt8], _ envelope: Envelope = Envelope(), reading strength: ReadStrength? = nil, whenFull: WhenFull, timeout: Duration?
-) throws(TriremeError) -> Submission {
-guard !isRetired.load(ordering: .acquiring) else { throw .ended }
-guard !Task.isCancelled else { throw strength == nil ? .cancelled : .readCancelled }
-let deadline = timeout.map { trm_monotonic_nanoseconds() + $0.wholeNanoseconds } ?? .max
-let isPlain = envelope == Envelope() && strength == nil && deadline == .max
-return Submission(command, isPlain ? nil : .init(envelope, strength: strength, deadline: deadline), whenFull: whenFull, to: self)
-}
+    /// The task then runs it.
+    ///
+    /// - Parameter strength: makes it a read.
+    func submission(
+        _ command: [UInt8], _ envelope: Envelope = Envelope(), reading strength: ReadStrength? = nil,
+        whenFull: WhenFull, timeout: Duration?
+    ) throws(TriremeError) -> Submission {
+        guard !isRetired.load(ordering: .acquiring) else { throw .ended }
+        guard !Task.isCancelled else { throw strength == nil ? .cancelled : .readCancelled }
+        let deadline = timeout.map { trm_monotonic_nanoseconds() + $0.wholeNanoseconds } ?? .max
+        let isPlain = envelope == Envelope() && strength == nil && deadline == .max
+        return Submission(
+            command, isPlain ? nil : .init(envelope, strength: strength, deadline: deadline), whenFull: whenFull,
+            to: self)
+    }
 
-func take(_ submission: Submission) {
-guard inbox.claim(orLeave: submission) else { return }
-lock.withLock { _ in admit(submission) }
-releaseInbox()
-}
+    func take(_ submission: Submission) {
+        guard inbox.claim(orLeave: submission) else { return }
+        lock.withLock { _ in admit(submission) }
+        releaseInbox()
+    }
 
-func take(_ group: CommandGroup) {
-guard !isRetired.load(ordering: .acquiring) else { return group.refuse(.ended) }
-lock.withLock { _ in
-state.groups.append(group)
-if !state.wantsBuffers { startWaiting() }
-}
-}
+    func take(_ group: CommandGroup) {
+        guard !isRetired.load(ordering: .acquiring) else { return group.refuse(.ended) }
+        lock.withLock { _ in
+            state.groups.append(group)
+            if !state.wantsBuffers { startWaiting() }
+        }
+    }
 
     func retire() { isRetired.store(true, ordering: .releasing) }
     var isBusy: Bool {
@@ -95,8 +98,8 @@ if !state.wantsBuffers { startWaiting() }
 
     private var hasWaiting: Bool { !state.queue.isEmpty || state.groups.hasWaiting }
 
-private func admit(_ submission: Submission) {
-if let refusal = startOrQueue(submission) { submission.refuse(refusal) }
+    private func admit(_ submission: Submission) {
+        if let refusal = startOrQueue(submission) { submission.refuse(refusal) }
     }
 
     /// Hands a command over or queues it. Returns why it does neither.
@@ -118,47 +121,47 @@ if let refusal = startOrQueue(submission) { submission.refuse(refusal) }
         }
         state.queue.append(submission)
         submission.alert()
-if !state.wantsBuffers { startWaiting() }
+        if !state.wantsBuffers { startWaiting() }
         return nil
     }
 
     /// A buffer comes free with every batch, so the reactor reports it only while the queue waits.
-private func startWaiting() {
-state.groupsGoFirst.toggle()
-while hasWaiting {
-if state.groupsGoFirst { startGroups() }
-startQueued()
-if !state.groupsGoFirst { startGroups() }
-guard hasWaiting, !state.wantsBuffers else { break }
-// One more try finds a buffer that came before the reactor saw this.
-want(buffers: true)
-}
-if state.wantsBuffers, !hasWaiting { want(buffers: false) }
-}
+    private func startWaiting() {
+        state.groupsGoFirst.toggle()
+        while hasWaiting {
+            if state.groupsGoFirst { startGroups() }
+            startQueued()
+            if !state.groupsGoFirst { startGroups() }
+            guard hasWaiting, !state.wantsBuffers else { break }
+            // One more try finds a buffer that came before the reactor saw this.
+            want(buffers: true)
+        }
+        if state.wantsBuffers, !hasWaiting { want(buffers: false) }
+    }
 
-private func startQueued() {
-while let submission = state.queue.first {
-do { try start(submission) } catch {
-if error.code == .overloaded { return }
-submission.refuse(error)
-}
-state.queue.removeFirst()
-}
-}
+    private func startQueued() {
+        while let submission = state.queue.first {
+            do { try start(submission) } catch {
+                if error.code == .overloaded { return }
+                submission.refuse(error)
+            }
+            state.queue.removeFirst()
+        }
+    }
 
-private func startGroups() {
-guard let held = state.held else { return state.groups.refuseWaiting(.ended) }
-state.groups.offer { (commands, length, deadline) throws(TriremeError) in
-let room = held.client.base.provenRoom
-guard room > 0 else { throw .overloaded }
-guard commands.count > length else {
-try held.client.submit(commands, id: nil, deadline: deadline, tag: GroupQueue.firstTag)
-return 1
-}
-let fitting = UnsafeRawBufferPointer(rebasing: commands.prefix(room * length))
-return try held.client.submit(fitting, each: length, id: nil, deadline: deadline, tag: GroupQueue.firstTag)
-}
-}
+    private func startGroups() {
+        guard let held = state.held else { return state.groups.refuseWaiting(.ended) }
+        state.groups.offer { (commands, length, deadline) throws(TriremeError) in
+            let room = held.client.base.provenRoom
+            guard room > 0 else { throw .overloaded }
+            guard commands.count > length else {
+                try held.client.submit(commands, id: nil, deadline: deadline, tag: GroupQueue.firstTag)
+                return 1
+            }
+            let fitting = UnsafeRawBufferPointer(rebasing: commands.prefix(room * length))
+            return try held.client.submit(fitting, each: length, id: nil, deadline: deadline, tag: GroupQueue.firstTag)
+        }
+    }
 
     private func want(buffers: Bool) {
         state.wantsBuffers = buffers
@@ -167,31 +170,35 @@ return try held.client.submit(fitting, each: length, id: nil, deadline: deadline
 
     private func start(_ submission: Submission) throws(TriremeError) {
         guard let held = state.held else { throw .ended }
-if held.client.base.provenRoom <= 0, submission.whenFull == .wait, !submission.isRead { throw .overloaded }
-guard submission.depart() else { return }
-let (command, tag) = (submission.command, state.oldestTag + UInt64(state.inFlight.count))
-do throws(TriremeError) {
-try command.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
-guard let terms = submission.terms else { return try held.client.submit(bytes, tag: tag) }
-guard let strength = terms.strength else { return try held.client.submit(bytes, terms.envelope, tag: tag) }
-try held.client.submitRead(bytes, strength, tag: tag)
-}
-} catch {
-submission.comeBack()
-throw error
-}
-state.inFlight.append(.passRetained(submission))
-if !exchange(&state.isPatrolled, with: true) { Task.detached { await self.patrol() } }
-}
+        if held.client.base.provenRoom <= 0, submission.whenFull == .wait, !submission.isRead { throw .overloaded }
+        guard submission.depart() else { return }
+        let (command, tag) = (submission.command, state.oldestTag + UInt64(state.inFlight.count))
+        do throws(TriremeError) {
+            try command.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
+                guard let terms = submission.terms else { return try held.client.submit(bytes, tag: tag) }
+                guard let strength = terms.strength else {
+                    return try held.client.submit(bytes, terms.envelope, tag: tag)
+                }
+                try held.client.submitRead(bytes, strength, tag: tag)
+            }
+        } catch {
+            submission.comeBack()
+            throw error
+        }
+        state.inFlight.append(.passRetained(submission))
+        if !exchange(&state.isPatrolled, with: true) { Task.detached { await self.patrol() } }
+    }
 
-/// Alerts the submissions that stay in flight, until there are no others.
-private func patrol() async {
-repeat { try? await Task.sleep(nanoseconds: Self.patrolNanoseconds) } while lock.withLock({ _ in
-for place in 0..<state.seenInFlight { state.inFlight[place].takeUnretainedValue().alert() }
-state.isPatrolled = exchange(&state.seenInFlight, with: state.inFlight.count) < state.inFlight.count
-return state.isPatrolled
-})
-}
+    /// Alerts the submissions that stay in flight, until there are no others.
+    private func patrol() async {
+        repeat {
+            try? await Task.sleep(nanoseconds: Self.patrolNanoseconds)
+        } while lock.withLock({ _ in
+            for place in 0..<state.seenInFlight { state.inFlight[place].takeUnretainedValue().alert() }
+            state.isPatrolled = exchange(&state.seenInFlight, with: state.inFlight.count) < state.inFlight.count
+            return state.isPatrolled
+        })
+    }
 
     /// Has ``ring(_:)`` called at `deadline`, unless it is called before.
     private func setAlarm(_ deadline: UInt64) {
@@ -239,32 +246,34 @@ return state.isPatrolled
     private func replied() {
         // Tasks then leave their commands in the inbox, and do not wait for the lock.
         let ownsInbox = inbox.claim()
-let answered = lock.withLock { _ in collect() }
-// Few drains, since the replies wait.
-if ownsInbox { releaseInbox(drains: 2) }
-for submission in answered { submission.takeRetainedValue().end() }
-}
+        let answered = lock.withLock { _ in collect() }
+        // Few drains, since the replies wait.
+        if ownsInbox { releaseInbox(drains: 2) }
+        for submission in answered { submission.takeRetainedValue().end() }
+    }
 
-/// Returns the submissions that have their outcomes, each with a reference.
-private func collect() -> [Unmanaged<Submission>] {
-guard let held = state.held else { return [] }
-let hasEnded = held.client.isStopped
-var answered: [Unmanaged<Submission>] = []
-answered.reserveCapacity(state.inFlight.count)
-held.client.collectWithPositions { tag, outcome, position in
-guard tag < GroupQueue.firstTag else { return state.groups.note(outcome, at: position) }
-guard tag == state.oldestTag, let submission = state.inFlight.popFirst() else { preconditionFailure("an outcome came out of order") }
-state.oldestTag += 1
-submission._withUnsafeGuaranteedRef { $0.store(outcome, at: position) }
-answered.append(submission)
-}
-state.groups.publish()
-state.seenInFlight = max(0, state.seenInFlight - answered.count)
-// The end: nothing is taken from here on. The client holds this object, too.
-if hasEnded { state.held = nil }
-startWaiting()
-return answered
-}
+    /// Returns the submissions that have their outcomes, each with a reference.
+    private func collect() -> [Unmanaged<Submission>] {
+        guard let held = state.held else { return [] }
+        let hasEnded = held.client.isStopped
+        var answered: [Unmanaged<Submission>] = []
+        answered.reserveCapacity(state.inFlight.count)
+        held.client.collectWithPositions { tag, outcome, position in
+            guard tag < GroupQueue.firstTag else { return state.groups.note(outcome, at: position) }
+            guard tag == state.oldestTag, let submission = state.inFlight.popFirst() else {
+                preconditionFailure("an outcome came out of order")
+            }
+            state.oldestTag += 1
+            submission._withUnsafeGuaranteedRef { $0.store(outcome, at: position) }
+            answered.append(submission)
+        }
+        state.groups.publish()
+        state.seenInFlight = max(0, state.seenInFlight - answered.count)
+        // The end: nothing is taken from here on. The client holds this object, too.
+        if hasEnded { state.held = nil }
+        startWaiting()
+        return answered
+    }
 }
 
 /// What a submission does when the replica has no room.

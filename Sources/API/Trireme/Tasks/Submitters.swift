@@ -17,7 +17,9 @@ final class Submitters: Sendable {
         (self.host, usual) = (host, try AsyncSubmitter(for: host, .quorum, through: host.relay))
     }
 
-    var all: [AsyncSubmitter] { others.withLock { [usual] + $0.values + (madeExecutor.load().map { [$0.submitter] } ?? []) } }
+    var all: [AsyncSubmitter] {
+        others.withLock { [usual] + $0.values + (madeExecutor.load().map { [$0.submitter] } ?? []) }
+    }
 
     func executor() throws(TriremeError) -> ReplicaExecutor {
         try others.withLock { _ in
@@ -34,7 +36,9 @@ final class Submitters: Sendable {
         return executor.submitter
     }
 
-    func forReads(_ strength: ReadStrength) throws(TriremeError) -> AsyncSubmitter { try other(.reads(strength.kind), .quorum) }
+    func forReads(_ strength: ReadStrength) throws(TriremeError) -> AsyncSubmitter {
+        try other(.reads(strength.kind), .quorum)
+    }
 
     private func other(_ kind: WaitClass, _ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
         try others.withLock { others in

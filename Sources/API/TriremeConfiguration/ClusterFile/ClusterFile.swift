@@ -175,7 +175,7 @@ package enum ClusterFile {
         read.sealAfterMicroseconds = file.int("sealAfterMicroseconds") ?? read.sealAfterMicroseconds
         read.pollMicroseconds = file.int("pollMicroseconds")
         read.busyPollMicroseconds = file.int("busyPollMicroseconds")
-read.rangesFollowSeconds = file.int("rangesFollowSeconds")
+        read.rangesFollowSeconds = file.int("rangesFollowSeconds")
         read.refuseAfterMilliseconds = file.int("refuseAfterMilliseconds") ?? read.refuseAfterMilliseconds
         read.catchUpPercent = file.int("catchUpPercent") ?? read.catchUpPercent
         read.level = file.int("level")

@@ -94,8 +94,10 @@ package enum ClusterFileText {
         if let poll = configuration.pollMicroseconds {
             all.append(.init(name: "pollMicroseconds", value: .integer(poll)))
         }
-        if let poll = configuration.busyPollMicroseconds { all.append(.init(name: "busyPollMicroseconds", value: .integer(poll))) }
-if let level = configuration.level { all.append(.init(name: "level", value: .integer(level))) }
+        if let poll = configuration.busyPollMicroseconds {
+            all.append(.init(name: "busyPollMicroseconds", value: .integer(poll)))
+        }
+        if let level = configuration.level { all.append(.init(name: "level", value: .integer(level))) }
         if configuration.readmission != .automatic {
             all.append(.init(name: "readmit", value: .string(configuration.readmission.rawValue)))
         }

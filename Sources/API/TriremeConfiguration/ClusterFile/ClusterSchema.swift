@@ -82,7 +82,7 @@ enum ClusterSchema {
         ("sealAfterMicroseconds", .integer, false),
         ("pollMicroseconds", .integer, false), ("rangesFollowSeconds", .integer, false),
         ("busyPollMicroseconds", .integer, false),
-("refuseAfterMilliseconds", .integer, false),
+        ("refuseAfterMilliseconds", .integer, false),
         ("catchUpPercent", .integer, false),
         ("level", .integer, false),
         ("readmit", .string, false),

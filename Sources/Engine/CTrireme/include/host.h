@@ -136,6 +136,9 @@ int trm_region_reserve(size_t bytes, int node, trm_region *out);
 /// Gives whole pages of a region back. They read as zeros afterwards, unless the kernel has refused.
 void trm_memory_release(void *base, size_t bytes);
 
+/// Gives the system the pages that malloc holds and does not use.
+void trm_memory_trim(void);
+
 /// Unmaps it; `region` is empty afterwards.
 void trm_region_unmap(trm_region *region);
 

@@ -108,8 +108,10 @@ final class Envelopes {
         for session in judged.expired { kept.end(session) }
         tally.sessionsExpired += UInt64(judged.expired.count)
         let segments = judged.segments
-if judged.isOneForEachSession, judged.judged > 0 { return keepEach(replies.baseAddress!, to: segments, from: job.position) }
-var (position, offset, openings, holds) = (job.position, 0, 0, 0)
+        if judged.isOneForEachSession, judged.judged > 0 {
+            return keepEach(replies.baseAddress!, to: segments, from: job.position)
+        }
+        var (position, offset, openings, holds) = (job.position, 0, 0, 0)
         for (place, segment) in segments.enumerated() {
             if place + Self.lookAhead < segments.count { kept.prefetch(segments[place + Self.lookAhead].session) }
             let count = Int(segment.count)
@@ -148,22 +150,24 @@ var (position, offset, openings, holds) = (job.position, 0, 0, 0)
     }
 
     /// The same where each segment is one new command of a session, as at a gateway with many clients.
-@inline(never)
-private func keepEach(_ replies: UnsafeRawPointer, to segments: UnsafeBufferPointer<JudgedBatch.Segment>, from first: OrderPosition) {
-let kept = kept
-var (position, reply) = (first, replies)
-for place in segments.indices {
-if place &+ Self.lookAhead < segments.count { kept.prefetch(segments[place &+ Self.lookAhead].session) }
-let (session, number) = (segments[place].session, segments[place].number)
-kept.release(session, below: segments[place].floor)
-let (bytes, dropped) = kept.keep(reply, to: number..<number + 1, of: session, at: position)
-if dropped > 0 { tally.repliesDropped &+= 1 }
-reply += bytes
-position.index &+= 1
-}
-}
+    @inline(never)
+    private func keepEach(
+        _ replies: UnsafeRawPointer, to segments: UnsafeBufferPointer<JudgedBatch.Segment>, from first: OrderPosition
+    ) {
+        let kept = kept
+        var (position, reply) = (first, replies)
+        for place in segments.indices {
+            if place &+ Self.lookAhead < segments.count { kept.prefetch(segments[place &+ Self.lookAhead].session) }
+            let (session, number) = (segments[place].session, segments[place].number)
+            kept.release(session, below: segments[place].floor)
+            let (bytes, dropped) = kept.keep(reply, to: number..<number + 1, of: session, at: position)
+            if dropped > 0 { tally.repliesDropped &+= 1 }
+            reply += bytes
+            position.index &+= 1
+        }
+    }
 
-// MARK: Snapshots
+    // MARK: Snapshots
 
     var isUnused: Bool { table.isUnused && unfinished.isEmpty }
 

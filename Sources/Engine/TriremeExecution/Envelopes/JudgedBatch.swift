@@ -39,9 +39,9 @@ final class JudgedBatch {
     @exclusivity(unchecked) private(set) var judged = 0
     @exclusivity(unchecked) private(set) var executed = 0
     /// Segments whose replies a session keeps.
-@exclusivity(unchecked) private var keptSegments: Int = 0
-var keepsReplies: Bool { keptSegments > 0 }
-var isOneForEachSession: Bool { keptSegments == judged }
+    @exclusivity(unchecked) private var keptSegments: Int = 0
+    var keepsReplies: Bool { keptSegments > 0 }
+    var isOneForEachSession: Bool { keptSegments == judged }
     /// Partitions hear of expired sessions before the commands, and of closed ones after them.
     @exclusivity(unchecked) var expired: [UInt64] = []
     @exclusivity(unchecked) var closed: [UInt64] = []
@@ -75,7 +75,11 @@ var isOneForEachSession: Bool { keptSegments == judged }
         (segmentMemory + segmentCount).initialize(to: segment)
         segmentCount &+= 1
         if case .execute = segment.verdict {
-            if count == 1 { sessions[judged] = segment.session } else { (sessions + judged).initialize(repeating: segment.session, count: count) }
+            if count == 1 {
+                sessions[judged] = segment.session
+            } else {
+                (sessions + judged).initialize(repeating: segment.session, count: count)
+            }
             executed &+= count
             if segment.session != 0 { keptSegments &+= 1 }
         }

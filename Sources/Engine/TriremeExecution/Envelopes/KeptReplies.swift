@@ -155,11 +155,11 @@ final class KeptReplies {
         let target = queue.pointee.memory.unsafelyUnwrapped + queue.pointee.tail
         target.storeBytes(of: record, as: Record.self)
         // The usual short reply needs no call.
-switch record.replyBytes {
-case 4: (target + Record.bytes).copyMemory(from: replies, byteCount: 4)
-case 12: (target + Record.bytes).copyMemory(from: replies, byteCount: 12)
-default: (target + Record.bytes).copyMemory(from: replies, byteCount: Int(record.replyBytes))
-}
+        switch record.replyBytes {
+        case 4: (target + Record.bytes).copyMemory(from: replies, byteCount: 4)
+        case 12: (target + Record.bytes).copyMemory(from: replies, byteCount: 12)
+        default: (target + Record.bytes).copyMemory(from: replies, byteCount: Int(record.replyBytes))
+        }
         queue.pointee.tail &+= record.footprint
         byteCount &+= record.footprint
     }

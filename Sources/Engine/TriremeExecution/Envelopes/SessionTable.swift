@@ -50,7 +50,7 @@ final class SessionTable {
     /// A session's number is a count that rises with each opening, above its place ◆. So none is given twice, and finding one takes no search.
     @exclusivity(unchecked) private var openings: UInt64 = 0
     @exclusivity(unchecked) private var entries: UnsafeMutableBufferPointer<Entry> = .init(start: nil, count: 0)
-@exclusivity(unchecked) private var capacity: Int = 0
+    @exclusivity(unchecked) private var capacity: Int = 0
     private var freePlaces: [Int] = []
     private var exceptions: [Int: Exceptions] = [:]
     /// For each session, a time before which it cannot expire. Commands do not move it, so it differs between replicas.
@@ -71,24 +71,24 @@ final class SessionTable {
     @inline(__always)
     private func update(_ place: Int, _ body: (inout Entry) -> Void) {
         precondition(place < entries.count, "a session has a place beyond the table")
-let former = entries[place].digest
-body(&entries[place])
-sum &+= entries[place].digest &- former
-}
+        let former = entries[place].digest
+        body(&entries[place])
+        sum &+= entries[place].digest &- former
+    }
 
-/// An array would check for each command whether it is shared.
-private func addPlace() {
-let count = entries.count
-if count == capacity {
-capacity = max(16, 2 * count)
-let larger = UnsafeMutableBufferPointer<Entry>.allocate(capacity: capacity)
-_ = larger.moveInitialize(fromContentsOf: entries)
-exchange(&entries, with: larger).deallocate()
-}
-entries = UnsafeMutableBufferPointer(start: entries.baseAddress, count: count + 1)
-entries.initializeElement(at: count, to: Entry())
-}
-deinit { entries.deallocate() }
+    /// An array would check for each command whether it is shared.
+    private func addPlace() {
+        let count = entries.count
+        if count == capacity {
+            capacity = max(16, 2 * count)
+            let larger = UnsafeMutableBufferPointer<Entry>.allocate(capacity: capacity)
+            _ = larger.moveInitialize(fromContentsOf: entries)
+            exchange(&entries, with: larger).deallocate()
+        }
+        entries = UnsafeMutableBufferPointer(start: entries.baseAddress, count: count + 1)
+        entries.initializeElement(at: count, to: Entry())
+    }
+    deinit { entries.deallocate() }
 
     // MARK: Beginning and end
 
@@ -112,8 +112,8 @@ deinit { entries.deallocate() }
         checks.cancel(session)
         nextCheckAt = checks.next ?? .max
         guard checks.isEmpty else { return }
-entries.deallocate()
-(entries, capacity, freePlaces) = (.init(start: nil, count: 0), 0, [])
+        entries.deallocate()
+        (entries, capacity, freePlaces) = (.init(start: nil, count: 0), 0, [])
     }
     /// Ends the sessions that have been idle for too long, and returns them. Their order follows from the replicated state alone ◆.
     func expire(at time: UInt64) -> [UInt64] {

@@ -47,7 +47,7 @@ public final class CountersPage {
     private var mark: Int32 = -1
     /// How many counters, from the first on, the next publication shows.
     @exclusivity(unchecked) public var count: Int
-@exclusivity(unchecked) private var shownCount: Int
+    @exclusivity(unchecked) private var shownCount: Int
     private let fileBytes: Int
     private var usedBytes: Int { CountersLayout.headerBytes + count * CountersLayout.entryBytes }
 

@@ -179,13 +179,13 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     // MARK: Gateway
 
     public func isEmpty(now: UInt64) -> Bool {
-takeArrivals()
-guard pending == nil, ports.allSatisfy({ $0?.isEmpty ?? true }) else { return false }
-tend()
-return true
-}
+        takeArrivals()
+        guard pending == nil, ports.allSatisfy({ $0?.isEmpty ?? true }) else { return false }
+        tend()
+        return true
+    }
 
-public func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
+    public func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
         takeArrivals()
         tend()
         guard orderCount < order.count else { return nil }

@@ -264,7 +264,7 @@ public final class ClientPort: @unchecked Sendable {
         return use != 0 || trm_spsc_count(full) > 0 || parked != nil
     }
     var isEmpty: Bool { pendingSince == nil && parked == nil && openUse == 0 && trm_spsc_count(full) == 0 }
-/// Whether anything waits that no ``look()`` has seen.
+    /// Whether anything waits that no ``look()`` has seen.
     var hasNewWork: Bool {
         guard parked == nil else { return false }
         if trm_spsc_count(full) > 0 { return true }

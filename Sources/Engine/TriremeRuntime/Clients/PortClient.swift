@@ -146,20 +146,24 @@ public struct PortClient {
     }
 
     /// As `collect`, for a client that needs no tags. `body` gets the first of some equal outcomes, and their count. Replies of one length count as
-/// equal, and follow each other as in a batch.
-public mutating func collectRuns(limit: Int, _ body: (CommandOutcome, _ count: Int, OrderPosition) -> Void) -> Int {
-guard !port.isClosed else { return collect(limit: limit) { body($1, 1, $2) } }
-let commands = tags.count
-var reader = port.read(limit: min(limit, outstanding))
-while let run = reader.next() {
-let count = run.count + (run.outcome.reply.map { reader.takeMore(like: $0) } ?? 0)
-if run.first >= ReplyRing.firstReadNumber { readTags.remove(from: run.first, count: count) { _ in } } else { tags.remove(from: run.first, count: count) { _ in } }
-body(current(run.outcome), count, reader.place(of: run.first))
-}
-return finish(&reader, commandsBefore: commands)
-}
+    /// equal, and follow each other as in a batch.
+    public mutating func collectRuns(limit: Int, _ body: (CommandOutcome, _ count: Int, OrderPosition) -> Void) -> Int {
+        guard !port.isClosed else { return collect(limit: limit) { body($1, 1, $2) } }
+        let commands = tags.count
+        var reader = port.read(limit: min(limit, outstanding))
+        while let run = reader.next() {
+            let count = run.count + (run.outcome.reply.map { reader.takeMore(like: $0) } ?? 0)
+            if run.first >= ReplyRing.firstReadNumber {
+                readTags.remove(from: run.first, count: count) { _ in }
+            } else {
+                tags.remove(from: run.first, count: count) { _ in }
+            }
+            body(current(run.outcome), count, reader.place(of: run.first))
+        }
+        return finish(&reader, commandsBefore: commands)
+    }
 
-@usableFromInline mutating func finish(_ reader: inout ReplyReader, commandsBefore: Int) -> Int {
+    @usableFromInline mutating func finish(_ reader: inout ReplyReader, commandsBefore: Int) -> Int {
         let count = port.finish(&reader)
         guard count > 0 else { return 0 }
         let bytes = port.replies.takenBytes &- exchange(&takenBytes, with: port.replies.takenBytes)

@@ -210,18 +210,20 @@ public struct ReplyReader {
         return takeRare(entry, mark: length)
     }
     /// Also takes the replies that follow the last one in memory and have its length. Returns how many.
-mutating func takeMore(like reply: UnsafeRawBufferPointer) -> Int {
-let (offset, footprint) = (position & (ring.capacity - 1), ReplyRing.footprint(UInt32(reply.count)))
-let first = ring.base + Int(offset)
-guard position < end, UnsafeRawPointer(first + 4 - footprint) == reply.baseAddress else { return 0 }
-let most = min(left * footprint, Int(min(end - position, ring.capacity - offset)))
-var (bytes, more) = (0, 0)
-while bytes < most, first.load(fromByteOffset: bytes, as: UInt32.self) == reply.count { (bytes, more) = (bytes &+ footprint, more &+ 1) }
-position += UInt64(bytes)
-return take(.executed(reply), more).count
-}
+    mutating func takeMore(like reply: UnsafeRawBufferPointer) -> Int {
+        let (offset, footprint) = (position & (ring.capacity - 1), ReplyRing.footprint(UInt32(reply.count)))
+        let first = ring.base + Int(offset)
+        guard position < end, UnsafeRawPointer(first + 4 - footprint) == reply.baseAddress else { return 0 }
+        let most = min(left * footprint, Int(min(end - position, ring.capacity - offset)))
+        var (bytes, more) = (0, 0)
+        while bytes < most, first.load(fromByteOffset: bytes, as: UInt32.self) == reply.count {
+            (bytes, more) = (bytes &+ footprint, more &+ 1)
+        }
+        position += UInt64(bytes)
+        return take(.executed(reply), more).count
+    }
 
-private mutating func take(_ outcome: CommandOutcome, _ taken: Int = 1) -> OutcomeRun {
+    private mutating func take(_ outcome: CommandOutcome, _ taken: Int = 1) -> OutcomeRun {
         defer { number &+= UInt64(truncatingIfNeeded: taken) }
         left -= taken
         count += taken

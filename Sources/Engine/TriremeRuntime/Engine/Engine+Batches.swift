@@ -34,8 +34,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // The agreed time may have run slower than this host's clock.
         if execution.timers.dueAt <= now { reviewTimers() }
         // Asking for room costs more than asking the clients.
-if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, gateway.isEmpty(now: now) { return }
-for _ in 0..<sealsPerTurn {
+        if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, gateway.isEmpty(now: now) { return }
+        for _ in 0..<sealsPerTurn {
             if paceHolds { snapshots.pace.writes.hadToWait(now: now) }
             guard maySeal else { return }
             let waited = gateway.pendingSince.map { now >= sealDueAt(pendingSince: min(now, $0)) } ?? false

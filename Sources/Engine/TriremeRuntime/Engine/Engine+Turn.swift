@@ -76,10 +76,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if rounds.isNow { endRound() }
         stages.end(.order, work: 0)
         // In memory only new records and a round's snapshots give the log work.
-if log.device.isDurable || log.recordsQueued > 0 || rounds.isNow {
-beginWrites()
-finishWhatIsDone()
-}
+        if log.device.isDurable || log.recordsQueued > 0 || rounds.isNow {
+            beginWrites()
+            finishWhatIsDone()
+        }
         reads.noteRecovery(core: core, isDurable: log.device.isDurable)
         if reads.isActive {
             if reads.hasMany { flush() }

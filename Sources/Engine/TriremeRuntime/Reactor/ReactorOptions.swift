@@ -34,8 +34,8 @@ public struct ReactorOptions: Sendable {
 
     /// What does its I/O: one of the TRM_IO_ values.
     public var io = UInt32(TRM_IO_AUTOMATIC)
-/// How long the kernel polls the network card in each wait; 0: it waits for interrupts.
-public var busyPollMicroseconds: UInt32 = 0
+    /// How long the kernel polls the network card in each wait; 0: it waits for interrupts.
+    public var busyPollMicroseconds: UInt32 = 0
 
     /// Takes what the log of the process should say.
     public var tell: @Sendable (LogLine) -> Void = { _ in }

@@ -23,14 +23,14 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     private var snapshotRequest: UInt64 = 0
     private let mayRest: Bool
     private(set) var card: CardPolling
-private var trim: BufferTrim = BufferTrim()
+    private var trim: BufferTrim = BufferTrim()
 
     init(
         _ engine: consuming Engine<Device, UDPNetwork>, _ neighbours: Neighbours, pages: CountersPublisher,
         directory: consuming MemoryDirectory?, _ reactor: Reactor
     ) {
         mayRest = engine.core.rest.isEnabled
-card = CardPolling(microseconds: reactor.options.busyPollMicroseconds)
+        card = CardPolling(microseconds: reactor.options.busyPollMicroseconds)
         self.engine = engine
         self.neighbours = neighbours
         self.pages = pages
@@ -128,7 +128,7 @@ card = CardPolling(microseconds: reactor.options.busyPollMicroseconds)
             let mayTell = engine.network.level >= Versions.introductionLevel && !engine.core.membership.isAlone
             reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
-if let line = card.review(ring: ring, hasCard: engine.network.hasCardToPoll) { reactor.options.tell(line) }
+            if let line = card.review(ring: ring, hasCard: engine.network.hasCardToPoll) { reactor.options.tell(line) }
             pages.count(systemCalls: UDPNetwork.refreshCalls)
         }
         for request in reactor.requests.take() { take(request) }

@@ -317,8 +317,8 @@ public struct UDPNetwork: Network, ~Copyable {
             trm_udp_drops(sockets[.data]) &+ counters.controlKernelDrops &+ trm_udp_drops(sockets[.unicast])
     }
 
-/// Whether a datagram has come through a receive queue that the kernel can poll. It takes system calls.
-public var hasCardToPoll: Bool { [.control, .unicast].contains { trm_socket_has_napi(sockets[$0]) } }
+    /// Whether a datagram has come through a receive queue that the kernel can poll. It takes system calls.
+    public var hasCardToPoll: Bool { [.control, .unicast].contains { trm_socket_has_napi(sockets[$0]) } }
     public static let refreshCalls: UInt64 = 3
 
     /// Send slots and transmissions in use: 0 when everything has left.

@@ -196,7 +196,7 @@ package final class AdminSite: AdminPages {
             .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),
             .init(name: "binds", value: .string(live.binds(report))),
             .init(name: "refused", value: .array(refusals(page))),
-            .init(name: "warnings", value: .array(page.warnings.map(JSON.string))),
+            .init(name: "warnings", value: .array((page.warnings + page.storeWarnings).map(JSON.string))),
         ]
         for place in members.indices { members[place].value = worded(members[place].value) }
         return .object(members + [.init(name: "events", value: log.json)])

@@ -84,7 +84,7 @@ package struct ShardStatus: Decodable, Sendable {
         membersHeard = report.ids.count { $0 == report.me || report.members[$0].isHeard }
         executedSlot = report.executedSlot
         executedCommands = page?["executedCommands"]
-        warnings = ReportText.alarms(report) + (page.map { $0.warnings + $0.accessWarnings } ?? [])
+        warnings = ReportText.alarms(report) + (page.map { $0.warnings + $0.accessWarnings + $0.storeWarnings } ?? [])
     }
 
     package static func ended(_ shard: Int, ranges: String, because failure: String) -> ShardStatus {

@@ -51,10 +51,10 @@ extension StatusPage {
     package var warnings: [String] {
         let stranger = StrangerWarning.line(subject, { self[$0] }, now: readNanoseconds)
         return damageWarnings + (stranger.map { [$0] } ?? [])
-            + (store?.warnings ?? []).map { "\(subject): \($0.printable)" }
     }
 
-    package var storeLines: [String] { store.map { [$0.summary] } ?? [] }
+    var storeWarnings: [String] { (store?.warnings ?? []).map(\.printable) }
+    package var storeLines: [String] { (store.map { [$0.summary] } ?? []) + storeWarnings }
     package var accessWarnings: [String] { (access?.warnings ?? []).map { "access: \($0.printable)" } }
     package var accessLines: [String] { (access.map { [$0.summary.printable] } ?? []) + accessWarnings }
 

@@ -77,8 +77,8 @@ package struct ReplicaOrder: Codable, Sendable {
     package var sessions: Int?
     package var payload: PayloadKind = .padding
     package var tasks: Int?
-package var together: Int?
-package var usesExecutor: Bool?
+    package var together: Int?
+    package var usesExecutor: Bool?
 
     package func arguments(
         clusterFile: String, data: String, page: String, counters: String, labour: Labour, namespace: String? = nil,
@@ -92,8 +92,8 @@ package var usesExecutor: Bool?
         if clients != .inprocess { arguments += ["--clients", clients.rawValue] }
         if let tasks { arguments += ["--tasks", "\(tasks)"] }
         if let together { arguments += ["--together", "\(together)"] }
-if usesExecutor == true { arguments.append("--executor") }
-if let sessions { arguments += ["--sessions", "\(sessions)"] }
+        if usesExecutor == true { arguments.append("--executor") }
+        if let sessions { arguments += ["--sessions", "\(sessions)"] }
         if labour.steps > 0 { arguments += ["--labour", "\(labour.steps)"] }
         if let readPath { arguments += ["--read-path", readPath.rawValue] }
         if lanes > 1 { arguments += ["--lanes", "\(lanes)"] }

@@ -106,7 +106,7 @@ package final class LoadGateway: Gateway, ReplySink {
         page.intended(number, every: interval, offset: plan.offset)
     }
     private var nextIntended: UInt64 { intended(issued) }
-/// Commands whose intended time has come and which are not sealed yet.
+    /// Commands whose intended time has come and which are not sealed yet.
     private func due(_ now: UInt64) -> UInt64 {
         let start = page.startNanoseconds
         guard now >= start else { return 0 }
@@ -119,11 +119,11 @@ package final class LoadGateway: Gateway, ReplySink {
     // MARK: Gateway
 
     package func isEmpty(now: UInt64) -> Bool {
-lastPoll = max(lastPoll, now)
-return isSending && isOpenLoop && lastPoll < nextIntended
-}
+        lastPoll = max(lastPoll, now)
+        return isSending && isOpenLoop && lastPoll < nextIntended
+    }
 
-package func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
+    package func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
         lastPoll = max(lastPoll, now)
         look()
         guard isSending, now >= page.startNanoseconds else {
@@ -181,7 +181,7 @@ package func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? 
         // In a closed loop, and when a whole batch waits already, the next chance comes with a completion.
         guard isOpenLoop else { return .max }
         if case let next = nextIntended, next > max(now, lastPoll) { return next }
-let waiting = due(max(now, lastPoll))
+        let waiting = due(max(now, lastPoll))
         if waiting == 0 { return intended(issued) }
         let full = UInt64(source.count(fitting: payloadBytes))
         return waiting >= full ? .max : intended(issued &+ full &- 1)

@@ -29,8 +29,12 @@ struct TaskGroups: Sendable {
             self.size = size
             let connection = Task<Result<RemoteCluster, TriremeError>, Never> {
                 // The client would pass over its own replica while that is not ready.
-                while !host.hasEnded, host.board.report.readiness != .ready { try? await Task.sleep(for: .milliseconds(1)) }
-                do throws(TriremeError) { return .success(try await RemoteCluster(RemoteSettings(addresses: [address]))) } catch { return .failure(error) }
+                while !host.hasEnded, host.board.report.readiness != .ready {
+                    try? await Task.sleep(for: .milliseconds(1))
+                }
+                do throws(TriremeError) {
+                    return .success(try await RemoteCluster(RemoteSettings(addresses: [address])))
+                } catch { return .failure(error) }
             }
             submit = { (commands) throws(TriremeError) in
                 let cluster = try await connection.value.get()

@@ -21,17 +21,18 @@ final class TaskLoad: Sendable {
         deinit { buffer.deallocate() }
 
         mutating func nextCommands(_ count: Int) -> TaskGroups.Commands {
-let (source, stride) = (source, source.stride)
-guard stride > 0 else { return .mixed((0..<count).map { _ in nextCommand() }) }
-let bytes = [UInt8](unsafeUninitializedCapacity: count * stride) { memory, filled in
-while case let left = count - filled / stride, left > 0 {
-filled += source.fill(memory.baseAddress! + filled, count: min(left, source.count(fitting: Self.bufferBytes)))
-}
-}
-return .even(bytes, each: stride)
-}
+            let (source, stride) = (source, source.stride)
+            guard stride > 0 else { return .mixed((0..<count).map { _ in nextCommand() }) }
+            let bytes = [UInt8](unsafeUninitializedCapacity: count * stride) { memory, filled in
+                while case let left = count - filled / stride, left > 0 {
+                    filled += source.fill(
+                        memory.baseAddress! + filled, count: min(left, source.count(fitting: Self.bufferBytes)))
+                }
+            }
+            return .even(bytes, each: stride)
+        }
 
-/// A new array, as a service makes one for each command.
+        /// A new array, as a service makes one for each command.
         mutating func nextCommand() -> [UInt8] {
             if left == 0 {
                 (offset, left) = (0, min(256, source.count(fitting: Self.bufferBytes)))
@@ -50,14 +51,17 @@ return .even(bytes, each: stride)
     private let page: BenchPage
     private let plan: LoadPlan
     private let tasksMaximum: Int
-private let executor: (any TaskExecutor)?
-private let groups: TaskGroups?
+    private let executor: (any TaskExecutor)?
+    private let groups: TaskGroups?
     private let ledger: Mutex<Ledger>
     private let runningTasks = Atomic<Int>(0)
     private let failure = Mutex<TriremeError?>(nil)
 
-    init(_ replica: Replica, page: BenchPage, plan: LoadPlan, tasks: Int, on executor: (any TaskExecutor)? = nil, groups: TaskGroups?, source: @Sendable () -> any LoadSource) {
-(self.executor, self.groups) = (executor, groups)
+    init(
+        _ replica: Replica, page: BenchPage, plan: LoadPlan, tasks: Int, on executor: (any TaskExecutor)? = nil,
+        groups: TaskGroups?, source: @Sendable () -> any LoadSource
+    ) {
+        (self.executor, self.groups) = (executor, groups)
         self.replica = replica
         self.page = page
         self.plan = plan
@@ -112,23 +116,23 @@ private let groups: TaskGroups?
     }
 
     private func submit(in groups: TaskGroups) async throws(TriremeError) {
-while isSending {
-let (commands, sent) = (ledger.withLock { $0.nextCommands(groups.size) }, trm_monotonic_nanoseconds())
-var (replies, failure): (UInt64, TriremeError?) = (0, nil)
-for outcome in try await groups.submit(commands) {
-if case .failure(let error) = outcome { failure = error } else { replies += 1 }
-}
-ledger.withLock {
-page.latencies.record(nanoseconds: trm_monotonic_nanoseconds() - sent, count: replies)
-$0.answered += UInt64(groups.size)
-page.answered = $0.answered
-}
-if let failure { try await pause(after: failure) }
-}
-}
+        while isSending {
+            let (commands, sent) = (ledger.withLock { $0.nextCommands(groups.size) }, trm_monotonic_nanoseconds())
+            var (replies, failure): (UInt64, TriremeError?) = (0, nil)
+            for outcome in try await groups.submit(commands) {
+                if case .failure(let error) = outcome { failure = error } else { replies += 1 }
+            }
+            ledger.withLock {
+                page.latencies.record(nanoseconds: trm_monotonic_nanoseconds() - sent, count: replies)
+                $0.answered += UInt64(groups.size)
+                page.answered = $0.answered
+            }
+            if let failure { try await pause(after: failure) }
+        }
+    }
 
-private func submitMany() async throws(TriremeError) {
-if let groups { return try await submit(in: groups) }
+    private func submitMany() async throws(TriremeError) {
+        if let groups { return try await submit(in: groups) }
         var command = ledger.withLock { $0.nextCommand() }
         var sent = trm_monotonic_nanoseconds()
         while isSending {
@@ -149,14 +153,14 @@ if let groups { return try await submit(in: groups) }
             return true
         } catch {
             try await pause(after: error)
-return false
-}
-}
+            return false
+        }
+    }
 
-private func pause(after error: TriremeError) async throws(TriremeError) {
-guard error.code != .stopped, error.code != .commandTooLarge else { throw error }
-try? await Task.sleep(for: .milliseconds(1))
-}
+    private func pause(after error: TriremeError) async throws(TriremeError) {
+        guard error.code != .stopped, error.code != .commandTooLarge else { throw error }
+        try? await Task.sleep(for: .milliseconds(1))
+    }
 
     private func note(_ nanoseconds: UInt64?, in ledger: inout Ledger) {
         if let nanoseconds { page.latencies.record(nanoseconds: nanoseconds, count: 1) }

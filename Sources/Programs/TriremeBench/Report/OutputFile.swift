@@ -3,13 +3,13 @@ import Glibc
 import TriremeTerminal
 
 package enum OutputFile {
-nonisolated(unsafe) private static var standardOutput: Int32 = STDOUT_FILENO
+    nonisolated(unsafe) private static var standardOutput: Int32 = STDOUT_FILENO
 
-/// From here on all else that this process and its children print goes to standard error. Call it before any thread starts.
-package static func reserveStandardOutput() {
-standardOutput = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3)
-dup2(STDERR_FILENO, STDOUT_FILENO)
-}
+    /// From here on all else that this process and its children print goes to standard error. Call it before any thread starts.
+    package static func reserveStandardOutput() {
+        standardOutput = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3)
+        dup2(STDERR_FILENO, STDOUT_FILENO)
+    }
 
     /// Why `path` cannot be written, if that can be told beforehand; "-" is standard output.
     package static func refusal(_ path: String, _ option: String) -> CLIError? {

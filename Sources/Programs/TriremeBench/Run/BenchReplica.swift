@@ -25,8 +25,8 @@ package struct BenchReplica {
     package var payload: BenchPayload = .padding
     package var clients = BenchClients.inprocess
     package var tasks: Int = BenchOptions.defaultTasks
-package var together: Int?
-package var usesExecutor: Bool = false
+    package var together: Int?
+    package var usesExecutor: Bool = false
     /// Sessions that this replica's commands go to.
     package var sessions = 0
     /// `nil`: the run has no reads.
@@ -141,7 +141,10 @@ package var usesExecutor: Bool = false
     }
     private func startTasks(of host: ReplicaHost, _ page: BenchPage, _ logger: Logger) throws -> Workers.Worker<Void> {
         let replica = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger)
-        let load = TaskLoad(replica, page: page, plan: plan, tasks: tasks, on: usesExecutor ? try replica.taskExecutor() : nil, groups: together.map { TaskGroups($0, at: replica) }) { commands() }
+        let load = TaskLoad(
+            replica, page: page, plan: plan, tasks: tasks, on: usesExecutor ? try replica.taskExecutor() : nil,
+            groups: together.map { TaskGroups($0, at: replica) }
+        ) { commands() }
         return try startThread { try load.run() }
     }
     /// The client stays in this process, so that the run counts its processor time.
@@ -150,14 +153,16 @@ package var usesExecutor: Bool = false
     {
         #if Programs
             let served = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger)
-let address = try served.listen(
+            let address = try served.listen(
                 on: "\(IPv4.description(host.board.report.members[replica].address)):0"
             ).address
             if let together {
-let load = TaskLoad(served, page: page, plan: plan, tasks: tasks, groups: TaskGroups(together, of: host, at: address)) { commands() }
-return try startThread { try load.run() }
-}
-let load = ClientLoad(page: page, source: source, plan: plan, reads: nil)
+                let load = TaskLoad(
+                    served, page: page, plan: plan, tasks: tasks, groups: TaskGroups(together, of: host, at: address)
+                ) { commands() }
+                return try startThread { try load.run() }
+            }
+            let load = ClientLoad(page: page, source: source, plan: plan, reads: nil)
             return try startThread { try load.run(host, through: address) }
         #else
             throw CLIError.needsWholeBinary("--clients remote")

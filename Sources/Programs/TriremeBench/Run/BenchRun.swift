@@ -263,7 +263,8 @@ package final class BenchRun {
             offset: Double(replica) / Double(lanes), isActive: replica < lanes, clients: options.clients,
             commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet,
             readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica),
-            payload: options.payload.kind, tasks: options.tasks, together: options.together, usesExecutor: options.usesExecutor)
+            payload: options.payload.kind, tasks: options.tasks, together: options.together,
+            usesExecutor: options.usesExecutor)
     }
     func sessions(of replica: Int) -> Int? {
         options.sessions.map { ClientSessions.share(of: $0, lane: replica, lanes: lanes) }

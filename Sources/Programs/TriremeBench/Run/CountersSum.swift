@@ -19,8 +19,9 @@ package struct CountersSum: Sendable {
                 case .count: counted.add(now.name, now.value &- then.value)
                 case .peak: counted.raise(now.name, to: now.value)
                 // Reports have always had these two.
-case .gauge where ["batchesAwaitingCopies", "isProven"].contains(now.name): counted.add(now.name, now.value)
-// Differences of them mean nothing.
+                case .gauge where ["batchesAwaitingCopies", "isProven"].contains(now.name):
+                    counted.add(now.name, now.value)
+                // Differences of them mean nothing.
                 case .gauge: break
                 }
             }

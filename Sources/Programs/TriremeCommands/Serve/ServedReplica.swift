@@ -112,6 +112,7 @@ struct ServedReplica: Sendable {
         (settings.access, settings.figures) = (access, figures)
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
         settings.node = shard.map { $0.redis.node(of: $0.id, replica: host) }
+        settings.unreadBytesOfAllMaximum = max(128, configuration.replyBudgetMebibytes / 2) << 20
         settings.agreedTime = { host.agreedTime }
         let information =
             [

@@ -33,8 +33,9 @@ final class StoreWatch {
         guard !host.isWitness else { return }
         let (report, quota) = (host.board.report, figures[0].quota)
         order(report, quota)
-        guard .now >= dueAt else { return }
-        dueAt = .now + .seconds(1)
+        guard .now >= dueAt || (quota.lowest ?? 0) * figures.count != loggedBytes else { return }
+        // A start changes everything within a moment.
+        if report.readiness == .ready { dueAt = .now + .seconds(1) }
         let note = note(report, quota)
         if exchange(&loggedBytes, with: note.limitBytes) != note.limitBytes {
             logger.notice(

@@ -6,7 +6,7 @@ import TriremeClientProtocol
 final class ClientThread: @unchecked Sendable {
     enum Job {
         case call(Call)
-case group(CommandGroup)
+        case group(CommandGroup)
         case subscribe(FeedKind, FeedStart, FeedBuffer)
         case unsubscribe(FeedBuffer)
         /// The buffer wants another time.
@@ -30,9 +30,9 @@ case group(CommandGroup)
     /// Calls that the client had no room for.
     private var queue: Fifo<Call> = Fifo()
     @exclusivity(unchecked) private var groups: GroupQueue = GroupQueue()
-/// Calls and groups take turns at the room that comes free.
-private var groupsGoFirst: Bool = false
-private var calls: [UInt64: Call] = [:]
+    /// Calls and groups take turns at the room that comes free.
+    private var groupsGoFirst: Bool = false
+    private var calls: [UInt64: Call] = [:]
     private var feeds: [UInt64: FeedBuffer] = [:]
     /// The earliest timeout of a call.
     private var alarm: UInt64 = .max
@@ -81,7 +81,7 @@ private var calls: [UInt64: Call] = [:]
         switch job {
         case .call(let call): call.end(.failure(.clientIsClosed))
         case .group(let group): group.refuse(.clientIsClosed)
-case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
+        case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
         case .unsubscribe, .ask: break
         case .close(_, let waiter): waiter?.resume()
         }
@@ -114,17 +114,17 @@ case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
                     queue.append(call)
                     alarm = min(alarm, call.timesOutAt)
                 case .group(let group): groups.append(group)
-case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
+                case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
                 case .unsubscribe(let buffer): feeds.first { $0.value === buffer }.map { unsubscribe($0.key) }
                 case .ask(let buffer): feeds.first { $0.value === buffer }.map { ask($0.key, for: buffer) }
                 case .close(let timeout, _): return close(timeout: timeout, refusing: [job] + jobs)
                 }
             }
             groupsGoFirst.toggle()
-if groupsGoFirst { submitGroups() }
-submitQueued()
-if !groupsGoFirst { submitGroups() }
-collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
+            if groupsGoFirst { submitGroups() }
+            submitQueued()
+            if !groupsGoFirst { submitGroups() }
+            collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
         }
     }
 
@@ -132,7 +132,7 @@ collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanosecond
         client.close(timeout: timeout)
         collect(waitingAtMost: nil)
         groups.refuseWaiting(.clientIsClosed)
-while let call = queue.popFirst() { Self.refuse(.call(call)) }
+        while let call = queue.popFirst() { Self.refuse(.call(call)) }
         (inbox.withLock { $0.take() ?? [] } + jobs).forEach(Self.refuse)
     }
 
@@ -158,14 +158,16 @@ while let call = queue.popFirst() { Self.refuse(.call(call)) }
     }
 
     private func submitGroups() {
-groups.offer { (commands, length, deadline) throws(TriremeError) in
-guard length == 0 else { return try client.submit(commands, each: length, deadline: deadline, tag: GroupQueue.firstTag) }
-try client.submit(commands, deadline: deadline, tag: GroupQueue.firstTag)
-return 1
-}
-}
+        groups.offer { (commands, length, deadline) throws(TriremeError) in
+            guard length == 0 else {
+                return try client.submit(commands, each: length, deadline: deadline, tag: GroupQueue.firstTag)
+            }
+            try client.submit(commands, deadline: deadline, tag: GroupQueue.firstTag)
+            return 1
+        }
+    }
 
-private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
+    private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
         do {
             try client.subscribe(to: feed, from: start, tag: nextTag)
             ask(nextTag, for: buffer)
@@ -183,14 +185,14 @@ private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedB
     private func collect(waitingAtMost timeout: Duration?) {
         var answered: [(Call, Result<Call.Reply, TriremeError>)] = []
         var isPublished = false
-client.collect(waitingAtMost: timeout) { tag, entry in
+        client.collect(waitingAtMost: timeout) { tag, entry in
             if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
         } _: { tag, outcome, position in
             guard tag < GroupQueue.firstTag else {
-if !exchange(&isPublished, with: true) { publish() }
-return groups.note(outcome, at: position)
-}
-switch (outcome, calls.removeValue(forKey: tag), position) {
+                if !exchange(&isPublished, with: true) { publish() }
+                return groups.note(outcome, at: position)
+            }
+            switch (outcome, calls.removeValue(forKey: tag), position) {
             case (.reply(let bytes), let call?, let position?):
                 answered.append((call, .success((Array(bytes), position))))
             case (.refused(let error), let call?, _), (.unknown(let error), let call?, _):
@@ -202,7 +204,7 @@ switch (outcome, calls.removeValue(forKey: tag), position) {
         // A task that has its reply sees the session of that reply.
         publish()
         groups.publish()
-for (call, result) in answered { call.end(result) }
+        for (call, result) in answered { call.end(result) }
         for (tag, buffer) in feeds {
             client.progress(of: tag).map(buffer.note)
             buffer.announce()
