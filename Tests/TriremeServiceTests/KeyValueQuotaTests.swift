@@ -64,6 +64,40 @@ private func randomWrite(_ random: inout Xorshift) -> [UInt8] {
         #expect(scan.withUnsafeBytes { KeyValueForecast([]).estimate($0, growth: 1 << 50) }?.replyBytes == 16 << 20)
     }
 
+    @Test func aTransactionCannotRenameNewValuesIntoAFullPartition() {
+        let partitions = Partitions(count: 2) { _ in KeyValueStore() }
+        func keys(in place: Int) -> [String] {
+            (0..<80).map { "k\($0)" }.filter { key in
+                let probe = Partitions(count: 2) { _ in KeyValueStore() }
+                apply([encode(.set, [key, ""])], to: probe)
+                return probe[place].count == 1
+            }
+        }
+        func apply(_ commands: [[UInt8]], to partitions: borrowing Partitions<KeyValueStore>) {
+            let batch = CommandBatch(commands, timestamp: 0, version: 4)
+            var replies = ReplyWriter(for: batch)
+            KeyValueStore.apply(batch, to: partitions, replies: &replies)
+        }
+        let free = keys(in: 0)
+        let moves = keys(in: 1).map {
+            encode(
+                .transaction,
+                bytes: [
+                    encode(.set, [free[0], value]), encode(.rename, [free[0], free[1]]),
+                    encode(.rename, [free[1], $0]),
+                ])
+        }
+        apply([limit(5_000)] + moves, to: partitions)
+        let used = partitions[1].usedBytes
+        #expect((3_000...5_000).contains(used))
+    }
+
+    @Test func aLimitThatWouldOverflowIsRefused() {
+        var store = KeyValueStore()
+        let reply = store.run(limit(.max), version: 4)
+        #expect(reply.hasPrefix("-"))
+    }
+
     @Test func aTransactionIsRefusedAsAWhole() {
         var store = KeyValueStore()
         let both = encode(.transaction, bytes: [encode(.set, ["a", value]), encode(.set, ["b", value])])

@@ -14,6 +14,7 @@ package final class ReplyBudget: Sendable {
     package init(bytes: Int) { self.bytes = bytes }
 
     package var chargedBytes: Int { charged.load(ordering: .relaxed) }
+    package var remainingBytes: Int { bytes - chargedBytes }
     package var isSpent: Bool { chargedBytes >= bytes }
 
     /// Sets one holder's part.

@@ -3,9 +3,9 @@
 #include "packages_private.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <numa.h>
 #include <numaif.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>

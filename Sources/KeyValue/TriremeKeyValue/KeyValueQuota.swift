@@ -67,7 +67,7 @@ extension KeyValueStores {
         let (member, bytes) = (
             Int(KeyValueCommand.number(command.first)), Int(KeyValueCommand.number(command.first, at: 8))
         )
-        guard (0..<KeyValueQuota.members).contains(member), bytes >= 0 else {
+        guard (0..<KeyValueQuota.members).contains(member), (0...1 << 56).contains(bytes) else {
             return replies.append(KeyValueError.malformed)
         }
         for place in 0..<count {
@@ -91,13 +91,19 @@ extension KeyValueStores {
     private func needs(of commands: Visit, reusesOld: Bool) -> InlineArray<64, Int> {
         var reusesOld = reusesOld
         var needs = InlineArray<64, Int>(repeating: 0)
+        // What earlier commands have put under a key: a RENAME takes that along.
+        var written: [[UInt8]: Int] = [:]
+        var renames = false
+        if count > 1 { commands { renames = renames || $0.operation == .rename } }
         func add(_ command: KeyValueCommand, key: UnsafeRawBufferPointer, bytes: Int) {
             let place = count == 1 ? 0 : KeyValueStore.place(of: key, among: count)
             // After a RENAME the old value may live on under another key.
             if command.operation == .rename { reusesOld = false }
             let replaces = reusesOld && [.set, .setUntil, .setIfEqual, .setMany].contains(command.operation)
             let old = replaces ? self[place].pointee.value(of: key).map(KeyValueStore.cost) : nil
-            needs[place] += max(0, self[place].pointee.need(of: command, key: key, bytes: bytes) - (old ?? 0))
+            let need = self[place].pointee.need(of: command, key: key, bytes: bytes)
+            needs[place] += max(0, need - (old ?? 0))
+            if renames { written[Array(key), default: 0] += need }
         }
         commands { command in
             var arguments = command.arguments
@@ -107,8 +113,11 @@ extension KeyValueStores {
                 }
             } else if command.operation == .rename {
                 let source = self[command.first]
-                let moved = source == self[command.second] ? nil : source.pointee.value(of: command.first)
-                add(command, key: command.second, bytes: moved.map { $0.large?.usedBytes ?? $0.valueBytes } ?? 0)
+                let stored = source.pointee.value(of: command.first).map { $0.large?.usedBytes ?? $0.valueBytes } ?? 0
+                let moved = stored + (written.removeValue(forKey: Array(command.first)) ?? 0)
+                let stays = source == self[command.second]
+                add(command, key: command.second, bytes: stays ? 0 : moved)
+                if stays { written[Array(command.second), default: 0] += moved }
             } else if command.operation.hasOneKey, let key = arguments.take() {
                 var bytes = 0
                 while let argument = arguments.take() { bytes += argument.count }

@@ -86,6 +86,10 @@ extension RespConnection {
             guard self.unread.isFull else { return }
             let buffered = self.buffered(channel)
             self.count(unread: buffered)
+            // Others may have given room back, and this client may wait in a write.
+            self.noteUnread(inputBytes: 0)
+            defer { self.resume() }
+            guard self.unread.isFull else { return }
             // A trickle must not keep the others waiting.
             let least = self.loop.replyRoom.isCrowded ? 1 << 20 : 1
             guard self.unread.given - buffered - taken < least else { return self.watchUnread(channel) }

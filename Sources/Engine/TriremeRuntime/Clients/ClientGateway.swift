@@ -230,7 +230,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     /// A client that does not take its replies gets no more of them. But its large command must not hold up those of others.
     private func mayTake(from port: ClientPort) -> Bool {
-        let holdsMuch = port.chargedBytes > 0 && port.chargedBytes > (budget?.bytes ?? .max) / 4
+        // The share is one of what is left, so that several such clients cannot spend it all.
+        let holdsMuch = port.chargedBytes > 0 && port.chargedBytes > (budget?.remainingBytes ?? .max) / 3
         return port.overflow.isEmpty && !port.reads.holdsCommands && !holdsMuch || envelopes.owner == port.place
     }
 
