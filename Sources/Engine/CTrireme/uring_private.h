@@ -13,6 +13,9 @@
 
 // IORING_OP_WRITEV_FIXED, since Linux 6.15: liburing 2.3 does not know it.
 #define TRM_OP_WRITEV_FIXED 61
+// IORING_REGISTER_NAPI and IORING_UNREGISTER_NAPI, since Linux 6.9.
+#define TRM_REGISTER_NAPI 27
+#define TRM_UNREGISTER_NAPI 28
 
 struct trm_buffers {
     struct io_uring_buf_ring *ring;

@@ -138,14 +138,13 @@ void trm_buffers_publish(trm_buffers *buffers) {
 
 int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds) {
     if (ring->threads) return -EOPNOTSUPP;
-    // IORING_REGISTER_NAPI and its argument, which older headers lack.
-    enum { register_napi = 27 };
+    // Older headers lack this argument.
     struct {
         uint32_t microseconds;
         uint8_t is_preferred, padding[3];
         uint64_t reserved;
     } napi = {.microseconds = microseconds, .is_preferred = 1};
-    return io_uring_register((unsigned)ring->uring.ring_fd, register_napi, &napi, 1);
+    return io_uring_register((unsigned)ring->uring.ring_fd, TRM_REGISTER_NAPI, &napi, 1);
 }
 
 bool trm_socket_has_napi(int descriptor) {

@@ -87,7 +87,7 @@ static int enroll(trm_ring *ring, unsigned operation, void *argument, unsigned c
 /// Restricts the ring, and enables it, which it was not until then. Where the kernel knows no
 /// restrictions, the ring goes without: they are a second line of defence.
 static int restrict_and_enable(trm_ring *ring) {
-    struct io_uring_restriction rules[sizeof operations + sizeof registrations + sizeof fault_operations + 2];
+    struct io_uring_restriction rules[sizeof operations + sizeof registrations + sizeof fault_operations + 3];
     unsigned count = 0;
     memset(rules, 0, sizeof rules);
     for (size_t i = 0; i < sizeof operations; i++) {
@@ -105,6 +105,11 @@ static int restrict_and_enable(trm_ring *ring) {
     for (size_t i = 0; i < sizeof registrations; i++) {
         rules[count].opcode = IORING_RESTRICTION_REGISTER_OP;
         rules[count++].register_op = registrations[i];
+    }
+    // A kernel refuses all rules if it does not know one of them.
+    if (enroll(ring, TRM_UNREGISTER_NAPI, NULL, 1) == 0) {
+        rules[count].opcode = IORING_RESTRICTION_REGISTER_OP;
+        rules[count++].register_op = TRM_REGISTER_NAPI;
     }
     rules[count].opcode = IORING_RESTRICTION_SQE_FLAGS_ALLOWED;
     rules[count++].sqe_flags = IOSQE_FIXED_FILE | IOSQE_BUFFER_SELECT |
