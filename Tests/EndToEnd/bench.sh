@@ -32,6 +32,12 @@ bench "clients in threads" --clients threads --durability memory
 bench "clients in threads, open loop" --clients threads --service kv --rate 5000
 bench "clients in tasks" --clients tasks --payload random --durability memory
 bench "clients in tasks, open loop" --tasks 64 --service kv --rate 2000 --durability memory
+bench "tasks on the executor" --executor --durability memory
+bench "many commands in one await" --together 100 --durability memory
+bench "many remote commands in one await" --together 100 --clients remote --durability memory
+"$TRIREME" bench --seconds 0.2 --warmup 0 --durability memory --json - >"$WORK/result.json" 2>"$WORK/bench.log" || die "--json -: exit code $?"
+python3 -m json.tool "$WORK/result.json" >/dev/null || die "--json - prints more than JSON"
+for counter in batchesAwaitingCopies isProven; do grep -q "$counter" "$WORK/result.json" || die "the report lacks $counter"; done
 bench "orders" --payload orders --durability memory
 grep -q '"name": "orders"' "$WORK/result.json" || die "the report does not name the payload"
 grep -q '"ratio": [1-9]\.[1-9]' "$WORK/result.json" || die "the report does not have the payload's ratio"

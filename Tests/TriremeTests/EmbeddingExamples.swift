@@ -157,6 +157,15 @@ import TriremeMetrics
         }
     }
 
+    @Test func manyCommandsInOneAwait() async throws {
+        let replica = try await start(Ledger())
+        let bookings = (1...500).map { Ledger.Command.book(account: $0, amount: 1) }
+        for (booking, outcome) in zip(bookings, await replica.submit(contentsOf: bookings)) {
+            if case .failure(let error) = outcome { print(booking, error) }
+        }
+        #expect(try await replica.query(500) == 1)
+    }
+
     @Test func theFastClient() async throws {
         let replica = try await start(Ledger())
         func take(_ tag: UInt64, _ outcome: ServiceClient<Ledger>.Outcome) {

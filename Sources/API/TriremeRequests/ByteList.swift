@@ -22,16 +22,20 @@ import TriremeConfiguration
         (bytes, count, each, expected) = (items, items.count / length, length, 0)
     }
 
-    @usableFromInline package mutating func append(_ item: UnsafeRawBufferPointer) {
+    @usableFromInline @inline(__always) package mutating func append(_ item: UnsafeRawBufferPointer) {
+        if count == 0 || item.count != each || !ends.isEmpty { noteLength(of: item) }
+        if !item.isEmpty { bytes.append(contentsOf: item) }
+        count &+= 1
+    }
+
+    @inline(never) private mutating func noteLength(of item: UnsafeRawBufferPointer) {
         if count == 0 {
             each = item.count
             bytes.reserveCapacity(min(expected, 65_536 / max(each, 1)) * each)
         } else if ends.isEmpty, item.count != each {
             ends = (1...count).map { $0 * each }
         }
-        if !item.isEmpty { bytes.append(contentsOf: item) }
-        if !ends.isEmpty { ends.append(bytes.count) }
-        count += 1
+        if !ends.isEmpty { ends.append(bytes.count + item.count) }
     }
 
     @inlinable package func range(of index: Int) -> Range<Int> {

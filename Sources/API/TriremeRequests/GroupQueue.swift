@@ -2,25 +2,28 @@
 import TriremeConfiguration
 
 /// A client gives the outcomes of commands in their order, so their tags only have to say that they belong to a group.
-package struct GroupQueue {
+package final class GroupQueue {
     /// The tags of groups count up from here.
     package static var firstTag: UInt64 { 1 << 63 }
 
-    private var waiting: Fifo<CommandGroup> = Fifo()
+    @exclusivity(unchecked) private var waiting: Fifo<CommandGroup> = Fifo()
     /// With so many waiting, those that are over are removed.
-    private var sweepCount: Int = 64
-    private var inFlight: Fifo<(group: CommandGroup, indexes: Range<Int>)> = Fifo()
+    @exclusivity(unchecked) private var sweepCount: Int = 64
+    @exclusivity(unchecked) private var inFlight: Fifo<(group: CommandGroup, indexes: Range<Int>)> = Fifo()
     /// Of the oldest entry in flight: the commands without an outcome, and the outcomes that its group does not have yet.
-    private var open: Range<Int> = 0..<0
-    private var replies: ByteList = ByteList(expected: 0)
-    private var failures: [GroupOutcomes.Failure] = []
-    private var position: CommandPosition?
+    @exclusivity(unchecked) private var open: Range<Int> = 0..<0
+    @exclusivity(unchecked) private var replies: ByteList = ByteList(expected: 0)
+    @exclusivity(unchecked) private var failures: [GroupOutcomes.Failure] = []
+    @exclusivity(unchecked) private var position: CommandPosition?
+
+    private var goesFirst: Bool = false
+    private var hasSubmitted: Bool = false
 
     package init() {}
 
     package var hasWaiting: Bool { !waiting.isEmpty }
 
-    package mutating func append(_ group: CommandGroup) {
+    package func append(_ group: CommandGroup) {
         waiting.append(group)
         guard waiting.count >= sweepCount else { return }
         for _ in 0..<waiting.count { if let next = waiting.popFirst(), !next.isOver { waiting.append(next) } }
@@ -28,7 +31,9 @@ package struct GroupQueue {
     }
 
     /// Submits what waits, until the client is overloaded.
-    package mutating func offer(to submit: CommandGroup.Submit) {
+    package func offer(to submit: CommandGroup.Submit) {
+        let before = inFlight.count
+        defer { hasSubmitted = hasSubmitted || inFlight.count > before }
         while !waiting.isEmpty, case let group = waiting[0],
             group.offer(to: submit, taken: { inFlight.append((group, $0)) })
         {
@@ -36,12 +41,12 @@ package struct GroupQueue {
         }
     }
 
-    package mutating func refuseWaiting(_ error: TriremeError) {
+    package func refuseWaiting(_ error: TriremeError) {
         while let group = waiting.popFirst() { group.refuse(error) }
     }
 
     /// Call ``publish()`` after a row of these.
-    package mutating func note(_ outcome: RawOutcome, at place: CommandPosition?) {
+    package func note(_ outcome: RawOutcome, at place: CommandPosition?) {
         if open.isEmpty { (open, replies) = (inFlight[0].indexes, ByteList(expected: inFlight[0].indexes.count)) }
         switch outcome {
         case .reply(let bytes): replies.append(bytes)
@@ -56,9 +61,24 @@ package struct GroupQueue {
     }
 
     /// A group that times out then has the outcomes that have come.
-    package mutating func publish() {
+    package func publish() {
         guard replies.count + failures.count > 0 else { return }
         inFlight[0].group.add(replies, failures, at: position, before: open.lowerBound)
         (replies, failures, position) = (ByteList(expected: open.count), [], nil)
+    }
+
+    /// Groups and single commands take turns at the room that comes free. A side keeps its turn until it has used it.
+    ///
+    /// - Parameter singles: returns whether it submitted any.
+    package func takeTurns(groups: () -> Void, singles: () -> Bool) {
+        hasSubmitted = false
+        if goesFirst {
+            groups()
+            _ = singles()
+            goesFirst = !hasSubmitted
+        } else {
+            goesFirst = singles()
+            groups()
+        }
     }
 }

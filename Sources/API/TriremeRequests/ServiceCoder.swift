@@ -25,14 +25,11 @@ import TriremeWire
     @inlinable package func decode(
         _ outcomes: GroupOutcomes, of commands: ByteList,
         explain: ([UInt8], [UInt8]) throws(TriremeError) -> Service.Reply
-    ) -> Outcomes<Service.Reply> {
+    ) -> CommandOutcomes<Service.Reply> {
         let wire = wires.reply
-        return outcomes.decoded { index, bytes, range in
-            if let reply = bytes.withUnsafeBytes({ wire.value(from: .init(rebasing: $0[range])) }) {
-                return .success(reply)
-            }
-            let (reply, command) = (Array(bytes[range]), Array(commands.bytes[commands.range(of: index)]))
-            return Result { () throws(TriremeError) in try explain(reply, command) }
+        return outcomes.decoded { (index, bytes, range) throws(TriremeError) in
+            if let reply = bytes.withUnsafeBytes({ wire.value(from: .init(rebasing: $0[range])) }) { return reply }
+            return try explain(Array(bytes[range]), Array(commands.bytes[commands.range(of: index)]))
         }
     }
 
@@ -60,9 +57,17 @@ import TriremeWire
         )
     }
 
+    @inlinable
     package func event(_ bytes: UnsafeRawBufferPointer, at position: FeedPosition) throws(TriremeError) -> Service.Event
     {
         if let event = wires.event.value(from: bytes) { return event }
+        return try undecodedEvent(bytes, at: position)
+    }
+
+    @usableFromInline
+    func undecodedEvent(_ bytes: UnsafeRawBufferPointer, at position: FeedPosition) throws(TriremeError)
+        -> Service.Event
+    {
         guard !bytes.isEmpty else {
             throw TriremeError(
                 .trimmed,

@@ -7,17 +7,19 @@
 ///
 /// Setting, cancelling and taking a timer cost O(log n), amortized. ``next`` and ``digest`` cost O(1).
 public struct Timers: Sendable {
-    private struct Entry: Comparable {
+    struct Entry: Comparable {
         var time: UInt64
         var id: UInt64
-        static func < (a: Entry, b: Entry) -> Bool { (a.time, a.id) < (b.time, b.id) }
+        static func < (a: Entry, b: Entry) -> Bool { a.rank < b.rank }
+        /// Compares without a branch.
+        private var rank: UInt128 { UInt128(time) << 64 | UInt128(id) }
         var hash: UInt64 {
             var word = (time &* 0x9E37_79B9_7F4A_7C15 &+ id &+ 1) &* 0xBF58_476D_1CE4_E5B9
             word = (word ^ word >> 31) &* 0x94D0_49BB_1331_11EB
             return word ^ word >> 29
         }
     }
-    package private(set) var times: [UInt64: UInt64] = [:]
+    private var table: TimerTable = TimerTable()
     /// A binary heap. Cancelled entries stay until they reach the top, or outnumber the others.
     private var heap: [Entry] = []
     /// The same for the same timers, whatever led to them.
@@ -27,26 +29,28 @@ public struct Timers: Sendable {
     public init() {}
 
     /// How many timers are set.
-    public var count: Int { times.count }
+    public var count: Int { table.count }
     /// Whether no timer is set.
-    public var isEmpty: Bool { times.isEmpty }
+    public var isEmpty: Bool { count == 0 }
     /// When the earliest timer is due.
     public var next: UInt64? { heap.first?.time }
     /// When this timer is due; `nil` if it is not set.
-    public subscript(id: UInt64) -> UInt64? { times[id] }
+    public subscript(id: UInt64) -> UInt64? { table[id] }
+    /// When each timer is due, by its number. It costs O(n).
+    package var times: [UInt64: UInt64] { Dictionary(uniqueKeysWithValues: table.entries.map { ($0.id, $0.time) }) }
 
     /// Sets a timer, or moves it if it is set.
     public mutating func set(_ id: UInt64, at time: UInt64) {
-        let former = times.updateValue(time, forKey: id)
-        guard former != time else { return }
         let entry = Entry(time: time, id: id)
+        let former: UInt64? = table.update(entry)
+        guard former != time else { return }
         digest &+= entry.hash
         push(entry)
         if let former { forget(Entry(time: former, id: id)) }
     }
     /// Returns whether the timer was set.
     @discardableResult public mutating func cancel(_ id: UInt64) -> Bool {
-        guard let time = times.removeValue(forKey: id) else { return false }
+        guard let time = table.remove(id) else { return false }
         forget(Entry(time: time, id: id))
         return true
     }
@@ -60,7 +64,7 @@ public struct Timers: Sendable {
     /// Writes the timers, in the order in which they fire.
     public func write(to writer: inout SnapshotWriter) throws(SnapshotError) {
         try writer.write(UInt64(count))
-        for entry in sorted {
+        for entry in table.entries.sorted() {
             try writer.write(entry.id)
             try writer.write(entry.time)
         }
@@ -70,13 +74,14 @@ public struct Timers: Sendable {
         for _ in 0..<(try reader.read(UInt64.self)) { set(try reader.read(), at: try reader.read()) }
     }
 
-    private var sorted: [Entry] { times.map { Entry(time: $0.value, id: $0.key) }.sorted() }
-
     private mutating func forget(_ entry: Entry) {
         digest &-= entry.hash
-        // A sorted array is a heap.
-        if heap.count > 2 * times.count + 64 { heap = sorted }
-        while let first = heap.first, times[first.id] != first.time { removeFirst() }
+        if heap.count > 2 * count + 64 {
+            heap = table.entries
+            for place in (0..<heap.count / 2).reversed() { sink(heap[place], from: place) }
+        } else if heap.first == entry {
+            repeat { removeFirst() } while heap.first.map({ table[$0.id] != $0.time }) ?? false
+        }
     }
     private mutating func push(_ entry: Entry) {
         var place = heap.count
@@ -87,15 +92,20 @@ public struct Timers: Sendable {
         }
     }
     private mutating func removeFirst() {
-        heap.swapAt(0, heap.count - 1)
-        heap.removeLast()
-        var place = 0
-        while 2 * place + 1 < heap.count {
-            var child = 2 * place + 1
-            if child + 1 < heap.count, heap[child + 1] < heap[child] { child += 1 }
-            guard heap[child] < heap[place] else { return }
-            heap.swapAt(place, child)
+        let last: Entry = heap.removeLast()
+        if !heap.isEmpty { sink(last, from: 0) }
+    }
+    /// Stores the entry at `start` or below it, in place of the one at `start`.
+    private mutating func sink(_ entry: Entry, from start: Int) {
+        var entries: MutableSpan<Entry> = heap.mutableSpan
+        var place: Int = start
+        while 2 * place + 1 < entries.count {
+            var child: Int = 2 * place + 1
+            if child + 1 < entries.count { child += entries[child + 1] < entries[child] ? 1 : 0 }
+            guard entries[child] < entry else { break }
+            entries[place] = entries[child]
             place = child
         }
+        entries[place] = entry
     }
 }

@@ -16,7 +16,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
     /// An event or a command, with its position.
     public typealias Element = FeedEntry<Value>
     /// Returns `nil` to leave an entry out.
-    package typealias Decode =
+    @usableFromInline package typealias Decode =
         @Sendable (UnsafeRawBufferPointer, FeedPosition, _ version: Int) throws(TriremeError) -> Value?
 
     let replica: Replica
@@ -37,94 +37,43 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
 
     /// One pass over a feed.
     public struct AsyncIterator: AsyncIteratorProtocol {
-        private let feed: Feed
-        private let hub: FeedHub
-        private let reader: JournalReader
-        private var isStartChecked = false
-        private var hasWaited = false
-        private var facts: FeedFacts
-        /// The reader's moves when `facts` were read.
-        private var moves = 0
-        private let endedRefusals: Int
-        /// Of an entry that did not decode. The reader has passed it, so every later call throws too.
-        private var decodingError: TriremeError?
+        @usableFromInline var pass: FeedPass
+        @usableFromInline let decode: Decode
         /// No entry that follows is earlier.
-        package private(set) var passedTime: UInt64 = 0
+        package var passedTime: UInt64 { pass.passedTime }
 
-        fileprivate init(_ feed: Feed) {
-            self.feed = feed
-            hub = feed.replica.host.feeds
-            reader = hub.board.reader(of: feed.kind, after: feed.isFromOldestKept ? nil : feed.start?.place ?? .start)
-            endedRefusals = hub.board.endedRefusals
-            facts = hub.board.facts
-        }
+        fileprivate init(_ feed: Feed) { (pass, decode) = (FeedPass(feed), feed.decode) }
 
         /// The next entry; `nil` when the task is cancelled.
+        @inlinable
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError) -> Element? {
-            try await next(isolation: actor, unless: nil)
+            if let entry = pass.nextIfReady(), let element = element(entry) { return element }
+            return try await next(isolation: actor, unless: nil)
         }
         /// - Parameter isEnough: gets the time that the feed has passed, when it has no entry. If it says yes, the result is `nil`.
+        @inlinable
         package mutating func next(isolation actor: isolated (any Actor)?, unless isEnough: ((UInt64) -> Bool)?)
             async throws(TriremeError) -> Element?
         {
-            do throws(TriremeError) {
-                if !isStartChecked, let start = feed.start { try await feed.replica.check(start) }
-                isStartChecked = true
-                var hasCaughtUp = false
-                while !Task.isCancelled {
-                    if let decodingError { throw decodingError }
-                    // Before the reader looks, so that it sees the last entries.
-                    let hasEnded = hub.isClosed
-                    if isRefused { throw .divergedFeed }
-                    let (step, passed) = isEnough == nil ? (reader.next(), 0) : hub.board.next(of: reader)
-                    switch step {
-                    case .entry(let entry, let bytes):
-                        if let element = try element(entry, bytes) { return element }
-                    case .trimmed(let oldest):
-                        throw .trimmed(feed.kind, oldest: FeedPosition(oldest, in: hub.board.facts))
-                    case .atEnd:
-                        if hasEnded { throw .ended }
-                        if !exchange(&hasWaited, with: true), let start = feed.start {
-                            try await feed.replica.checkReached(start)
-                            continue
-                        }
-                        if isEnough?(passed) == true {
-                            passedTime = passed
-                            return nil
-                        }
-                        await hub.wait(for: feed.kind) {
-                            reader.hasNews || isRefused || isEnough?(hub.board.passedTime) == true
-                        }
-                    case .keepsNothing:
-                        // This replica may not have executed a hold yet.
-                        if exchange(&hasCaughtUp, with: true) { throw .keepsNothing(feed.kind) }
-                        try await feed.replica.catchUpWithHolds()
-                    }
-                }
-            } catch {
-                if !Task.isCancelled { throw error }
+            while let entry = try await pass.next(isolation: actor, unless: isEnough) {
+                if let element = element(entry) { return element }
             }
             return nil
         }
         /// The next entry; `nil` when the task is cancelled.
-        public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
+        @inlinable public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
 
-        private var isRefused: Bool { hub.board.hasRefused(since: endedRefusals) }
-
-        private mutating func element(_ entry: JournalEntry, _ bytes: UnsafeRawBufferPointer) throws(TriremeError)
-            -> Element?
-        {
-            if moves != reader.moves { (moves, facts) = (reader.moves, hub.board.facts) }
-            let position = FeedPosition(entry.place, in: facts)
-            let value: Value?
-            do { value = try feed.decode(bytes, position, entry.version) } catch {
-                decodingError = error
-                throw error
+        /// Returns `nil` for an entry that is left out, and for one that does not decode, whose error the pass throws next.
+        @inlinable mutating func element(_ entry: FeedPass.Entry) -> Element? {
+            do {
+                guard let value = try decode(entry.value, entry.position, entry.version) else { return nil }
+                return FeedEntry(
+                    position: entry.position, timestamp: entry.timestamp, session: entry.session,
+                    version: entry.version, value: value)
+            } catch {
+                pass.decodingError = error
+                return nil
             }
-            guard let value else { return nil }
-            return FeedEntry(
-                position: position, timestamp: entry.timestamp, session: entry.session == 0 ? nil : entry.session,
-                version: entry.version, value: value)
         }
     }
 }

@@ -21,7 +21,7 @@ extension Replica {
     }
 
     /// - Parameter decode: gets an entry's bytes in place, aligned to eight. It returns `nil` to leave the entry out.
-    package func feed<Value>(
+    @usableFromInline package func feed<Value>(
         _ kind: FeedKind, after position: FeedPosition?,
         decode: @escaping Feed<Value>.Decode
     ) -> Feed<Value> {

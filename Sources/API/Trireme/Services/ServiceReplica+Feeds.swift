@@ -10,7 +10,7 @@ extension ServiceReplica {
     /// The sequence throws as ``Replica/events(after:)`` does, and `unsupportedVersion` for an event that this program cannot decode.
     ///
     /// - Parameter position: that of the last event that the consumer has; `nil` for all that the cluster ever emitted.
-    public func events(after position: FeedPosition?) -> Feed<Service.Event> {
+    @inlinable public func events(after position: FeedPosition?) -> Feed<Service.Event> {
         raw.feed(.events, after: position) { [coder] (bytes, position, _) throws(TriremeError) in
             try coder.event(bytes, at: position)
         }

@@ -15,9 +15,7 @@ final class AsyncSubmitter: @unchecked Sendable {
         var held: Held?
         /// What the client had no room for.
         var queue = Submissions()
-        var groups: GroupQueue = GroupQueue()
-        /// Single commands and groups take turns at the room that comes free.
-        var groupsGoFirst: Bool = false
+        let groups: GroupQueue = GroupQueue()
         /// What the client has, each with a reference, oldest first. The oldest ones were there at the last patrol.
         var inFlight: Fifo<Unmanaged<Submission>> = Fifo()
         var seenInFlight: Int = 0
@@ -34,6 +32,8 @@ final class AsyncSubmitter: @unchecked Sendable {
     private static let patrolNanoseconds: UInt64 = 10_000_000
     /// How often the inbox's owner drains it before a new task takes over. The owner's own task waits meanwhile.
     private static let drainsMaximum: Int = 16
+    /// With thousands of tasks, their memory is in no cache when their replies come.
+    private static var lookAhead: Int { 4 }
 
     private let lock = Mutex(())
     @exclusivity(unchecked) private var state = State()
@@ -77,6 +77,13 @@ final class AsyncSubmitter: @unchecked Sendable {
             state.groups.append(group)
             if !state.wantsBuffers { startWaiting() }
         }
+    }
+
+    /// What tasks submit meanwhile goes to the client together, and so wakes the reactor once.
+    func gathering(_ body: () -> Void) {
+        let ownsInbox = inbox.claim()
+        body()
+        if ownsInbox { releaseInbox() }
     }
 
     func retire() { isRetired.store(true, ordering: .releasing) }
@@ -127,11 +134,12 @@ final class AsyncSubmitter: @unchecked Sendable {
 
     /// A buffer comes free with every batch, so the reactor reports it only while the queue waits.
     private func startWaiting() {
-        state.groupsGoFirst.toggle()
         while hasWaiting {
-            if state.groupsGoFirst { startGroups() }
-            startQueued()
-            if !state.groupsGoFirst { startGroups() }
+            let (groups, before) = (state.groups, state.inFlight.count)
+            groups.takeTurns(groups: startGroups) {
+                startQueued()
+                return state.inFlight.count > before
+            }
             guard hasWaiting, !state.wantsBuffers else { break }
             // One more try finds a buffer that came before the reactor saw this.
             want(buffers: true)
@@ -186,7 +194,7 @@ final class AsyncSubmitter: @unchecked Sendable {
             throw error
         }
         state.inFlight.append(.passRetained(submission))
-        if !exchange(&state.isPatrolled, with: true) { Task.detached { await self.patrol() } }
+        if !exchange(&state.isPatrolled, with: true) { Task.detached(priority: .high) { await self.patrol() } }
     }
 
     /// Alerts the submissions that stay in flight, until there are no others.
@@ -249,7 +257,12 @@ final class AsyncSubmitter: @unchecked Sendable {
         let answered = lock.withLock { _ in collect() }
         // Few drains, since the replies wait.
         if ownsInbox { releaseInbox(drains: 2) }
-        for submission in answered { submission.takeRetainedValue().end() }
+        for (place, submission) in answered.enumerated() {
+            if place + Self.lookAhead < answered.count {
+                answered[place + Self.lookAhead]._withUnsafeGuaranteedRef { $0.prefetchTask() }
+            }
+            submission.takeRetainedValue().end()
+        }
     }
 
     /// Returns the submissions that have their outcomes, each with a reference.
@@ -264,6 +277,9 @@ final class AsyncSubmitter: @unchecked Sendable {
                 preconditionFailure("an outcome came out of order")
             }
             state.oldestTag += 1
+            if state.inFlight.count > Self.lookAhead {
+                trm_prefetch_write(state.inFlight[Self.lookAhead].toOpaque() + 16)
+            }
             submission._withUnsafeGuaranteedRef { $0.store(outcome, at: position) }
             answered.append(submission)
         }

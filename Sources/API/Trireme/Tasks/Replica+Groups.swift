@@ -8,7 +8,7 @@ extension Replica {
     public func submit(
         contentsOf commands: [[UInt8]], deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         timeout: Duration? = nil
-    ) async -> Outcomes<ArraySlice<UInt8>> {
+    ) async -> CommandOutcomes<ArraySlice<UInt8>> {
         await outcomes(of: ByteList(commands), deadline: deadline, durability: durability, timeout: timeout).raw
     }
 
@@ -18,7 +18,7 @@ extension Replica {
     public func submit(
         contentsOf commands: [UInt8], each length: Int, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Outcomes<ArraySlice<UInt8>> {
+    ) async throws(TriremeError) -> CommandOutcomes<ArraySlice<UInt8>> {
         await outcomes(
             of: try ByteList(commands, each: length), deadline: deadline, durability: durability, timeout: timeout
         ).raw
@@ -42,7 +42,7 @@ extension ServiceReplica {
     @inlinable public func submit(
         contentsOf commands: some Sequence<Service.Command>, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, timeout: Duration? = nil
-    ) async -> Outcomes<Service.Reply> {
+    ) async -> CommandOutcomes<Service.Reply> {
         let list = coder.encode(commands)
         return coder.decode(
             await raw.outcomes(of: list, deadline: deadline, durability: durability, timeout: timeout), of: list,

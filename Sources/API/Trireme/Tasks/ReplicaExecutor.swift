@@ -4,6 +4,9 @@ import Synchronization
 
 /// Its thread lives as long as its replica or a task refers to it.
 final class ReplicaExecutor: TaskExecutor, @unchecked Sendable {
+    /// Their commands leave together. More would keep the reactor waiting for longer than a partial batch does.
+    private static var jobsTogether: Int { 256 }
+
     let submitter: AsyncSubmitter
     private let relay: Relay
     private let thread: Atomic<pthread_t> = Atomic(0)
@@ -34,7 +37,11 @@ final class ReplicaExecutor: TaskExecutor, @unchecked Sendable {
     private func runReady() {
         swap(&ready, &running)
         let executor = asUnownedTaskExecutor()
-        for job in running { job.runSynchronously(on: executor) }
+        for first in stride(from: 0, to: running.count, by: Self.jobsTogether) {
+            submitter.gathering {
+                for job in running[first...].prefix(Self.jobsTogether) { job.runSynchronously(on: executor) }
+            }
+        }
         running.removeAll(keepingCapacity: true)
     }
 }

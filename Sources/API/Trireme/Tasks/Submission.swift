@@ -1,4 +1,5 @@
 // One command or read of a task that waits for its reply.
+import CTrireme
 import Synchronization
 import TriremeRuntime
 
@@ -47,6 +48,8 @@ import TriremeRuntime
     @exclusivity(unchecked) private var shortReply: (UInt64, UInt64, UInt64) = (0, 0, 0)
     @exclusivity(unchecked) private var rare: Rare?
     @exclusivity(unchecked) private var waiter: Waiter?
+    /// Only a hint for the cache.
+    @exclusivity(unchecked) private var task: UnsafeRawPointer?
     @usableFromInline let command: [UInt8]
     let terms: Terms?
     /// Its replica keeps it while the task waits.
@@ -70,7 +73,7 @@ import TriremeRuntime
     }
 
     @usableFromInline func begin(_ waiter: Waiter) {
-        self.waiter = waiter
+        (self.waiter, task) = (waiter, unsafeBitCast(waiter, to: UnsafeRawPointer?.self))
         submitter.take(self)
     }
 
@@ -138,6 +141,10 @@ import TriremeRuntime
             withUnsafeMutableBytes(of: &shortReply) { $0.copyMemory(from: bytes) }
         case .refused(let error), .unknown(let error): rare = .failure(error)
         }
+    }
+    func prefetchTask() {
+        guard let task else { return }
+        for line in 0..<3 { trm_prefetch_write(task + 64 * line) }
     }
     func end() { resume(with: Bit.hasOutcome) }
     func refuse(_ error: TriremeError) {

@@ -11,28 +11,34 @@ final class Submitters: Sendable {
     private let host: ReplicaHost
     private let usual: AsyncSubmitter
     private let others: Mutex<[WaitClass: AsyncSubmitter]> = Mutex([:])
-    private let madeExecutor: AtomicLazyReference<ReplicaExecutor> = AtomicLazyReference()
+    /// Retained. `AtomicLazyReference` would look up type metadata for each command.
+    private let madeExecutor: Atomic<Unmanaged<ReplicaExecutor>?> = Atomic(nil)
+    private var knownExecutor: ReplicaExecutor? { madeExecutor.load(ordering: .acquiring)?.takeUnretainedValue() }
 
     init(_ host: ReplicaHost) throws(TriremeError) {
         (self.host, usual) = (host, try AsyncSubmitter(for: host, .quorum, through: host.relay))
     }
 
+    deinit { madeExecutor.load(ordering: .acquiring)?.release() }
+
     var all: [AsyncSubmitter] {
-        others.withLock { [usual] + $0.values + (madeExecutor.load().map { [$0.submitter] } ?? []) }
+        others.withLock { [usual] + $0.values + (knownExecutor.map { [$0.submitter] } ?? []) }
     }
 
     func executor() throws(TriremeError) -> ReplicaExecutor {
         try others.withLock { _ in
             Result { () throws(TriremeError) in
-                if let known = madeExecutor.load() { return known }
-                return madeExecutor.storeIfNil(try ReplicaExecutor(for: host))
+                if let known = knownExecutor { return known }
+                let new = try ReplicaExecutor(for: host)
+                madeExecutor.store(.passRetained(new), ordering: .releasing)
+                return new
             }
         }.get()
     }
 
     func forCommands(_ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
         guard durability.more == 0 else { return try other(.commands(moreCopies: durability.more), durability) }
-        guard let executor = madeExecutor.load(), executor.isCurrent else { return usual }
+        guard let executor = knownExecutor, executor.isCurrent else { return usual }
         return executor.submitter
     }
 

@@ -6,7 +6,7 @@ public struct Envelope: Equatable, Sendable {
     /// Marks a deadline in microseconds of this host's monotonic clock. The gateway turns it into the agreed time, so it is never sent.
     public static var localDeadlineBit: UInt64 { 1 << 63 }
     /// No number is higher, so that sums never overflow.
-    public static var numberMaximum: UInt64 { 1 << 62 }
+    @inlinable public static var numberMaximum: UInt64 { 1 << 62 }
 
     /// 0: none.
     public var session: UInt64 = 0

@@ -5,6 +5,8 @@ import TriremeCore
 public struct EnvelopeRun: Equatable {
     public var envelope: Envelope
     public var count: Int
+
+    @inlinable init(envelope: Envelope, count: Int) { (self.envelope, self.count) = (envelope, count) }
 }
 
 /// Reads the runs of an enveloped payload, in the order of their commands. Commands after the last run have no envelope.
@@ -16,17 +18,18 @@ public struct EnvelopeRun: Equatable {
 ///     header:  count (14 bits) | is control | has deadline | last number − oldest unanswered (16 bits)
 public struct RunTable {
     static var trailerBytes: Int { 4 }
-    fileprivate static var runBytes: Int { 20 }
-    fileprivate static var controlBit: UInt32 { 1 << 14 }
-    fileprivate static var deadlineBit: UInt32 { 1 << 15 }
+    @inlinable static var runBytes: Int { 20 }
+    @inlinable static var controlBit: UInt32 { 1 << 14 }
+    @inlinable static var deadlineBit: UInt32 { 1 << 15 }
 
-    private let base: UnsafeRawPointer
+    @usableFromInline let base: UnsafeRawPointer
     /// Where the next run ends.
-    private var offset: Int
+    @usableFromInline var offset: Int
     /// The commands alone.
     public let commands: UnsafeRawBufferPointer
     /// A run made no sense, so ``next()`` has stopped before it.
-    public private(set) var isMalformed = false
+    @usableFromInline var hasFailed: Bool = false
+    public var isMalformed: Bool { hasFailed }
 
     /// `nil` if the table does not fit into the payload.
     public init?(_ payload: UnsafeRawBufferPointer) {
@@ -38,7 +41,7 @@ public struct RunTable {
         commands = UnsafeRawBufferPointer(start: base, count: start)
     }
 
-    @inline(__always)
+    @inlinable @inline(__always)
     public mutating func next() -> EnvelopeRun? {
         guard offset > commands.count else { return nil }
         guard offset - Self.runBytes >= commands.count else { return fail() }
@@ -58,8 +61,8 @@ public struct RunTable {
         run.envelope.oldestUnanswered = last - min(last, UInt64(header >> 16))
         return run
     }
-    private mutating func fail() -> EnvelopeRun? {
-        (isMalformed, offset) = (true, commands.count)
+    @inlinable @inline(__always) mutating func fail() -> EnvelopeRun? {
+        (hasFailed, offset) = (true, commands.count)
         return nil
     }
 

@@ -12,7 +12,7 @@ struct TaskGroups: Sendable {
     }
 
     let size: Int
-    let submit: @Sendable (Commands) async throws(TriremeError) -> Outcomes<ArraySlice<UInt8>>
+    let submit: @Sendable (Commands) async throws(TriremeError) -> CommandOutcomes<ArraySlice<UInt8>>
 
     init(_ size: Int, at replica: Replica) {
         self.size = size

@@ -103,10 +103,12 @@ final class TaskLoad: Sendable {
 
     private func start(_ body: @escaping @Sendable (TaskLoad) async throws(TriremeError) -> Void) {
         runningTasks.add(1, ordering: .relaxed)
-        Task(executorPreference: executor) { [self] in
+        let work: @Sendable () async -> Void = { [self] in
             do throws(TriremeError) { try await body(self) } catch { failure.withLock { $0 = error } }
             runningTasks.subtract(1, ordering: .releasing)
         }
+        // Even a preference of `nil` makes each await look it up.
+        if let executor { Task(executorPreference: executor, operation: work) } else { Task(operation: work) }
     }
 
     private func submitOne(intended: UInt64) async throws(TriremeError) {

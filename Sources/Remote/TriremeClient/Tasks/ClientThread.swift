@@ -29,9 +29,7 @@ final class ClientThread: @unchecked Sendable {
     private var nextTag: UInt64 = 0
     /// Calls that the client had no room for.
     private var queue: Fifo<Call> = Fifo()
-    @exclusivity(unchecked) private var groups: GroupQueue = GroupQueue()
-    /// Calls and groups take turns at the room that comes free.
-    private var groupsGoFirst: Bool = false
+    private let groups: GroupQueue = GroupQueue()
     private var calls: [UInt64: Call] = [:]
     private var feeds: [UInt64: FeedBuffer] = [:]
     /// The earliest timeout of a call.
@@ -120,10 +118,10 @@ final class ClientThread: @unchecked Sendable {
                 case .close(let timeout, _): return close(timeout: timeout, refusing: [job] + jobs)
                 }
             }
-            groupsGoFirst.toggle()
-            if groupsGoFirst { submitGroups() }
-            submitQueued()
-            if !groupsGoFirst { submitGroups() }
+            groups.takeTurns(groups: submitGroups) { [before = nextTag] in
+                submitQueued()
+                return nextTag > before
+            }
             collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
         }
     }

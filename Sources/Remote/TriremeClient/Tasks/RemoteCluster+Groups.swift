@@ -6,7 +6,7 @@ extension RemoteCluster {
     /// They are executed in their order, unless a replica fails. They are no transaction: others may come between them, and one that fails does not stop the next.
     /// After a timeout or a cancellation, those in flight have `outcomeUnknown`, and the rest `notSubmitted`.
     public func submit(contentsOf commands: [[UInt8]], deadline: Deadline? = nil, timeout: Duration? = nil) async
-        -> Outcomes<ArraySlice<UInt8>>
+        -> CommandOutcomes<ArraySlice<UInt8>>
     {
         await outcomes(of: ByteList(commands), deadline: deadline, timeout: timeout).raw
     }
@@ -16,7 +16,7 @@ extension RemoteCluster {
     /// - Throws: `invalidArgument` when the bytes are no whole commands. None is submitted then.
     public func submit(
         contentsOf commands: [UInt8], each length: Int, deadline: Deadline? = nil, timeout: Duration? = nil
-    ) async throws(TriremeError) -> Outcomes<ArraySlice<UInt8>> {
+    ) async throws(TriremeError) -> CommandOutcomes<ArraySlice<UInt8>> {
         await outcomes(of: try ByteList(commands, each: length), deadline: deadline, timeout: timeout).raw
     }
 
@@ -35,7 +35,7 @@ extension RemoteService {
     /// After a timeout or a cancellation, those in flight have `outcomeUnknown`, and the rest `notSubmitted`.
     @inlinable public func submit(
         contentsOf commands: some Sequence<Service.Command>, deadline: Deadline? = nil, timeout: Duration? = nil
-    ) async -> Outcomes<Service.Reply> {
+    ) async -> CommandOutcomes<Service.Reply> {
         let list = coder.encode(commands)
         return coder.decode(
             await raw.outcomes(of: list, deadline: deadline, timeout: timeout), of: list, explain: coder.remoteReply)

@@ -1,0 +1,84 @@
+// When each timer is due, by its number. A `Dictionary` spends more on SipHash than a typical command spends on its work.
+
+/// A hash table with linear probing. The order of its entries differs between processes, and must not reach the state.
+struct TimerTable: Sendable {
+    typealias Entry = Timers.Entry
+
+    /// The number that marks an empty bucket. The timer with this number is stored in `timeOfVacant`.
+    private static var vacant: UInt64 { .max }
+    private static var leastBuckets: Int { 16 }
+    /// Random, because clients may choose the numbers of timers, and must not be able to make them collide.
+    private static let key: (UInt64, UInt64) = (.random(in: 0 ... .max), .random(in: 0 ... .max) | 1)
+
+    /// None, or a power of two, of which at most half are in use.
+    private var buckets: [Entry] = []
+    private var timeOfVacant: UInt64?
+    private var used: Int = 0
+
+    var count: Int { timeOfVacant == nil ? used : used + 1 }
+    var entries: [Entry] {
+        var all: [Entry] = buckets.filter { $0.id != Self.vacant }
+        if let timeOfVacant { all.append(Entry(time: timeOfVacant, id: Self.vacant)) }
+        return all
+    }
+
+    subscript(id: UInt64) -> UInt64? { id == Self.vacant ? timeOfVacant : find(id).map { buckets[$0].time } }
+
+    /// Returns the timer's former time.
+    mutating func update(_ entry: Entry) -> UInt64? {
+        if entry.id == Self.vacant { return exchange(&timeOfVacant, with: entry.time) }
+        if 2 * used >= buckets.count { resize(to: max(Self.leastBuckets, 2 * buckets.count)) }
+        let former: Entry = exchange(&buckets[probe(for: entry.id)], with: entry)
+        if former.id == entry.id { return former.time }
+        used += 1
+        return nil
+    }
+
+    /// Returns the timer's time.
+    mutating func remove(_ id: UInt64) -> UInt64? {
+        if id == Self.vacant { return timeOfVacant.take() }
+        guard var hole = find(id) else { return nil }
+        let (time, mask): (UInt64, Int) = (buckets[hole].time, buckets.count - 1)
+        // A probe stops at an empty bucket, so each entry whose probe passes the hole moves into it.
+        var next: Int = (hole + 1) & mask
+        while buckets[next].id != Self.vacant {
+            if (next - home(of: buckets[next].id)) & mask >= (next - hole) & mask {
+                buckets[hole] = buckets[next]
+                hole = next
+            }
+            next = (next + 1) & mask
+        }
+        buckets[hole].id = Self.vacant
+        used -= 1
+        // Keeps the cost of `entries` in proportion to the count.
+        if buckets.count > 16 * (used + Self.leastBuckets) { resize(to: buckets.count / 2) }
+        return time
+    }
+
+    private func find(_ id: UInt64) -> Int? {
+        guard used > 0 else { return nil }
+        let index: Int = probe(for: id)
+        return buckets[index].id == id ? index : nil
+    }
+
+    /// Returns the timer's bucket, or the empty one where it belongs.
+    @inline(__always) private func probe(for id: UInt64) -> Int {
+        var index: Int = home(of: id)
+        while buckets[index].id != id, buckets[index].id != Self.vacant { index = (index + 1) & (buckets.count - 1) }
+        return index
+    }
+
+    @inline(__always) private func home(of id: UInt64) -> Int {
+        func fold(_ a: UInt64, _ b: UInt64) -> UInt64 {
+            let product: (high: UInt64, low: UInt64) = a.multipliedFullWidth(by: b)
+            return product.high ^ product.low
+        }
+        let hash: UInt64 = fold(fold(id ^ Self.key.0, Self.key.1), 0x9E37_79B9_7F4A_7C15)
+        return Int(truncatingIfNeeded: hash) & (buckets.count - 1)
+    }
+
+    private mutating func resize(to count: Int) {
+        let former: [Entry] = exchange(&buckets, with: Array(repeating: Entry(time: 0, id: Self.vacant), count: count))
+        for entry in former where entry.id != Self.vacant { buckets[probe(for: entry.id)] = entry }
+    }
+}

@@ -1,0 +1,33 @@
+// `Timers` beside a dictionary, while its table grows and shrinks.
+import Testing
+import TriremeStateMachine
+
+@Test(arguments: [4, 100, 600] as [UInt64]) func timersAgreeWithADictionary(ids: UInt64) throws {
+    var (timers, model): (Timers, [UInt64: UInt64]) = (Timers(), [:])
+    var state: UInt64 = ids
+    func draw(_ bound: UInt64) -> UInt64 {
+        state = state &* 6_364_136_223_846_793_005 &+ 1
+        return (state >> 33) % bound
+    }
+    for step in 0..<8_000 {
+        // Both include 0 and `UInt64.max`.
+        let (id, time): (UInt64, UInt64) = (draw(ids) &- 2, draw(20) &- 2)
+        let first: (key: UInt64, value: UInt64)? = model.min { ($0.value, $0.key) < ($1.value, $1.key) }
+        try #require(timers.next == first?.value && timers.count == model.count && timers[id] == model[id])
+        if step % 4_000 < 1_800, draw(3) > 0 {
+            timers.set(id, at: time)
+            model[id] = time
+        } else if draw(8) > 0 {
+            let wasSet: Bool = timers.cancel(id)
+            try #require(wasSet == (model.removeValue(forKey: id) != nil))
+        } else {
+            let due: UInt64? = timers.takeDue(at: time)
+            try #require(due == first.flatMap { $0.value <= time ? $0.key : nil })
+            if let due { model[due] = nil }
+        }
+        guard step % 500 == 0 else { continue }
+        var fresh: Timers = Timers()
+        for (id, time) in model { fresh.set(id, at: time) }
+        try #require(timers.times == model && timers.digest == fresh.digest)
+    }
+}
