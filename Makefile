@@ -9,11 +9,11 @@ BINARY := .build/release/trireme
 # Of each mix.
 SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
-TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
+TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/counts Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
 TYPED_PYTHON += Tests/links-in-docs.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
-TYPED_PYTHON += $(wildcard Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
+TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -23,6 +23,7 @@ QUICK := TriremeWireTests|TriremeCLITests|TriremeTuningTests|TriremeBenchTests|T
 CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 
 -include Benchmarks/benchmarks.mk
+-include Benchmarks/peers/peers.mk
 -include Tuning/install.mk
 
 .PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-long chaos upgrade-test fuzz docs docs-check tables fresh-machine-test numa-test mutants mutants-check clean
@@ -171,7 +172,7 @@ lint: test-setup
 	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings/CTriremeAPI Examples/C Tests/CInterface Benchmarks/c \
-	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c
+	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c Benchmarks/peers
 
 # The API reference, in .build/reference. It says how to view it.
 docs: test-setup

@@ -47,6 +47,8 @@ LONG: list[Stage] = [
     # Only from this release does the cluster version rise.
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
+    slow("busy-poll", "Tests/EndToEnd/busy-poll.sh", "build"),
+    slow("counts", "make bench-check"),
     slow("shim-checked", "make -j2 shim-test"),
     slow("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
     slow("sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
