@@ -117,7 +117,8 @@ private final class Shard {
         let full = KeyValueQuota.command(member: 0, partitionBytes: 1)
         #expect(try spread(encode(.setMany, ["bar", "1", "foo", "1"])) { _ = shards[1].apply(full) } == "+OK\r\n")
         try shards[1].restart()
-        #expect(try spread(encode(.setMany, ["bar", "2", "foo", "2"])).hasPrefix("-OOM"))
+        #expect(
+            try spread(encode(.setMany, ["bar", "2", "foo", String(repeating: "2", count: 100)])).hasPrefix("-OOM"))
         #expect(try spread(encode(.getMany, ["bar", "foo"])) == "*2\r\n$1\r\n1\r\n$1\r\n1\r\n")
         #expect(try spread(encode(.delete, ["bar", "foo"])) == ":2\r\n")
     }

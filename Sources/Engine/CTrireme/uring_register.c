@@ -150,5 +150,5 @@ int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds) {
 bool trm_socket_has_napi(int descriptor) {
     unsigned id = 0;
     socklen_t length = sizeof id;
-    return getsockopt(descriptor, SOL_SOCKET, SO_INCOMING_NAPI_ID, &id, &length) == 0 && id != 0;
+    return getsockopt(descriptor, SOL_SOCKET, SO_INCOMING_NAPI_ID, &id, &length) == 0 && id != 0;  // not a site: it may fail
 }
