@@ -1,6 +1,6 @@
 // How long a command's reply can be, known before it is submitted. The front end's thread.
 
-/// It errs on the high side, unless another client makes a value longer meanwhile.
+/// It errs on the high side, unless another client makes a value longer meanwhile. As a struct, each use would retain its arrays.
 package final class KeyValueForecast {
     package struct Estimate {
         package var replyBytes: Int = 0
@@ -12,14 +12,11 @@ package final class KeyValueForecast {
     }
 
     private let figures: [KeyValueFigures]
-    /// `figures` keep them alive. Counting references would cost every GET two atomic operations.
-    private let sizes: [Unmanaged<KeyValueSizes>]
+    private let sizes: [KeyValueSizes]
     private let limits: KeyValueLimits = KeyValueLimits()
 
     /// - Parameter figures: of each partition.
-    package init(_ figures: [KeyValueFigures]) {
-        (self.figures, sizes) = (figures, figures.map { .passUnretained($0.sizes) })
-    }
+    package init(_ figures: [KeyValueFigures]) { (self.figures, sizes) = (figures, figures.map(\.sizes)) }
 
     /// `nil` for the usual command, which is short and has a short reply.
     ///
@@ -76,8 +73,8 @@ package final class KeyValueForecast {
 
     /// Of a string or of one field; with `isWhole`, of all fields together.
     private func bound(_ key: UnsafeRawBufferPointer, isWhole: Bool = false) -> Int {
-        guard !sizes.allSatisfy({ $0._withUnsafeGuaranteedRef { $0.isEmpty } }) else { return KeyValueSizes.shortBytes }
-        let own = sizes[sizes.count == 1 ? 0 : KeyValueStore.place(of: key, among: sizes.count)].takeUnretainedValue()
+        guard !sizes.allSatisfy(\.isEmpty) else { return KeyValueSizes.shortBytes }
+        let own = sizes[sizes.count == 1 ? 0 : KeyValueStore.place(of: key, among: sizes.count)]
         let hash = KeyValueTable.nonZero(KeyValueHash.hash(key, seed: KeyValueStore.usualSeed))
         return max(own.bound(hash), isWhole ? own.bound(~hash) : 0)
     }
