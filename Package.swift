@@ -291,10 +291,10 @@ if Context.environment["TRIREME_FUZZ"] != nil {
             swiftSettings: settings + [.unsafeFlags(["-parse-as-library"])]))
 }
 
-// `make race-test`. Swift 6.3 cannot compile the core and the storage for the thread sanitizer ("Invalid bitcast").
+// `make race-test`. Swift 6.3 cannot compile the core for the thread sanitizer ("Invalid bitcast"): one thread runs that, without locks.
 if Context.environment["TRIREME_RACES"] != nil {
-    for target in package.targets
-    where !["TriremeCore", "TriremeStorage", "CoreCluster"].contains(target.name) && target.type != .system {
+    for target in package.targets where !["TriremeCore", "CoreCluster"].contains(target.name) && target.type != .system
+    {
         if target.name.hasPrefix("C") {
             target.cSettings = (target.cSettings ?? []) + [.unsafeFlags(["-fsanitize=thread"])]
         } else {
