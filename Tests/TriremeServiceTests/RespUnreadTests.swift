@@ -124,6 +124,23 @@ private final class FullSocket: ChannelOutboundHandler {
         #expect(!clients[1].isClosed)
     }
 
+    @Test func whoIsStillWritingGoesOnWhenOthersGiveRoomBack() throws {
+        var configuration = RespConfiguration()
+        configuration.unreadBytesOfAllMaximum = 2_000_000
+        let harness = RespHarness(configuration)
+        let clients = try (0..<3).map { try harness.connect(id: $0) }
+        let sockets = try clients.prefix(2).map { try FullSocket($0) }
+        for socket in sockets { socket.fill() }
+        let writes = String(repeating: "SET k \(Self.value) GET\r\n", count: 50)
+        for client in clients.prefix(2) { for _ in 0..<24 { _ = try client.ask(writes) } }
+        _ = try clients[1].ask("SET last 1\r\n")
+        #expect(try clients[2].ask("EXISTS last\r\n") == ":0\r\n")
+        sockets[0].drain()
+        harness.eventLoop.advanceTime(by: .seconds(5))
+        while harness.sink.execute() > 0 { _ = try clients[1].received() }
+        #expect(try clients[2].ask("EXISTS last\r\n") == ":1\r\n")
+    }
+
     /// Below the bound a client may take its time.
     @Test func whoReadsNothingBelowTheBoundStays() throws {
         let (client, socket) = try connect()
