@@ -64,7 +64,7 @@ private func randomWrite(_ random: inout Xorshift) -> [UInt8] {
         #expect(scan.withUnsafeBytes { KeyValueForecast([]).estimate($0, growth: 1 << 50) }?.replyBytes == 16 << 20)
     }
 
-    @Test func aTransactionCannotRenameNewValuesIntoAFullPartition() {
+    @Test(arguments: [false, true]) func aTransactionCannotRenameNewValuesIntoAFullPartition(firstRenameFails: Bool) {
         let partitions = Partitions(count: 2) { _ in KeyValueStore() }
         func keys(in place: Int) -> [String] {
             (0..<80).map { "k\($0)" }.filter { key in
@@ -83,11 +83,14 @@ private func randomWrite(_ random: inout Xorshift) -> [UInt8] {
             encode(
                 .transaction,
                 bytes: [
-                    encode(.set, [free[0], value]), encode(.rename, [free[0], free[1]]),
-                    encode(.rename, [free[1], $0]),
+                    encode(.set, [free[0], value]),
+                    encode(
+                        .rename, bytes: [Array(free[0].utf8), Array(free[1].utf8)],
+                        flags: firstRenameFails ? .ifAbsent : []),
+                    encode(.rename, [free[firstRenameFails ? 0 : 1], $0]),
                 ])
         }
-        apply([limit(5_000)] + moves, to: partitions)
+        apply([limit(5_000), encode(.set, [free[1], ""])] + moves, to: partitions)
         let used = partitions[1].usedBytes
         #expect((3_000...5_000).contains(used))
     }

@@ -94,7 +94,7 @@ extension KeyValueStores {
         // What earlier commands have put under a key: a RENAME takes that along.
         var written: [[UInt8]: Int] = [:]
         var renames = false
-        if count > 1 { commands { renames = renames || $0.operation == .rename } }
+        commands { renames = renames || $0.operation == .rename }
         func add(_ command: KeyValueCommand, key: UnsafeRawBufferPointer, bytes: Int) {
             let place = count == 1 ? 0 : KeyValueStore.place(of: key, among: count)
             // After a RENAME the old value may live on under another key.
@@ -103,7 +103,7 @@ extension KeyValueStores {
             let old = replaces ? self[place].pointee.value(of: key).map(KeyValueStore.cost) : nil
             let need = self[place].pointee.need(of: command, key: key, bytes: bytes)
             needs[place] += max(0, need - (old ?? 0))
-            if renames { written[Array(key), default: 0] += need }
+            if renames, command.operation != .rename { written[Array(key), default: 0] += need }
         }
         commands { command in
             var arguments = command.arguments
@@ -113,11 +113,15 @@ extension KeyValueStores {
                 }
             } else if command.operation == .rename {
                 let source = self[command.first]
-                let stored = source.pointee.value(of: command.first).map { $0.large?.usedBytes ?? $0.valueBytes } ?? 0
-                let moved = stored + (written.removeValue(forKey: Array(command.first)) ?? 0)
-                let stays = source == self[command.second]
-                add(command, key: command.second, bytes: stays ? 0 : moved)
-                if stays { written[Array(command.second), default: 0] += moved }
+                let stored = source.pointee.value(of: command.first).map { $0.large?.usedBytes ?? $0.valueBytes }
+                // A RENAMENX may do nothing, so the source keeps its entry.
+                let (new, target) = (written[Array(command.first)], Array(command.second))
+                guard stored != nil || new != nil else { return }
+                let moved = (stored ?? 0) + (new ?? 0)
+                add(
+                    command, key: command.second,
+                    bytes: source == self[command.second] ? 0 : KeyValueStore.cost(target.count, 0) + moved)
+                written[target] = max(written[target] ?? 0, moved)
             } else if command.operation.hasOneKey, let key = arguments.take() {
                 var bytes = 0
                 while let argument = arguments.take() { bytes += argument.count }

@@ -87,7 +87,7 @@ extension RespConnection {
             let buffered = self.buffered(channel)
             self.count(unread: buffered)
             // Others may have given room back, and this client may wait in a write.
-            self.noteUnread(inputBytes: 0)
+            if !self.isClosed { self.noteUnread(inputBytes: 0) }
             defer { self.resume() }
             guard self.unread.isFull else { return }
             // A trickle must not keep the others waiting.

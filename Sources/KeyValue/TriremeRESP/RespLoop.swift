@@ -245,9 +245,13 @@ package final class RespLoop: @unchecked Sendable {
         }
         switch result {
         case .success(let reply):
-            replyRoom.note(foreignBytes: reply.count)
+            // Only an array carries values.
+            if reply.first == UInt8(ascii: "*") { replyRoom.note(foreignBytes: reply.count) }
             reply.withUnsafeBytes { connection.complete(connection.submitted &- 1, .executed($0)) }
-        case .failure(let refusal): connection.completeNext(.refused(.overloaded), error: refusal.text)
+        case .failure(let refusal):
+            // A shard that is down must not keep the room for long replies taken.
+            replyRoom.note(foreignBytes: 0)
+            connection.completeNext(.refused(.overloaded), error: refusal.text)
         }
         connection.isPaused = false
         if connection.isClosed { forget(connection) } else if !isClosed { connection.resume() }

@@ -46,8 +46,8 @@ final class RespReplyRoom {
     private var queue: RespQueue = RespQueue()
     /// The connection whose turn has come.
     private var served: Int?
-    /// Begins at the longest value, since a first burst may ask for those.
-    private var recentForeignBytes: Int = 16 << 20
+    /// Begins high, since a first burst may ask for long values.
+    private var recentForeignBytes: Int = 2 << 20
 
     init(_ configuration: RespConfiguration) {
         (unreadMaximum, usualPipeline) = (configuration.unreadBytesOfAllMaximum, configuration.pipelineMaximum)

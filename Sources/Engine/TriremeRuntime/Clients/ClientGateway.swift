@@ -232,6 +232,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     private func mayTake(from port: ClientPort) -> Bool {
         // The share is one of what is left, so that several such clients cannot spend it all.
         let holdsMuch = port.chargedBytes > 0 && port.chargedBytes > (budget?.remainingBytes ?? .max) / 3
+        if holdsMuch, envelopes.owner != port.place { port.wasPassedOver = true }
         return port.overflow.isEmpty && !port.reads.holdsCommands && !holdsMuch || envelopes.owner == port.place
     }
 
@@ -367,9 +368,18 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public func turnEnded() {
         // Also while nothing may be sealed, so that a new client can submit at once.
         if takeArrivals() { tend() }
+        var hasPassedOver = false
+        // A port may wait for the room that a later one gives back.
+        defer {
+            if hasPassedOver {
+                for case let port? in ports where port.wasPassedOver && mayTake(from: port) {
+                    (port.wasPassedOver, wantsTurn) = (false, true)
+                }
+            }
+        }
         for port in ports {
             guard let port else { continue }
-            defer { if port.wasPassedOver, mayTake(from: port) { (port.wasPassedOver, wantsTurn) = (false, true) } }
+            if port.wasPassedOver { hasPassedOver = true }
             if port.news.isEmpty { continue }
             var news = exchange(&port.news, with: [])
             if flushOverflow(port) { news.insert(.outcome) }
