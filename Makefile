@@ -99,7 +99,7 @@ quick: test-setup
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 race-test: test-setup
 	TRIREME_RACES=1 Tools/build "the suites" --build-tests --scratch-path .build_thread
-	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_ $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
+	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
 	TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
 	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce'
 memory-test: test-setup
