@@ -1,7 +1,7 @@
 // Many commands in one await.
 
 extension Replica {
-    /// Submits many commands in one await, and returns when each has its outcome. That costs about as much as a thread's client.
+    /// Submits many commands in one await, and returns when each has its outcome. The task wakes up once for all of them.
     ///
     /// They are executed in their order. They are no transaction: others may come between them, and one that fails does not stop the next.
     /// After a timeout or a cancellation, those in flight have `outcomeUnknown`, and the rest `notSubmitted`.
@@ -35,7 +35,7 @@ extension Replica {
 }
 
 extension ServiceReplica {
-    /// Submits many commands in one await, and returns when each has its outcome. That costs about as much as a thread's client.
+    /// Submits many commands in one await, and returns when each has its outcome. The task wakes up once for all of them.
     ///
     /// They are executed in their order. They are no transaction: others may come between them, and one that fails does not stop the next.
     /// After a timeout or a cancellation, those in flight have `outcomeUnknown`, and the rest `notSubmitted`.

@@ -230,7 +230,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     /// A client that does not take its replies gets no more of them. But its large command must not hold up those of others.
     private func mayTake(from port: ClientPort) -> Bool {
-        // The share is one of what is left, so that several such clients cannot spend it all.
+        // Its bound shrinks with the remaining budget, so several such clients cannot spend all of it.
         let holdsMuch = port.chargedBytes > 0 && port.chargedBytes > (budget?.remainingBytes ?? .max) / 3
         if holdsMuch, envelopes.owner != port.place { port.wasPassedOver = true }
         return port.overflow.isEmpty && !port.reads.holdsCommands && !holdsMuch || envelopes.owner == port.place

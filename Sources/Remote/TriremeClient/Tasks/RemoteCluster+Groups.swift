@@ -1,7 +1,7 @@
 // Many commands in one await.
 
 extension RemoteCluster {
-    /// Submits many commands in one await, and returns when each has its outcome. That costs about as much as a thread's client.
+    /// Submits many commands in one await, and returns when each has its outcome. The task wakes up once for all of them.
     ///
     /// They are executed in their order, unless a replica fails. They are no transaction: others may come between them, and one that fails does not stop the next.
     /// After a timeout or a cancellation, those in flight have `outcomeUnknown`, and the rest `notSubmitted`.
@@ -29,7 +29,7 @@ extension RemoteCluster {
 }
 
 extension RemoteService {
-    /// Submits many commands in one await, and returns when each has its outcome. That costs about as much as a thread's client.
+    /// Submits many commands in one await, and returns when each has its outcome. The task wakes up once for all of them.
     ///
     /// They are executed in their order, unless a replica fails. They are no transaction: others may come between them, and one that fails does not stop the next.
     /// After a timeout or a cancellation, those in flight have `outcomeUnknown`, and the rest `notSubmitted`.
