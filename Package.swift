@@ -302,4 +302,10 @@ if Context.environment["TRIREME_RACES"] != nil {
             target.linkerSettings = (target.linkerSettings ?? []) + [.unsafeFlags(["-sanitize=thread"])]
         }
     }
+    let slowPaths = ["9_lockSlowyys6UInt32VF", "11_unlockSlowyyF"].map { "$s15Synchronization12_MutexHandleV" + $0 }
+    package.targets.append(
+        .target(
+            name: "CMutexRaces", path: "Tests/CMutexRaces",
+            linkerSettings: [.unsafeFlags(slowPaths.flatMap { ["-Xlinker", "--wrap=" + $0] })]))
+    for target in package.targets where target.isTest { target.dependencies.append("CMutexRaces") }
 }

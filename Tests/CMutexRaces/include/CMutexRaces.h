@@ -1,0 +1,3 @@
+#pragma once
+#include <sanitizer/tsan_interface.h>
+#include <stdint.h>
