@@ -45,18 +45,32 @@ extension CommandOutcomes {
         #expect(await local.submit(contentsOf: []).isEmpty)
     }
 
-    @Test func aSideKeepsItsTurnUntilThereIsRoom() {
+    @Test(arguments: [false, true]) func smallCommandsLeaveRoomForALargeOneOfTheOtherSide(isGroupLarge: Bool) {
         let queue = GroupQueue()
-        var turns = ""
-        for hasRoom in [false, false, true, false, false] {
-            queue.takeTurns(
-                groups: { turns += "g" },
-                singles: {
-                    turns += "s"
-                    return hasRoom
-                })
+        let lengths = isGroupLarge ? [10] : Array(repeating: 1, count: 100)
+        queue.append(CommandGroup(ByteList(lengths.map { [UInt8](repeating: 0, count: $0) }), deadline: nil))
+        var singles = isGroupLarge ? Array(repeating: 1, count: 100) : [10]
+        var (room, taken) = (0, [Int]())
+        func take(_ length: Int) -> Bool {
+            guard length <= room else { return false }
+            room -= length
+            taken.append(length)
+            return true
         }
-        #expect(turns == "sgsgsggsgs")
+        for _ in 0..<20 {
+            room += 1
+            queue.takeTurns {
+                queue.offer { (_, length, _) throws(TriremeError) in
+                    guard take(length) else { throw TriremeError(.overloaded, "no room") }
+                    return 1
+                }
+            } singles: {
+                let before = singles.count
+                while let length = singles.first, take(length) { singles.removeFirst() }
+                return (singles.count < before, !singles.isEmpty)
+            }
+        }
+        #expect(taken.contains(10) && taken.count == 11, "each byte that came free was used: \(taken)")
     }
 
     @Test(arguments: [false, true]) func groupsBeyondTheClientsRoomShareItWithSingleCommands(isRemote: Bool)

@@ -67,18 +67,20 @@ package final class GroupQueue {
         (replies, failures, position) = (ByteList(expected: open.count), [], nil)
     }
 
-    /// Groups and single commands take turns at the room that comes free. A side keeps its turn until it has used it.
+    /// Groups and single commands take turns at the room that comes free. A side keeps its turn until it has used it. The other side
+    /// waits meanwhile, or its small commands would take the room that a large one needs.
     ///
-    /// - Parameter singles: returns whether it submitted any.
-    package func takeTurns(groups: () -> Void, singles: () -> Bool) {
-        hasSubmitted = false
+    /// - Parameter singles: submits single commands, and returns whether it took any and whether some still wait.
+    package func takeTurns(groups: () -> Void, singles: () -> (hasSubmitted: Bool, hasWaiting: Bool)) {
         if goesFirst {
+            hasSubmitted = false
             groups()
-            _ = singles()
             goesFirst = !hasSubmitted
+            if hasSubmitted || !hasWaiting { _ = singles() }
         } else {
-            goesFirst = singles()
-            groups()
+            let result = singles()
+            goesFirst = result.hasSubmitted
+            if result.hasSubmitted || !result.hasWaiting { groups() }
         }
     }
 }

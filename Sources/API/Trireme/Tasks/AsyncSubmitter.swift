@@ -138,7 +138,7 @@ final class AsyncSubmitter: @unchecked Sendable {
             let (groups, before) = (state.groups, state.inFlight.count)
             groups.takeTurns(groups: startGroups) {
                 startQueued()
-                return state.inFlight.count > before
+                return (state.inFlight.count > before, !state.queue.isEmpty)
             }
             guard hasWaiting, !state.wantsBuffers else { break }
             // One more try finds a buffer that came before the reactor saw this.

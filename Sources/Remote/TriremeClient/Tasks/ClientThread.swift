@@ -120,7 +120,7 @@ final class ClientThread: @unchecked Sendable {
             }
             groups.takeTurns(groups: submitGroups) { [before = nextTag] in
                 submitQueued()
-                return nextTag > before
+                return (nextTag > before, !queue.isEmpty)
             }
             collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
         }
