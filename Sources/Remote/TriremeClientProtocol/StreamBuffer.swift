@@ -4,14 +4,18 @@ import Glibc
 /// Bytes that were taken stay in place until the next write, or ``shrink(tolerated:)``.
 @usableFromInline package final class StreamBuffer {
     private static let leastCapacity: Int = 4_096
+    /// A large block of `malloc` begins 16 bytes into a page, and TCP's bytes begin at a page. AMD's Zen 3 copies several times slower
+    /// between two such addresses. So the bytes begin at the next cache line.
+    private static let padding: Int = 48
 
-    @exclusivity(unchecked) @usableFromInline var base: UnsafeMutableRawPointer = malloc(StreamBuffer.leastCapacity)
+    @exclusivity(unchecked) @usableFromInline var base: UnsafeMutableRawPointer =
+        malloc(StreamBuffer.padding + StreamBuffer.leastCapacity) + StreamBuffer.padding
     @exclusivity(unchecked) @usableFromInline var capacity: Int = StreamBuffer.leastCapacity
     @exclusivity(unchecked) @usableFromInline var head: Int = 0
     @exclusivity(unchecked) @usableFromInline var tail: Int = 0
 
     package init() {}
-    deinit { free(base) }
+    deinit { free(base - Self.padding) }
 
     @inlinable package var count: Int { tail &- head }
     @inlinable package var isEmpty: Bool { tail == head }
@@ -46,11 +50,11 @@ import Glibc
     /// Gives back the memory of a buffer that has grown beyond `tolerated`, and is almost empty.
     package func shrink(tolerated: Int = 0) {
         let needed = max(count, Self.leastCapacity)
-        guard capacity > max(tolerated, Self.leastCapacity), count < capacity / 8, let smaller = malloc(needed) else {
-            return
-        }
+        guard capacity > max(tolerated, Self.leastCapacity), count < capacity / 8,
+            let smaller = malloc(Self.padding + needed)?.advanced(by: Self.padding)
+        else { return }
         smaller.copyMemory(from: base + head, byteCount: count)
-        free(base)
+        free(base - Self.padding)
         (base, capacity, head, tail) = (smaller, needed, 0, count)
     }
 
@@ -62,9 +66,9 @@ import Glibc
         }
         guard capacity - tail < wanted else { return }
         capacity = max(tail + wanted, 2 * capacity)
-        guard let larger = realloc(base, capacity) else {
+        guard let larger = realloc(base - Self.padding, Self.padding + capacity) else {
             fatalError("there is no memory for \(capacity) bytes of a connection")
         }
-        base = larger
+        base = larger + Self.padding
     }
 }
