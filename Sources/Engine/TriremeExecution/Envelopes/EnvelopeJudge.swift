@@ -33,13 +33,18 @@ struct EnvelopeJudge {
         let (envelope, session) = (run.envelope, run.envelope.session)
         let isLate = envelope.deadline != 0 && job.timestamp > envelope.deadline
         guard session != 0 else { return give(isLate ? .refuse(.expired) : .execute, to: run.count) }
-        guard let floor = table.touch(session, oldestUnanswered: envelope.oldestUnanswered, at: job.timestamp) else {
+        var all = JudgedBatch.Segment(
+            verdict: .execute, count: Int32(truncatingIfNeeded: run.count), session: session, number: envelope.number)
+        let (oldest, time) = (envelope.oldestUnanswered, job.timestamp)
+        if !isLate, let floor = table.useNext(all.numbers, of: session, oldestUnanswered: oldest, at: time) {
+            all.floor = floor
+            return batch.append(all)
+        }
+        guard let floor = table.touch(session, oldestUnanswered: oldest, at: time) else {
             return give(.refuse(.sessionEnded), to: run.count)
         }
-        let all = JudgedBatch.Segment(
-            verdict: .execute, count: Int32(truncatingIfNeeded: run.count), session: session, number: envelope.number,
-            floor: floor)
-        if !isLate, table.useNext(all.numbers, of: session) { batch.append(all) } else { split(all, isLate: isLate) }
+        all.floor = floor
+        split(all, isLate: isLate)
     }
 
     /// The session is asked first: only a new command can expire, and that becomes its outcome ◆.

@@ -17,7 +17,6 @@ final class Envelopes {
 
     /// No session keeps a longer reply. Whether a writer drops one differs between replicas, so it must not drop a shorter one ◆.
     @exclusivity(unchecked) private var shortBytes: Int = ReplyBudget.shortBytes
-    private static var lookAhead: Int { 8 }
 
     /// The cluster version of the batches that are judged next.
     @exclusivity(unchecked) var level: UInt8 = 1 {
@@ -109,11 +108,14 @@ final class Envelopes {
         tally.sessionsExpired += UInt64(judged.expired.count)
         let segments = judged.segments
         if judged.isOneForEachSession, judged.judged > 0 {
-            return keepEach(replies.baseAddress!, to: segments, from: job.position)
+            tally.repliesDropped += UInt64(kept.keepEach(replies.baseAddress!, to: segments, from: job.position))
+            return
         }
         var (position, offset, openings, holds) = (job.position, 0, 0, 0)
         for (place, segment) in segments.enumerated() {
-            if place + Self.lookAhead < segments.count { kept.prefetch(segments[place + Self.lookAhead].session) }
+            if case let ahead = place + KeptReplies.lookAhead, ahead < segments.count {
+                kept.prefetch(segments[ahead].session)
+            }
             let count = Int(segment.count)
             if case .opened = segment.verdict {
                 kept.open(segment.session, judged.limits[openings])
@@ -146,24 +148,6 @@ final class Envelopes {
                 holds += 1
             }
             position.index &+= UInt32(truncatingIfNeeded: count)
-        }
-    }
-
-    /// The same where each segment is one new command of a session, as at a gateway with many clients.
-    @inline(never)
-    private func keepEach(
-        _ replies: UnsafeRawPointer, to segments: UnsafeBufferPointer<JudgedBatch.Segment>, from first: OrderPosition
-    ) {
-        let kept = kept
-        var (position, reply) = (first, replies)
-        for place in segments.indices {
-            if place &+ Self.lookAhead < segments.count { kept.prefetch(segments[place &+ Self.lookAhead].session) }
-            let (session, number) = (segments[place].session, segments[place].number)
-            kept.release(session, below: segments[place].floor)
-            let (bytes, dropped) = kept.keep(reply, to: number..<number + 1, of: session, at: position)
-            if dropped > 0 { tally.repliesDropped &+= 1 }
-            reply += bytes
-            position.index &+= 1
         }
     }
 

@@ -39,6 +39,34 @@ final class KeptReplies {
         func record(at offset: Int) -> Record {
             memory.unsafelyUnwrapped.loadUnaligned(fromByteOffset: offset, as: Record.self)
         }
+        /// Returns the bytes that came free.
+        @inline(__always) mutating func release(below floor: UInt64) -> Int {
+            var first = head
+            while first < tail {
+                let record = record(at: first)
+                guard record.end <= floor else { break }
+                first &+= record.footprint
+            }
+            let freed = first &- head
+            head = first
+            if byteCount == 0 { (head, tail, found) = (0, 0, 0) }
+            if capacity > KeptReplies.smallQueueBytes, byteCount < capacity / 16 {
+                resize(to: max(KeptReplies.smallQueueBytes, 4 * byteCount))
+            }
+            return freed
+        }
+        @inline(__always) mutating func append(_ record: Record, _ replies: UnsafeRawPointer) {
+            if tail &+ record.footprint > capacity { resize(to: max(capacity, 2 * (byteCount &+ record.footprint))) }
+            let target = memory.unsafelyUnwrapped + tail
+            tail &+= record.footprint
+            target.storeBytes(of: record, as: Record.self)
+            // The usual short reply needs no call.
+            switch record.replyBytes {
+            case 4: (target + Record.bytes).copyMemory(from: replies, byteCount: 4)
+            case 12: (target + Record.bytes).copyMemory(from: replies, byteCount: 12)
+            default: (target + Record.bytes).copyMemory(from: replies, byteCount: Int(record.replyBytes))
+            }
+        }
         /// Moves the records to the start of so much memory.
         @inline(never) mutating func resize(to bytes: Int) {
             let target = bytes == capacity ? memory : malloc(bytes)
@@ -48,6 +76,8 @@ final class KeptReplies {
         }
     }
     private static let smallQueueBytes = 1_024
+    /// How many segments ahead ``prefetch(_:)`` is of use.
+    static var lookAhead: Int { 8 }
 
     /// By the places of their sessions.
     @exclusivity(unchecked) private var queues = UnsafeMutableBufferPointer<Queue>(start: nil, count: 0)
@@ -72,7 +102,11 @@ final class KeptReplies {
         queues = more
     }
     @inline(__always)
-    private func queue(of session: UInt64) -> UnsafeMutablePointer<Queue> {
+    private func queue(of session: UInt64) -> UnsafeMutablePointer<Queue> { Self.queue(of: session, in: queues) }
+    @inline(__always)
+    private static func queue(of session: UInt64, in queues: UnsafeMutableBufferPointer<Queue>)
+        -> UnsafeMutablePointer<Queue>
+    {
         let place = SessionTable.place(of: session)
         precondition(place < queues.count, "replies belong to a session that was never opened")
         return queues.baseAddress.unsafelyUnwrapped + place
@@ -96,17 +130,7 @@ final class KeptReplies {
     /// Forgets the oldest records, as long as all their numbers are below the session's floor.
     @inline(__always)
     func release(_ session: UInt64, below floor: UInt64) {
-        let queue = queue(of: session)
-        while queue.pointee.head < queue.pointee.tail {
-            let record = queue.pointee.record(at: queue.pointee.head)
-            guard record.end <= floor else { break }
-            queue.pointee.head &+= record.footprint
-            byteCount &-= record.footprint
-        }
-        if queue.pointee.byteCount == 0 { (queue.pointee.head, queue.pointee.tail, queue.pointee.found) = (0, 0, 0) }
-        if queue.pointee.capacity > Self.smallQueueBytes, queue.pointee.byteCount < queue.pointee.capacity / 16 {
-            queue.pointee.resize(to: max(Self.smallQueueBytes, 4 * queue.pointee.byteCount))
-        }
+        byteCount &-= queue(of: session).pointee.release(below: floor)
     }
 
     /// Keeps the replies to numbers in a row, as far as the limits let it ◆.
@@ -121,17 +145,17 @@ final class KeptReplies {
         var (offset, dropped, number) = (0, 0, numbers.lowerBound)
         while number < numbers.upperBound {
             let (start, first) = (offset, number)
-            let room =
-                min(limits.keptBytes &- byteCount, limits.keptBytes / 4 &- queue.pointee.byteCount) &- Record.bytes
+            let room = Self.room(in: queue, total: byteCount, limits)
             while number < numbers.upperBound {
                 let footprint = replyFootprint(replies, at: offset)
                 let length = replies.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
-                // What this replica has dropped is too long at the others ◆.
-                guard length <= limits.replyBytes || length > ReplyFault.dropped.rawValue,
-                    offset &+ footprint &- start <= room
-                else { break }
-                offset &+= footprint
-                number &+= 1
+                guard Self.isKept(length: length, limits), offset &+ footprint &- start <= room else { break }
+                // Replies of one length are the rule. The processor then reads ahead, instead of waiting for each length.
+                repeat {
+                    offset &+= footprint
+                    number &+= 1
+                } while number < numbers.upperBound && offset &+ footprint &- start <= room
+                    && replies.loadUnaligned(fromByteOffset: offset, as: UInt32.self) == length
             }
             guard number > first else {
                 offset &+= replyFootprint(replies, at: offset)
@@ -146,21 +170,51 @@ final class KeptReplies {
         }
         return (offset, dropped)
     }
+
+    /// Does ``release(_:below:)`` and ``keep(_:to:of:at:)`` for segments of one command each, as at a gateway with many clients.
+    /// Returns how many replies are dropped.
+    @inline(never)
+    func keepEach(
+        _ replies: UnsafeRawPointer, to segments: UnsafeBufferPointer<JudgedBatch.Segment>, from first: OrderPosition
+    ) -> Int {
+        let (limits, queues) = (limits, queues)
+        var (position, reply, total, dropped) = (first, replies, byteCount, 0)
+        for place in segments.indices {
+            if place &+ Self.lookAhead < segments.count { prefetch(segments[place &+ Self.lookAhead].session) }
+            let queue = Self.queue(of: segments[place].session, in: queues)
+            total &-= queue.pointee.release(below: segments[place].floor)
+            let footprint = replyFootprint(reply, at: 0)
+            if Self.isKept(length: reply.loadUnaligned(as: UInt32.self), limits),
+                footprint <= Self.room(in: queue, total: total, limits)
+            {
+                let record = Record(
+                    number: segments[place].number, slot: position.slot, index: position.index, count: 1,
+                    replyBytes: UInt32(truncatingIfNeeded: footprint))
+                queue.pointee.append(record, reply)
+                total &+= record.footprint
+            } else {
+                dropped &+= 1
+            }
+            reply += footprint
+            position.index &+= 1
+        }
+        byteCount = total
+        return dropped
+    }
+
+    /// What this replica has dropped is too long at the others ◆.
+    @inline(__always)
+    private static func isKept(length: UInt32, _ limits: SessionLimits) -> Bool {
+        length <= limits.replyBytes || length > ReplyFault.dropped.rawValue
+    }
+    /// The bytes of replies that one more record may have.
+    @inline(__always)
+    private static func room(in queue: UnsafeMutablePointer<Queue>, total: Int, _ limits: SessionLimits) -> Int {
+        min(limits.keptBytes &- total, limits.keptBytes / 4 &- queue.pointee.byteCount) &- Record.bytes
+    }
     @inline(__always)
     private func append(_ record: Record, _ replies: UnsafeRawPointer, to queue: UnsafeMutablePointer<Queue>) {
-        let needed = queue.pointee.byteCount &+ record.footprint
-        if queue.pointee.tail &+ record.footprint > queue.pointee.capacity {
-            queue.pointee.resize(to: max(queue.pointee.capacity, 2 * needed))
-        }
-        let target = queue.pointee.memory.unsafelyUnwrapped + queue.pointee.tail
-        target.storeBytes(of: record, as: Record.self)
-        // The usual short reply needs no call.
-        switch record.replyBytes {
-        case 4: (target + Record.bytes).copyMemory(from: replies, byteCount: 4)
-        case 12: (target + Record.bytes).copyMemory(from: replies, byteCount: 12)
-        default: (target + Record.bytes).copyMemory(from: replies, byteCount: Int(record.replyBytes))
-        }
-        queue.pointee.tail &+= record.footprint
+        queue.pointee.append(record, replies)
         byteCount &+= record.footprint
     }
 

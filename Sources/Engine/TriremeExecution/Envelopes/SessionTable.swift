@@ -71,9 +71,10 @@ final class SessionTable {
     @inline(__always)
     private func update(_ place: Int, _ body: (inout Entry) -> Void) {
         precondition(place < entries.count, "a session has a place beyond the table")
-        let former = entries[place].digest
-        body(&entries[place])
-        sum &+= entries[place].digest &- former
+        let entry = entries.baseAddress.unsafelyUnwrapped + place
+        let former = entry.pointee.digest
+        body(&entry.pointee)
+        sum &+= entry.pointee.digest &- former
     }
 
     /// An array would check for each command whether it is shared.
@@ -139,8 +140,14 @@ final class SessionTable {
     /// Notes that a session's client is there, and how far it has its answers.
     ///
     /// - Returns: the session's floor; `nil` for a session that is not open, which is never opened again ◆.
-    @inline(__always)
     func touch(_ session: UInt64, oldestUnanswered: UInt64, at time: UInt64) -> UInt64? {
+        guard let entry = touched(session, oldestUnanswered: oldestUnanswered, at: time) else { return nil }
+        update(Self.place(of: session)) { $0 = entry }
+        if entry.hasExceptions { change(Self.place(of: session)) { _ in } }
+        return entry.floor
+    }
+    @inline(__always)
+    private func touched(_ session: UInt64, oldestUnanswered: UInt64, at time: UInt64) -> Entry? {
         let place = Self.place(of: session)
         guard session != 0, place < entries.count else { return nil }
         var entry = entries[place]
@@ -148,18 +155,21 @@ final class SessionTable {
         entry.activeAt = time
         entry.floor = max(entry.floor, oldestUnanswered)
         entry.end = max(entry.end, entry.floor)
-        update(place) { ($0.activeAt, $0.floor, $0.end) = (entry.activeAt, entry.floor, entry.end) }
-        if entry.hasExceptions { change(place) { _ in } }
-        return entry.floor
+        return entry
     }
 
-    /// The usual case: notes numbers as executed that follow the last used one. Returns false, and changes nothing, for any others.
+    /// The usual case, in one step: touches the session, and notes numbers as executed that follow the last used one.
+    ///
+    /// - Returns: the session's floor; `nil` in any other case, and then nothing has changed.
     @inline(__always)
-    func useNext(_ numbers: Range<UInt64>, of session: UInt64) -> Bool {
-        let place = Self.place(of: session)
-        guard entries[place].end == numbers.lowerBound else { return false }
-        update(place) { $0.end = numbers.upperBound }
-        return true
+    func useNext(_ numbers: Range<UInt64>, of session: UInt64, oldestUnanswered: UInt64, at time: UInt64) -> UInt64? {
+        guard let entry = touched(session, oldestUnanswered: oldestUnanswered, at: time), !entry.hasExceptions,
+            entry.end == numbers.lowerBound
+        else { return nil }
+        update(Self.place(of: session)) {
+            ($0.activeAt, $0.floor, $0.end) = (entry.activeAt, entry.floor, numbers.upperBound)
+        }
+        return entry.floor
     }
 
     func use(of number: UInt64, in session: UInt64) -> Use {

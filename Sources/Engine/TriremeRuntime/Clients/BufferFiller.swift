@@ -24,6 +24,7 @@ struct BufferFiller {
         appendPacked(commands, each: length, nil, to: port)
             ?? (append(UnsafeRawBufferPointer(rebasing: commands[..<length]), to: port) ? 1 : 0)
     }
+    @inline(__always)
     mutating func append(
         _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope, to port: ClientPort
     ) -> Int {

@@ -97,7 +97,7 @@ public struct PortClient {
         }
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
     }
-    private var refusalOfEnvelopes: CommandOutcome.Refusal? {
+    @inline(__always) private var refusalOfEnvelopes: CommandOutcome.Refusal? {
         port.refusal ?? (port.envelopes.state == .refused ? .noEnvelopes : nil)
     }
 

@@ -26,7 +26,7 @@
     func deallocate() { runs.deallocate() }
 
     /// Gives the next commands `tag` and the tags that follow it, so many in all.
-    mutating func append(_ tag: UInt64, count added: Int) {
+    @inline(__always) mutating func append(_ tag: UInt64, count added: Int) {
         if count == 0 {
             (front, back) = (0, 0)
             runs[0] = (nextNumber, tag, added)
