@@ -114,8 +114,9 @@ final class ClientLoad: @unchecked Sendable {
                 }
                 if client.outstanding == 0, page.phase == .drain { page.drained = load &+ 1 }
                 let pause = Duration.nanoseconds(isSending ? nanosecondsToNext() : 1_000_000)
-                _ = takeReplies { body in client.collect(waitingAtMost: pause) { tag, outcome, _ in body(tag, outcome) }
-                }
+                var meter = ReplyMeter(self)
+                noteAnswered(
+                    client.collect(waitingAtMost: pause) { tag, outcome, _ in meter.take(tag, outcome) }, &meter)
             }
         }
     #endif
@@ -267,36 +268,44 @@ final class ClientLoad: @unchecked Sendable {
         offset = 0
     }
 
-    private func takeReplies(of client: inout Client) -> Int { takeReplies { client.collect($0) } }
-    /// In a closed loop, replies of commands that were submitted together are measured as one.
-    @inline(__always) private func takeReplies(_ collect: ((UInt64, RawOutcome) -> Void) -> Int) -> Int {
-        // Read with the first reply, since `collect` may sleep before that.
-        var now: UInt64 = 0
-        let taken: Int
-        if interval > 0 {
-            taken = collect { tag, outcome in
-                guard case .reply = outcome else { return }
-                if now == 0 { now = trm_monotonic_nanoseconds() }
-                latencies.record(nanoseconds: now &- min(now, intended(tag)), count: 1)
-            }
-        } else {
-            // The tags of what was submitted together follow each other.
-            var (first, count): (UInt64, UInt64) = (0, 0)
-            taken = collect { tag, outcome in
-                guard case .reply = outcome else { return }
-                if now == 0 { now = trm_monotonic_nanoseconds() }
-                if tag &- first >= UInt64(Self.together) {
-                    latencies.record(nanoseconds: now &- min(now, first), count: count)
-                    (first, count) = (tag, 0)
-                }
-                count += 1
-            }
-            latencies.record(nanoseconds: now &- min(now, first), count: count)
-        }
-        guard taken > 0 else { return 0 }
+    private func takeReplies(of client: inout Client) -> Int {
+        var meter = ReplyMeter(self)
+        let taken = client.collect { meter.take($0, $1) }
+        noteAnswered(taken, &meter)
+        return taken
+    }
+    private func noteAnswered(_ taken: Int, _ meter: inout ReplyMeter) {
+        meter.flush()
+        guard taken > 0 else { return }
         answered &+= UInt64(taken)
         sessions?.noteAnswered(total: answered)
         page.answered = answered
-        return taken
+    }
+
+    /// Records the latencies of one collection of replies. In a closed loop, commands that were submitted together are measured as one.
+    private struct ReplyMeter {
+        private let load: ClientLoad
+        private let isOpenLoop: Bool
+        /// Read with the first reply, since a client may sleep before that.
+        private var now: UInt64 = 0
+        /// The tags of what was submitted together follow each other.
+        private var first: UInt64 = 0
+        private var count: UInt64 = 0
+
+        init(_ load: ClientLoad) { (self.load, isOpenLoop) = (load, load.interval > 0) }
+
+        @inline(__always) mutating func take(_ tag: UInt64, _ outcome: RawOutcome) {
+            guard case .reply = outcome else { return }
+            if now == 0 { now = trm_monotonic_nanoseconds() }
+            if isOpenLoop { return load.latencies.record(nanoseconds: now &- min(now, load.intended(tag)), count: 1) }
+            if tag &- first >= UInt64(ClientLoad.together) {
+                flush()
+                first = tag
+            }
+            count &+= 1
+        }
+        @inline(__always) mutating func flush() {
+            load.latencies.record(nanoseconds: now &- min(now, first), count: exchange(&count, with: 0))
+        }
     }
 }
