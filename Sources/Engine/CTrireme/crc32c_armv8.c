@@ -31,7 +31,7 @@ bool trm_crc32c_armv8_usable(void) {
     return (getauxval(AT_HWCAP) & (pmull | crc32)) == (pmull | crc32);
 }
 
-uint32_t trm_crc32c_armv8(uint32_t seed, const void *data, size_t bytes) {
+TRM_CRC_TARGET uint32_t trm_crc32c_armv8(uint32_t seed, const void *data, size_t bytes) {
     return ~three_way(~seed, data, bytes);
 }
 #endif

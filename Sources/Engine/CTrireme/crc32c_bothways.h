@@ -63,6 +63,7 @@ TRM_CRC_TARGET static uint32_t block(uint32_t crc, const uint8_t *data) {
 
 /// Short inputs go the SSE4.2 way.
 static uint32_t both_ways(uint32_t seed, const void *data, size_t bytes) {
+    if (bytes < BLOCK_BYTES) return trm_crc32c_sse42(seed, data, bytes);
     const uint8_t *at = data;
     uint32_t crc = ~seed;
     for (; bytes >= BLOCK_BYTES; bytes -= BLOCK_BYTES, at += BLOCK_BYTES) crc = block(crc, at);

@@ -25,11 +25,11 @@ bool trm_crc32c_sse42_usable(void) {
     return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
 }
 
-uint32_t trm_crc32c_sse42_raw(uint32_t crc, const uint8_t *data, size_t bytes) {
+TRM_CRC_TARGET uint32_t trm_crc32c_sse42_raw(uint32_t crc, const uint8_t *data, size_t bytes) {
     return three_way(crc, data, bytes);
 }
 
-uint32_t trm_crc32c_sse42(uint32_t seed, const void *data, size_t bytes) {
+TRM_CRC_TARGET uint32_t trm_crc32c_sse42(uint32_t seed, const void *data, size_t bytes) {
     return ~three_way(~seed, data, bytes);
 }
 #endif

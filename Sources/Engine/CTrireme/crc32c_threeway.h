@@ -7,7 +7,7 @@
 // side. They are joined by x^(8·L): the product of a remainder with the constant for w words is 64
 // bits wide, and is fed into the last step of the third lane instead of being reduced by itself.
 
-TRM_CRC_TARGET static uint32_t three_lanes(uint32_t crc, const uint8_t *data, size_t words) {
+TRM_CRC_TARGET __attribute__((always_inline)) static inline uint32_t three_lanes(uint32_t crc, const uint8_t *data, size_t words) {
     uint64_t a = crc, b = 0, c = 0;
     const uint8_t *second = data + words * 8, *third = second + words * 8;
     size_t last = words - 1;
@@ -23,7 +23,7 @@ TRM_CRC_TARGET static uint32_t three_lanes(uint32_t crc, const uint8_t *data, si
     return (uint32_t)trm_crc_step8(c, trm_crc32c_word(third + 8 * last) ^ moved);
 }
 
-TRM_CRC_TARGET static uint32_t three_way(uint32_t crc, const uint8_t *data, size_t bytes) {
+TRM_CRC_TARGET __attribute__((always_inline)) static inline uint32_t three_way(uint32_t crc, const uint8_t *data, size_t bytes) {
     const size_t longest = 3 * 8 * TRM_CRC32C_LANE_WORDS;
     while (bytes >= longest) {
         // Three streams confuse the processor's own prefetching (half the speed from memory), so the

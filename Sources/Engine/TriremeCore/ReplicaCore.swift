@@ -173,7 +173,6 @@ public struct ReplicaCore: ~Copyable {
     /// Takes one event and adds what has to be done to `effects`, in order.
     public mutating func step(_ event: @_addressable Event, into effects: inout Effects) {
         let milestones = Milestones(self)
-        defer { milestones.check(self) }
         switch event {
         case .tick(let now, let wallClock):
             advanceClock(now: now, wallClock: wallClock)
@@ -226,6 +225,7 @@ public struct ReplicaCore: ~Copyable {
         case .withdrawChange:
             (epochs.wish, epochs.proposes) = (nil, false)
         }
+        milestones.check(self)
     }
 
     /// What a turn does after its events were taken: vote, decide, propose. Kept apart from ``step(_:into:)`` so that one
@@ -234,7 +234,6 @@ public struct ReplicaCore: ~Copyable {
     /// - Parameter isLogBusy: no write can begin now. Classic votes then wait for the turn in which one can, and share a page of it.
     public mutating func endTurn(into effects: inout Effects, isLogBusy: Bool = false) {
         let milestones = Milestones(self)
-        defer { milestones.check(self) }
         propose(into: &effects)
         proposeFast(into: &effects)
         if !isLogBusy { vote(into: &effects) }
@@ -248,6 +247,7 @@ public struct ReplicaCore: ~Copyable {
         endOutstanding()
         ask(into: &effects)
         if rest.isEnabled { reviewRest() }
+        milestones.check(self)
     }
 
     @inline(__always)

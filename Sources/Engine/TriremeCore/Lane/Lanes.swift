@@ -87,7 +87,7 @@ public struct Lanes: ~Copyable {
 
     /// What the durable snapshot reaches of a lane: nobody here needs what lies in lower generations any more.
     public func covered(_ lane: ReplicaID) -> Position { covered[lane.index] }
-    private func find(_ lane: ReplicaID, _ generation: Generation) -> Int? {
+    @inline(__always) private func find(_ lane: ReplicaID, _ generation: Generation) -> Int? {
         for i in inUse(lane) where tracks[i].isLive && tracks[i].generation == generation { return i }
         return nil
     }
@@ -129,7 +129,7 @@ public struct Lanes: ~Copyable {
     private func position(durableOf i: Int) -> Position {
         reported(i, at: tracks[i].heldDurably)
     }
-    public func durable(_ lane: ReplicaID) -> Position {
+    @inline(__always) public func durable(_ lane: ReplicaID) -> Position {
         var best = durableFloor[lane.index]
         for i in inUse(lane) where tracks[i].isLive && tracks[i].heldDurably > 0 {
             best = max(best, position(durableOf: i))

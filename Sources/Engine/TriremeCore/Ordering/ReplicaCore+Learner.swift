@@ -80,6 +80,7 @@ extension ReplicaCore {
     }
 
     /// A vote once reported stays a fact for as long as its voter's incarnation is the latest.
+    @inline(__always)
     func note(_ run: VoteRun, of peer: UnsafeMutablePointer<Peer>) {
         guard !run.isEmpty else { return }
         peer.pointee.heardVoting = max(peer.pointee.heardVoting, run.last)
@@ -96,7 +97,7 @@ extension ReplicaCore {
     }
 
     private mutating func decideSlots() {
-        while canCommit, !isEpochOver {
+        while hasSlotToDecide, canCommit, !isEpochOver {
             if decideInRun() { continue }
             guard fast.isInUse, let (entry, half) = decidedFast(learner.commitIndex + 1) else { return }
             noteDecisionTime(learner.commitIndex + 1)
@@ -181,6 +182,7 @@ extension ReplicaCore {
 
     /// Notes in the log, lazily, that slots are decided, with the entries where this replica's votes differ
     /// (PROTOCOL §8). A restart trusts it.
+    @inline(__always)
     mutating func noteDecided(into effects: inout Effects) {
         guard learner.commitIndex > learner.noted else {
             learner.notedAt = now
@@ -213,6 +215,7 @@ extension ReplicaCore {
     // MARK: Asking for entries
 
     /// The slots that others know and this replica does not, if any.
+    @inline(__always)
     private func missing() -> (first: UInt64, last: UInt64)? {
         var decided: UInt64 = 0
         for member in membership.others {
@@ -220,7 +223,7 @@ extension ReplicaCore {
         }
         let target = max(decided, election.role == .sequencer ? 0 : election.proposedLast)
         var slot = learner.commitIndex + 1
-        guard canCommit else { return nil }
+        guard slot <= target || election.currentBallot.kind == .fast, canCommit else { return nil }
         guard slot <= target else { return firstUnknownVote().map { ($0, $0 + 15) } }
         // Decided by others, and this replica holds the proposal: votes may just be late. It asks from there on all the same,
         // since the wait before asking is longer than that.

@@ -106,9 +106,10 @@ extension ReplicaCore {
     }
 
     /// Proposes one cut for all lanes, if any lane grew and the pipeline has room.
+    @inline(__always)
     mutating func propose(into effects: inout Effects) {
         guard election.role == .sequencer else { return }
-        proposeAgain(into: &effects)
+        if sequencing.nextSlot <= candidacy.highestVoted { proposeAgain(into: &effects) }
         // From `any`'s `from` on the owner of a fast round proposes in half 1 only where half 0 has failed ◆.
         guard hasRoom, election.currentBallot.kind == .classic else { return }
         if isResolving { return proposeOwnEpoch(into: &effects) }

@@ -5,6 +5,7 @@ extension ReplicaCore {
     public var versions: Versions { learner.versions }
 
     /// Notes in the log what is in force, in each life anew: a log that was cut short would pass for one of the first level ◆.
+    @inline(__always)
     mutating func noteVersions(into effects: inout Effects) {
         // A snapshot may be all that gives a full log room again: its note takes of the reserve.
         guard learner.notedVersions != versions, logHasRoom || learner.isNoteAwaited else { return }

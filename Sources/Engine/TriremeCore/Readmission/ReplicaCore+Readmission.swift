@@ -234,6 +234,7 @@ extension ReplicaCore {
     }
 
     /// A status tells of a loss, or says of the same incarnation that it has one no more.
+    @inline(__always)
     func noteLossOrReturn(_ peer: UnsafeMutablePointer<Peer>, _ status: UnsafePointer<StatusMessage>) {
         if status.pointee.flags.contains(.hasForgotten) {
             peer.pointee.noteLoss()

@@ -16,7 +16,7 @@ public struct Propose: Equatable, Sendable {
         self.first = first
         self.entry = entry
     }
-    public func encode(into w: inout WireWriter, members: Int) {
+    @_addressableSelf public func encode(into w: inout WireWriter, members: Int) {
         w.put(ballot)
         w.put(half.rawValue)
         w.put(slot)

@@ -6,7 +6,7 @@ import TriremeCore
 struct OpenDatagram {
     /// As in ``Transmission/destinations``; 0: nothing may join it.
     var destinations: UInt16 = 0
-    var slots = InlineArray<16, Int>(repeating: 0)
+    var slots = InlineArray<16, UInt16>(repeating: 0)
     /// Of the first entry: the kernel takes them in their order.
     var mark: UInt32 = 0
     var level: UInt8 = 0
@@ -41,7 +41,7 @@ extension UDPNetwork {
                 continue
             }
             counters.copiesSent &+= copies(of: 1 << UInt16(bit))
-            next.slots[bit] = slot
+            next.slots[bit] = UInt16(slot)
             if first == nil { next.mark = trm_ring_mark(ring) }
             first = slot
         }
@@ -56,7 +56,7 @@ extension UDPNetwork {
         lastControl = OpenDatagram(
             destinations: Transmission.multicastBit, mark: trm_ring_mark(ring), level: level,
             most: min(Self.sharedBytes, min(plan.segmentBytes, Limits.batchBytesMaximum) - frameBytes), isBatch: true)
-        lastControl.slots[Transmission.multicastBit.trailingZeroBitCount] = slot
+        lastControl.slots[Transmission.multicastBit.trailingZeroBitCount] = UInt16(slot)
     }
     /// One heartbeat.
     private static var apartNanoseconds: UInt64 { 5_000_000 }
@@ -72,7 +72,7 @@ extension UDPNetwork {
         var first: UnsafeMutableRawPointer?
         while rest != 0 {
             let destination = rest & (0 &- rest)
-            let slot = lastControl.slots[rest.trailingZeroBitCount]
+            let slot = Int(lastControl.slots[rest.trailingZeroBitCount])
             rest &= rest - 1
             let bytes = (lastControl.isBatch ? batchSlots.bytes(slot) : controlSlots.bytes(slot)) + start
             if let first, !framing.encrypts {

@@ -59,7 +59,7 @@ public struct DatagramHeader: Equatable, Sendable {
     public var payloadChecksum: UInt32
 
     /// `bytes` has at least 40.
-    @inlinable public init(reading bytes: RawSpan) {
+    @inlinable @inline(__always) public init(reading bytes: RawSpan) {
         magic = bytes.word32(0)
         version = bytes.byte(4)
         kind = bytes.byte(5)
@@ -73,7 +73,7 @@ public struct DatagramHeader: Equatable, Sendable {
     }
 
     /// Bytes of a datagram's first message. Control messages may follow each other and a batch in one, each with its header.
-    static func messageBytes(_ datagram: RawSpan) -> Int {
+    @inline(__always) static func messageBytes(_ datagram: RawSpan) -> Int {
         guard datagram.byteCount >= Limits.datagramHeaderBytes, datagram.byte(5) != DatagramKind.fragment.rawValue
         else {
             return datagram.byteCount
@@ -128,11 +128,12 @@ public struct DatagramHeader: Equatable, Sendable {
     public static func seal(
         _ bytes: UnsafeMutableRawPointer, count: Int, then rest: UnsafeRawPointer, _ restCount: Int
     ) {
-        bytes.store(trm_crc32c(trm_crc32c(0, bytes, count), rest, restCount), at: 32)
+        let first = trm_crc32c(0, bytes, count)
+        bytes.store(restCount == 0 ? first : trm_crc32c(first, rest, restCount), at: 32)
     }
 
     /// Whether the checksum over `count` bytes is right. Leaves the bytes as they were.
-    @inlinable public static func isSealed(_ bytes: UnsafeMutableRawPointer, count: Int) -> Bool {
+    @inlinable @inline(__always) public static func isSealed(_ bytes: UnsafeMutableRawPointer, count: Int) -> Bool {
         let found = UnsafeRawBufferPointer(start: bytes, count: count).bytes.word32(32)
         bytes.store(UInt32(0), at: 32)
         let computed = trm_crc32c(0, bytes, count)

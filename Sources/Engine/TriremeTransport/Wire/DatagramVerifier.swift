@@ -30,7 +30,7 @@ public struct DatagramVerifier: Sendable {
     }
 
     /// Judges a datagram that came from `source`, an IPv4 address in host byte order.
-    public func verify(_ bytes: UnsafeMutableRawPointer, count: Int, from source: UInt32) -> Verdict {
+    @_addressableSelf public func verify(_ bytes: UnsafeMutableRawPointer, count: Int, from source: UInt32) -> Verdict {
         verify(bytes, count: count) { addresses.accepts(source, from: $0, at: origin.me) }
     }
 
@@ -41,8 +41,9 @@ public struct DatagramVerifier: Sendable {
     }
 
     @inline(__always)
-    private func verify(_ bytes: UnsafeMutableRawPointer, count: Int, isFromItsAddress: (ReplicaID) -> Bool) -> Verdict
-    {
+    @_addressableSelf private func verify(
+        _ bytes: UnsafeMutableRawPointer, count: Int, isFromItsAddress: (ReplicaID) -> Bool
+    ) -> Verdict {
         guard count >= Limits.datagramHeaderBytes else { return .refused(.length) }
         let datagram = UnsafeRawBufferPointer(start: bytes, count: count)
         let header = DatagramHeader(reading: datagram.bytes)

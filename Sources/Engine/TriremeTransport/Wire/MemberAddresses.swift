@@ -26,6 +26,7 @@ public struct MemberAddresses: Equatable, Sendable {
 
     /// Whether `receiver` accepts what `member` sends from `address`. In its own name a replica accepts its present address
     /// alone: whoever uses its identity at the former one has to be stopped.
+    @inline(__always) @_addressableSelf
     public func accepts(_ address: UInt32, from member: ReplicaID, at receiver: ReplicaID) -> Bool {
         guard address != 0 else { return false }
         return address == present[member.index] || (address == former[member.index] && member != receiver)

@@ -83,6 +83,7 @@ extension ReplicaCore {
 
     /// Whatever lower ballots may have decided is noted here, durably: whoever hears this replica learns it, and need not meet those
     /// who decided it (PROTOCOL §14 ◆).
+    @inline(__always)
     mutating func endOutstanding() {
         guard election.openFrom > 0, acceptor.promise == election.currentBallot,
             acceptor.outstanding.ended < acceptor.promise

@@ -60,6 +60,7 @@ extension ReplicaCore {
     }
 
     /// A status tells of votes in fast ballots.
+    @inline(__always)
     mutating func noteMarks(_ status: UnsafePointer<StatusMessage>) {
         guard status.pointee.marks.count > 0 else { return }
         let marks = status.pointee.marks

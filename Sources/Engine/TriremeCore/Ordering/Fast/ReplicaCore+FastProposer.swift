@@ -3,6 +3,7 @@
 extension ReplicaCore {
     /// Proposes this replica's own fresh batches for the first slot that it has not seen proposed or voted for. The proposal leaves in
     /// the turn in which the batches do.
+    @inline(__always)
     mutating func proposeFast(into effects: inout Effects) {
         guard election.currentBallot.kind == .fast, fast.from > 0, recalling.isProven else { return }
         // Those of the own lane that are neither decided nor in a proposal of this replica that may still win.
