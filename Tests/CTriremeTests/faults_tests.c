@@ -146,6 +146,7 @@ static void socket_life(uint32_t io) {
         trm_udp_buffers granted;
         trm_udp_granted(receiver, &granted);
         trm_udp_drops(receiver);
+        trm_receive_now(receiver, &(struct iovec){message, 8}, 1, true, &(trm_received){0});
         message[0] = 0;
         ok(trm_udp_rejoin(receiver, &options, lo.index, message, sizeof message), message);
     }

@@ -11,7 +11,7 @@ SHIM_FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Werror -ISources/Engine/CTrireme/
 SHIM_LIBRARIES := -luring -lnuma -lpthread
 
 # Every call to the kernel names its site (Sources/Engine/CTrireme/faults_sites.h), so that the tests can make it fail.
-SHIM_SYSTEM_CALLS := open|openat|mmap|pread|pwrite|read|write|fsync|fdatasync|ftruncate|fallocate|fstat|statfs|statvfs|flock|fcntl|socket|setsockopt|getsockopt|getsockname|bind|connect|ioctl|getifaddrs|setns|eventfd|madvise|pthread_create|io_uring_queue_init_params|io_uring_register_[a-z_]+|io_uring_get_probe_ring|io_uring_enter2?
+SHIM_SYSTEM_CALLS := open|openat|mmap|pread|pwrite|read|write|fsync|fdatasync|ftruncate|fallocate|fstat|statfs|statvfs|flock|fcntl|socket|recvmsg|setsockopt|getsockopt|getsockname|bind|connect|ioctl|getifaddrs|setns|eventfd|madvise|pthread_create|io_uring_queue_init_params|io_uring_register_[a-z_]+|io_uring_get_probe_ring|io_uring_enter2?
 .PHONY: shim-sites
 shim-sites:
 	@bare=$$(grep -nE '(^|[^A-Za-z0-9_>."/`])($(SHIM_SYSTEM_CALLS))\(' $(filter-out Sources/Engine/CTrireme/faults.c,$(wildcard Sources/Engine/CTrireme/*.c)) \

@@ -7,7 +7,7 @@ SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-test
 MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest"
-WITH_IO = "RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
+WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 
 def scripts(names: str, group: str, load: Load = Load.WAITS) -> list[Stage]:

@@ -10,7 +10,7 @@
     SITE(ring_buffers_map) SITE(ring_buffers_register) SITE(ring_enter)                              \
     /* operations of the ring: uring_submit.c, uring_receive.c */                                    \
     SITE(ring_write) SITE(ring_read) SITE(ring_fsync) SITE(ring_send) SITE(ring_receive)             \
-    SITE(ring_poll)                                                                                  \
+    SITE(ring_poll) SITE(socket_receive)                                                             \
     /* epoll and threads: threads_ring.c, threads_sockets.c, threads_files.c */                      \
     SITE(epoll_create) SITE(epoll_control) SITE(epoll_wait) SITE(file_duplicate)                     \
     /* files: files.c */                                                                             \

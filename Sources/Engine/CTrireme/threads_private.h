@@ -20,7 +20,7 @@ typedef struct trm_slot {
     bool is_watched; // epoll knows it
     bool is_ready;   // it may hold datagrams
     bool is_full;    // its send buffer has no room
-    bool polls, receives;
+    bool polls, polls_again, receives;
     uint16_t group;
     uint32_t shape;
     uint32_t events;
@@ -115,7 +115,7 @@ void trm_threads_free(trm_threads *threads);
 // Sockets and events: threads_sockets.c
 int trm_threads_send(trm_threads *threads, unsigned file, const struct msghdr *header, uint32_t flags, uint64_t token);
 int trm_threads_receive(trm_threads *threads, unsigned file, uint16_t group, uint32_t shape, uint64_t token);
-int trm_threads_poll(trm_threads *threads, unsigned file, uint32_t events, uint64_t token);
+int trm_threads_poll(trm_threads *threads, unsigned file, uint32_t events, bool repeats, uint64_t token);
 /// Hands waiting datagrams to the kernel. Returns how many it took or refused.
 unsigned trm_threads_flush(trm_threads *threads);
 /// Takes in what lies in sockets that are ready.

@@ -150,7 +150,9 @@ static int take_events(trm_threads *threads, int64_t nanoseconds) {
         trm_slot *slot = &threads->slots[events[i].data.u32];
         if (events[i].events & EPOLLOUT) slot->is_full = false;
         if (events[i].events & ~(uint32_t)EPOLLOUT) slot->is_ready = true;
-        if (slot->polls) trm_threads_complete(threads, slot->poll_token, (int32_t)events[i].events, -1, true);
+        if (!slot->polls) continue;
+        slot->polls = slot->polls_again;
+        trm_threads_complete(threads, slot->poll_token, (int32_t)events[i].events, -1, slot->polls);
     }
     return count;
 }

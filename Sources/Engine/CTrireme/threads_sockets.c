@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/epoll.h>
 
 #include "faults_private.h"
@@ -32,11 +33,19 @@ static trm_slot *arm(trm_threads *threads, unsigned file, uint32_t events, uint6
     return NULL;
 }
 
-int trm_threads_poll(trm_threads *threads, unsigned file, uint32_t events, uint64_t token) {
+int trm_threads_poll(trm_threads *threads, unsigned file, uint32_t events, bool repeats, uint64_t token) {
     int result;
     trm_slot *slot = arm(threads, file, events, token, &result);
     if (!slot) return result;
+    // epoll reports new data once, and may have done so already.
+    struct pollfd look = {.fd = slot->descriptor, .events = (short)events};
+    threads->ring->counters.enter_calls += !repeats;
+    if (!repeats && poll(&look, 1, 0) != 0) {
+        trm_threads_complete(threads, token, look.revents, -1, false);
+        return 0;
+    }
     slot->polls = true;
+    slot->polls_again = repeats;
     slot->poll_token = token;
     return 0;
 }

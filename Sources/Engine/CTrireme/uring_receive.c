@@ -1,4 +1,4 @@
-// Multishot receive into provided buffers, and what the kernel leaves in them.
+// Multishot receive into provided buffers, and what the kernel leaves in them. Also a plain receive into the caller's memory.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <netinet/udp.h>
@@ -66,6 +66,16 @@ static void take_control(const unsigned char *data, const struct cmsghdr *about,
     }
 }
 
+static inline void take_controls(const unsigned char *control, size_t bytes, trm_received *out) {
+    for (size_t at = 0; at + CMSG_LEN(0) <= bytes;) {
+        struct cmsghdr about;
+        memcpy(&about, control + at, sizeof about);
+        if (about.cmsg_len < CMSG_LEN(0) || about.cmsg_len > bytes - at) break;
+        take_control(control + at + CMSG_LEN(0), &about, out);
+        at += CMSG_ALIGN(about.cmsg_len);
+    }
+}
+
 int trm_receive_parse(void *buffer, uint32_t bytes, uint32_t shape, trm_received *out) {
     const size_t prefix = trm_receive_prefix_bytes(shape);
     if (bytes < prefix) return -EBADMSG;
@@ -87,13 +97,29 @@ int trm_receive_parse(void *buffer, uint32_t bytes, uint32_t shape, trm_received
     }
     const unsigned char *control = name + ((shape & TRM_RECEIVE_SOURCE) ? NAME_BYTES : 0);
     const size_t room = (size_t)((unsigned char *)out->payload - control);
-    const size_t given = header.controllen < room ? header.controllen : room;
-    for (size_t at = 0; at + CMSG_LEN(0) <= given;) {
-        struct cmsghdr about;
-        memcpy(&about, control + at, sizeof about);
-        if (about.cmsg_len < CMSG_LEN(0) || about.cmsg_len > given - at) break;
-        take_control(control + at + CMSG_LEN(0), &about, out);
-        at += CMSG_ALIGN(about.cmsg_len);
-    }
+    take_controls(control, header.controllen < room ? header.controllen : room, out);
+    return 0;
+}
+
+int trm_receive_now(int descriptor, struct iovec *pieces, unsigned count, bool peeks, trm_received *out) {
+    struct sockaddr_in source = {0};
+    _Alignas(struct cmsghdr) unsigned char control[SEGMENTS_BYTES + TIME_BYTES] = {0};
+    struct msghdr header = {.msg_name = &source,
+                            .msg_namelen = sizeof source,
+                            .msg_iov = pieces,
+                            .msg_iovlen = count,
+                            .msg_control = control,
+                            .msg_controllen = sizeof control};
+    const int flags = MSG_DONTWAIT | MSG_TRUNC | (peeks ? MSG_PEEK : 0);
+    const ssize_t bytes = TRM_CALL(socket_receive, recvmsg(descriptor, &header, flags));
+    if (bytes < 0) return -errno;
+    *out = (trm_received){
+        .payload = pieces[0].iov_base,
+        .payload_bytes = (uint32_t)bytes,
+        .source_address = ntohl(source.sin_addr.s_addr),
+        .source_port = ntohs(source.sin_port),
+        .truncated = (header.msg_flags & MSG_TRUNC) != 0,
+    };
+    take_controls(control, header.msg_controllen, out);
     return 0;
 }

@@ -1,6 +1,7 @@
 // Filling submission entries: one function per operation. Nothing here waits.
 #define _GNU_SOURCE
 #include <errno.h>
+#include <poll.h>
 
 #include "faults_private.h"
 #include "threads_private.h"
@@ -98,12 +99,20 @@ int trm_ring_sendmsg(trm_ring *ring, unsigned file, const struct msghdr *header,
     return 0;
 }
 
-int trm_ring_poll_multishot(trm_ring *ring, unsigned file, uint32_t events, uint64_t token) {
-    if (ring->threads) return trm_threads_poll(ring->threads, file, events, token);
+static int await_events(trm_ring *ring, unsigned file, uint32_t events, bool repeats, uint64_t token) {
+    if (ring->threads) return trm_threads_poll(ring->threads, file, events, repeats, token);
     struct io_uring_sqe *entry = trm_ring_entry(ring, IORING_OP_POLL_ADD, file, token);
     if (!entry) return -EBUSY;
-    entry->len = IORING_POLL_ADD_MULTI;
+    entry->len = repeats ? IORING_POLL_ADD_MULTI : 0;
     entry->poll32_events = events;  // little-endian, as all of Trireme's machines
     TRM_SUBMISSION(ring_poll, ring, entry);
     return 0;
+}
+
+int trm_ring_poll_multishot(trm_ring *ring, unsigned file, uint32_t events, uint64_t token) {
+    return await_events(ring, file, events, true, token);
+}
+
+int trm_ring_await_datagram(trm_ring *ring, unsigned file, uint64_t token) {
+    return await_events(ring, file, POLLIN, false, token);
 }

@@ -3,7 +3,7 @@
 import TriremeCore
 
 /// A message leaves through `write`; a batch is then ``cut(_:header:payload:offset:fragmentHeaders:append:)`` once for each
-/// destination. Everything arrives through ``receive(_:from:free:spare:counters:)``.
+/// destination. Everything arrives through ``receive(_:from:free:spare:isPlaced:counters:)``.
 ///
 /// All memory is the caller's, and nothing is allocated after `init`. A batch's payload is copied only to assemble it.
 public struct Framing: ~Copyable {
@@ -143,11 +143,12 @@ public struct Framing: ~Copyable {
     ///   - source: the sender's IPv4 address, in host byte order.
     ///   - free: buffers to assemble batches in.
     ///   - spare: is pushed onto `free` if, and only if, the result is a fragment. It may hold the datagram itself.
+    ///   - isPlaced: the datagram is a plain fragment without its slice, which is where ``place(forRun:bytes:from:free:counters:)`` has said.
     ///   - counters: get the outcome of assembly, which the result does not show. The caller counts the rest.
     /// - Returns: the message and the bytes that it used. A refusal other than a replay uses all: its length cannot be trusted.
     public mutating func receive(
         _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack,
-        spare: ProvidedBuffer? = nil, counters: inout TransportCounters
+        spare: ProvidedBuffer? = nil, isPlaced: Bool = false, counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let view = UnsafeRawBufferPointer(datagram)
         guard datagram.count >= Limits.datagramHeaderBytes else {
@@ -155,7 +156,8 @@ public struct Framing: ~Copyable {
         }
         let isEncrypted = EncryptedMessage.secret(of: view.bytes) != 0
         guard isEncrypted || encryption?.isRequired == true else {
-            return receivePlain(datagram, from: source, free: &free, spare: spare, counters: &counters)
+            return receivePlain(
+                datagram, from: source, free: &free, spare: spare, isPlaced: isPlaced, counters: &counters)
         }
         let sender = ReplicaID(DatagramHeader.sender(view.bytes))
         func refuse(_ reason: Refusal) -> (Message, Int) { (.refused(reason, claims: sender), datagram.count) }
@@ -189,7 +191,7 @@ public struct Framing: ~Copyable {
 
     private mutating func receivePlain(
         _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack, spare: ProvidedBuffer?,
-        counters: inout TransportCounters
+        isPlaced: Bool = false, counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let (bytes, view) = (datagram.baseAddress!, UnsafeRawBufferPointer(datagram))
         let count = DatagramHeader.messageBytes(view.bytes)
@@ -201,7 +203,7 @@ public struct Framing: ~Copyable {
             return (.batch(Batch(descriptor: batch, from: from, sentAt: BatchHeader.sentAt(view.bytes))), count)
         case .fragment(let fragment, let from):
             if let spare { free.push(spare) }
-            let whole = assemble(fragment, bytes + WireFormat.fragmentHeaderBytes, &free, &counters)
+            let whole = assemble(fragment, isPlaced ? nil : bytes + WireFormat.fragmentHeaderBytes, &free, &counters)
             return (.fragment(from: from, completes: whole), count)
         case .refused(.address):
             let sender = ReplicaID(DatagramHeader.sender(view.bytes))
@@ -209,6 +211,21 @@ public struct Framing: ~Copyable {
         case .refused(let reason):
             return (.refused(reason, claims: ReplicaID(DatagramHeader.sender(view.bytes))), datagram.count)
         }
+    }
+
+    /// Where the slices of joined datagrams belong, if the first one is a member's plain fragment and the others continue it.
+    ///
+    /// - Parameters:
+    ///   - first: the first datagram. Only its header has to be there.
+    ///   - bytes: of all slices.
+    mutating func place(
+        forRun first: UnsafeMutableRawBufferPointer, bytes: Int, from source: UInt32, free: inout BufferStack,
+        counters: inout TransportCounters
+    ) -> UnsafeMutableRawPointer? {
+        guard FragmentHeader.isPlain(UnsafeRawBufferPointer(first).bytes), encryption?.isRequired != true,
+            case .fragment(let fragment, _) = verifier.verify(first.baseAddress!, count: first.count, from: source)
+        else { return nil }
+        return assembler.place(for: fragment, bytes: bytes, free: &free, counters: &counters)
     }
 
     private func membership(in bytes: UnsafeMutableRawPointer, _ count: Int) -> UnsafeRawBufferPointer? {
@@ -221,7 +238,7 @@ public struct Framing: ~Copyable {
 
     /// A fragment's checksum does not cover its slice, so the frame is verified once it is whole.
     private mutating func assemble(
-        _ fragment: FragmentHeader, _ slice: UnsafeRawPointer, _ free: inout BufferStack,
+        _ fragment: FragmentHeader, _ slice: UnsafeRawPointer?, _ free: inout BufferStack,
         _ counters: inout TransportCounters
     ) -> (batch: Batch, buffer: ProvidedBuffer)? {
         guard let (buffer, frameBytes) = assembler.accept(fragment, slice: slice, free: &free, counters: &counters)

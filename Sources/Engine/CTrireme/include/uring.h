@@ -138,6 +138,9 @@ int trm_ring_receive_multishot(trm_ring *ring, unsigned file, uint16_t buffer_gr
 /// one completion for a signal or for several.
 int trm_ring_poll_multishot(trm_ring *ring, unsigned file, uint32_t events, uint64_t token);
 
+/// Completes once, when a socket has a datagram. It may also complete for one that was read meanwhile.
+int trm_ring_await_datagram(trm_ring *ring, unsigned file, uint64_t token);
+
 // MARK: entering the kernel
 
 /// Submissions that the kernel has not taken yet.
@@ -231,6 +234,10 @@ typedef struct trm_received {
 /// Takes apart what a multishot receive left in a buffer. `bytes` is the completion's result.
 /// Returns 0, or -EBADMSG when the buffer is shorter than the prefix of its shape.
 int trm_receive_parse(void *buffer, uint32_t bytes, uint32_t shape, trm_received *out);
+
+/// Receives one datagram, or several that the kernel joined, into `pieces`: one system call, which never waits. With `peeks` they stay in the
+/// socket. `payload_bytes` also counts what the pieces had no room for. Returns 0, or -errno: -EAGAIN for an empty socket.
+int trm_receive_now(int descriptor, struct iovec *pieces, unsigned count, bool peeks, trm_received *out);
 
 TRM_ASSUME_NONNULL_END
 

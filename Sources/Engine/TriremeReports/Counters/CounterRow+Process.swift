@@ -23,7 +23,9 @@ extension CounterRow {
         CounterRow("cpuNanoseconds", "CPU time of the process.") { $0.cpuNanoseconds },
     ]
     static let system: [CounterRow] = [
-        CounterRow("systemCalls", "System calls of the reactor's thread.") { $0.ring.enter_calls &+ $0.systemCalls },
+        CounterRow("systemCalls", "System calls of the reactor's thread.") {
+            $0.ring.enter_calls &+ $0.network.directReceives &+ $0.systemCalls
+        },
         CounterRow(
             "sparedCalls", "System calls that the reactor avoided by reading memory that it shares with the kernel."
         ) { $0.ring.spared_calls },

@@ -1,5 +1,5 @@
-// Puts slices of frames together, by one copy into a provided buffer. Slices may come in any order, twice, and cut for
-// different MTUs. Memory is fixed: some slots per lane, each holding one buffer while its frame is incomplete.
+// Puts slices of frames together in a provided buffer, by one copy unless the kernel has put them there. Slices may come in any
+// order, twice, and cut for different MTUs. Memory is fixed: some slots per lane, each holding one buffer while its frame is incomplete.
 import TriremeCore
 
 /// Not for frames of more than 65,536 bytes: the bitmap has 1,024 cells of 64.
@@ -12,6 +12,7 @@ public struct FragmentAssembler: ~Copyable {
         var cellsMissing = 0
         /// When a slice last added something, in accepted fragments.
         var touched: UInt64 = 0
+        var wasCopied: Bool = false
         var buffer: ProvidedBuffer
         var cells: InlineArray<16, UInt64> = InlineArray(repeating: 0)
     }
@@ -33,8 +34,10 @@ public struct FragmentAssembler: ~Copyable {
 
     /// Takes one verified fragment. Returns the buffer and the frame's length when it made a frame whole; the frame
     /// itself is not verified yet. Cost: one copy of the slice.
+    ///
+    /// - Parameter slice: `nil` if it already is where ``place(for:bytes:free:counters:)`` has said.
     public mutating func accept(
-        _ fragment: FragmentHeader, slice: UnsafeRawPointer, free: inout BufferStack, counters: inout TransportCounters
+        _ fragment: FragmentHeader, slice: UnsafeRawPointer?, free: inout BufferStack, counters: inout TransportCounters
     ) -> (buffer: ProvidedBuffer, frameBytes: Int)? {
         let cell = FragmentPlan.cellBytes
         let isLast = fragment.offset + fragment.sliceBytes == fragment.frameBytes
@@ -42,7 +45,10 @@ public struct FragmentAssembler: ~Copyable {
             counters.contradictingFragments &+= 1
             return nil
         }
-        guard let index = slot(for: fragment, free: &free, counters: &counters) else { return nil }
+        guard let index = slot(for: fragment, free: &free, counters: &counters) else {
+            counters[.noBuffer] &+= 1
+            return nil
+        }
         let slot = slots + index
         guard slot.pointee.frameBytes == fragment.frameBytes else {
             counters.contradictingFragments &+= 1
@@ -56,12 +62,31 @@ public struct FragmentAssembler: ~Copyable {
         }
         clock &+= 1
         slot.pointee.touched = clock
-        (slot.pointee.buffer.address + fragment.offset).copyMemory(from: slice, byteCount: fragment.sliceBytes)
+        if let slice {
+            (slot.pointee.buffer.address + fragment.offset).copyMemory(from: slice, byteCount: fragment.sliceBytes)
+            slot.pointee.wasCopied = true
+        }
         slot.pointee.cellsMissing -= new
         guard slot.pointee.cellsMissing == 0 else { return nil }
         slot.pointee.inUse = false
         counters.batchesAssembled &+= 1
+        if slot.pointee.wasCopied { counters.batchesCopied &+= 1 }
         return (slot.pointee.buffer, fragment.frameBytes)
+    }
+
+    /// Where so many bytes of a frame belong, from a verified fragment's offset on. `nil` if they would pass the frame's end, or overwrite
+    /// a slice that has come. The place holds until a fragment of another frame is accepted.
+    public mutating func place(
+        for fragment: FragmentHeader, bytes: Int, free: inout BufferStack, counters: inout TransportCounters
+    ) -> UnsafeMutableRawPointer? {
+        let cell = FragmentPlan.cellBytes
+        guard fragment.offset % cell == 0, fragment.offset + bytes <= fragment.frameBytes,
+            let index = slot(for: fragment, free: &free, counters: &counters),
+            slots[index].frameBytes == fragment.frameBytes
+        else { return nil }
+        let (first, last) = (fragment.offset / cell, (fragment.offset + bytes - 1) / cell)
+        var trial = slots[index]
+        return mark(&trial, first: first, last: last) > last - first ? trial.buffer.address + fragment.offset : nil
     }
 
     /// The slot of the fragment's frame; a new one if it is the frame's first fragment, at the cost of the lane's
@@ -84,16 +109,14 @@ public struct FragmentAssembler: ~Copyable {
         }
         if slots[chosen].inUse { abandon(chosen, free: &free, counters: &counters) }
         if free.count == 0, let oldest = oldest() { abandon(oldest, free: &free, counters: &counters) }
-        guard let buffer = free.pop() else {
-            counters[.noBuffer] &+= 1
-            return nil
-        }
+        guard let buffer = free.pop() else { return nil }
         slots[chosen].inUse = true
         slots[chosen].generation = fragment.generation
         slots[chosen].sequence = fragment.sequence
         slots[chosen].frameBytes = fragment.frameBytes
         slots[chosen].cellsMissing = (fragment.frameBytes + FragmentPlan.cellBytes - 1) / FragmentPlan.cellBytes
         slots[chosen].buffer = buffer
+        slots[chosen].wasCopied = false
         slots[chosen].cells = InlineArray(repeating: 0)
         return chosen
     }

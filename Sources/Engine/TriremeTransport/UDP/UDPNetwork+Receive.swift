@@ -24,6 +24,14 @@ struct OpenBuffer {
     var arrivedAt: UInt64
     /// What is left of the datagram that was begun.
     var datagramRest = 0
+    /// Its datagrams are fragments whose slices the kernel has put into their frame.
+    var isPlaced: Bool = false
+
+    init(_ datagram: trm_received, at payload: UnsafeMutableRawPointer, role: Sockets.Role, number: Int) {
+        (self.role, self.number, self.payload, rest) = (role, number, payload, Int(datagram.payload_bytes))
+        segmentBytes = datagram.segment_bytes > 0 ? Int(datagram.segment_bytes) : max(rest, 1)
+        (source, arrivedAt) = (datagram.source_address, datagram.arrival_nanoseconds)
+    }
 
     /// What is left of the datagram that was begun, or else the next one.
     var datagram: UnsafeMutableRawBufferPointer {
@@ -31,7 +39,7 @@ struct OpenBuffer {
     }
 
     /// Moves past the first `count` bytes of ``datagram``.
-    mutating func pass(_ count: Int) {
+    @inline(__always) mutating func pass(_ count: Int) {
         datagramRest = datagram.count - count
         payload += count
         rest -= count
@@ -47,9 +55,21 @@ extension UDPNetwork {
             }
             if let done = current, done.number >= 0 { recycle(done.role, done.number) }
             current = nil
-            guard let buffer = received.pop() else { return nil }
-            open(buffer)
+            if let buffer = received.pop() {
+                open(buffer)
+            } else if !pieces || !readDirectly() {
+                return nil
+            }
         }
+    }
+
+    /// Takes the next datagrams of a socket that the ring has stopped reading as ``current``. Returns whether there were any.
+    private mutating func readDirectly() -> Bool {
+        guard dataRing.isStopped || unicastRing.isStopped else { return false }
+        current =
+            directData.read(after: &dataRing, framing: &framing, free: &free, counters: &counters)
+            ?? directUnicast.read(after: &unicastRing, framing: &framing, free: &free, counters: &counters)
+        return current != nil
     }
 
     /// Takes a completed receive as ``current``, or gives its buffer back.
@@ -72,13 +92,12 @@ extension UDPNetwork {
             counters[.length] &+= 1
             return recycle(role, number)
         }
-        let count = Int(datagram.payload_bytes)
-        let segment = Int(datagram.segment_bytes)
-        current = OpenBuffer(
-            role: role, number: number, payload: payload, rest: count,
-            segmentBytes: segment > 0 ? segment : max(count, 1), source: datagram.source_address,
-            arrivedAt: datagram.arrival_nanoseconds)
-        if count == 0 { counters[.length] &+= 1 }
+        let open = OpenBuffer(datagram, at: payload, role: role, number: number)
+        current = open
+        if open.rest == 0 { counters[.length] &+= 1 }
+        guard pieces else { return }
+        if role == .data { directData.note(open, of: &dataRing) }
+        if role == .unicast { directUnicast.note(open, of: &unicastRing) }
     }
 
     private mutating func recycle(_ role: Sockets.Role, _ number: Int) {
@@ -101,7 +120,7 @@ extension UDPNetwork {
             isProvided && free.count == 0
             ? ProvidedBuffer(number: UInt32(open.number), address: provided[open.number]!) : nil
         let (message, count) = framing.receive(
-            open.datagram, from: open.source, free: &free, spare: spare, counters: &counters)
+            open.datagram, from: open.source, free: &free, spare: spare, isPlaced: open.isPlaced, counters: &counters)
         current!.pass(count)
         switch message {
         case .unknownSender(let sender, let membership):
@@ -165,7 +184,6 @@ extension UDPNetwork {
             // The spare buffer was taken, and must not go back to the kernel.
             if spare != nil { current = nil }
             guard let (batch, buffer) = whole else { return nil }
-            counters.batchesCopied &+= 1
             noteArrival(batch, open.arrivedAt)
             return hand(up: buffer, batch)
         }

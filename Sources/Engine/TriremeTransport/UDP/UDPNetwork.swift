@@ -10,7 +10,8 @@ import TriremeCore
 /// Where the path's MTU carries a whole batch, the kernel receives straight into the provided buffers and a batch is
 /// handed up where it lies. Otherwise datagrams are received into memory of the network's own and each batch is
 /// assembled by one copy into a provided buffer. What comes by unicast is copied too: if it took the engine's buffers, an
-/// engine that holds all of them until something is decided could not hear what decides it.
+/// engine that holds all of them until something is decided could not hear what decides it. While fragments arrive in long runs,
+/// ``DirectReceiver`` saves the copy on both ways.
 public struct UDPNetwork: Network, ~Copyable {
     private let pinned = Pinned()
     /// Places that it uses in the ring's registered files and buffer groups.
@@ -72,6 +73,8 @@ public struct UDPNetwork: Network, ~Copyable {
     var dataRing: ReceiveRing
     var controlRing: ReceiveRing
     var unicastRing: ReceiveRing
+    var directData: DirectReceiver
+    var directUnicast: DirectReceiver
     /// Completed receives that ``next()`` has not looked at.
     var received: BoundedQueue<ReceivedBuffer>
     /// What ``next()`` is looking at; its memory is the caller's until the next call.
@@ -185,6 +188,8 @@ public struct UDPNetwork: Network, ~Copyable {
         self.dataRing = dataRing
         self.controlRing = controlRing
         self.unicastRing = unicastRing
+        directData = DirectReceiver(.data, of: sockets, ring: ring, firstFile: file)
+        directUnicast = DirectReceiver(.unicast, of: sockets, ring: ring, firstFile: file)
         self.sockets = sockets
         self.peerSockets = peerSockets
     }
@@ -239,11 +244,18 @@ public struct UDPNetwork: Network, ~Copyable {
             }
             switch role {
             case .data:
-                if completion.result == -ENOBUFS { lateAt = now }
+                if completion.result == -ENOBUFS, !dataRing.isStopping { lateAt = now }
                 dataRing.completed(completion, counters: &counters)
             case .control: controlRing.completed(completion, counters: &counters)
             case .unicast: unicastRing.completed(completion, counters: &counters)
             case .transmit: break
+            }
+            return true
+        case .readable:
+            if index == Sockets.Role.data.rawValue {
+                directData.completed(completion)
+            } else {
+                directUnicast.completed(completion)
             }
             return true
         case .sendControl:
@@ -293,7 +305,7 @@ public struct UDPNetwork: Network, ~Copyable {
         while let due = framing.encryption?.greetingDue(now: now) {
             send(due, to: addresses.next(for: due.member.index))
         }
-        pump()
+        if transmissions.waiting.first != nil { pump() }
         if now >= watchAt {
             watchPaths()
             sendProbes()

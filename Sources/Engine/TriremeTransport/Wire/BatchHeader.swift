@@ -74,6 +74,12 @@ public struct FragmentHeader: Equatable, Sendable {
         frameBytes = Int(bytes.word32(60))
     }
 
+    /// Whether a datagram claims to be a fragment that is not encrypted. Nothing is verified.
+    static func isPlain(_ bytes: RawSpan) -> Bool {
+        bytes.byteCount > WireFormat.fragmentHeaderBytes && bytes.byte(5) == DatagramKind.fragment.rawValue
+            && EncryptedMessage.secret(of: bytes) == 0
+    }
+
     /// Writes all 64 bytes, sealed.
     public func write(to bytes: UnsafeMutableRawPointer, from origin: DatagramOrigin) {
         DatagramHeader.write(to: bytes, .fragment, from: origin, lane: lane, payloadBytes: sliceBytes)

@@ -1,0 +1,139 @@
+// Runs of fragments that the kernel puts straight into their frames.
+import CTrireme
+import Glibc
+import Testing
+import TriremeCore
+import TriremeTransport
+
+/// Replica 0, which reads its data socket directly, and a socket that sends it any fragments in one run.
+private final class Receiver {
+    static let sliceBytes = 1_408
+    let node: Node
+    private var options = trm_udp_options()
+    var counters: TransportCounters { node.network.counters }
+    var contents: [[UInt8]] {
+        node.seen.compactMap { if case .batch(_, _, _, let content, true) = $0 { content } else { nil } }
+    }
+
+    init() throws {
+        let place = Loopback.place()
+        var network = Loopback.options(0, of: 3, at: place)
+        network.mtuBytes = 1_500
+        node = try Node(network)
+        (options.connect_address, options.connect_port) = (127 << 24 | 1, place.port)
+        options.segment_bytes = UInt16(WireFormat.fragmentHeaderBytes + Self.sliceBytes)
+        let fragments = Self.fragments(TestBatch(lane: 1, sequence: 1_000))
+        for sent in 1...50 {
+            send(fragments)
+            try #require(node.batches == sent)
+        }
+        try #require(counters.directReceives > 0)
+        node.seen = []
+    }
+
+    static func fragments(_ batch: TestBatch) -> [[UInt8]] {
+        let frame = batch.frame(from: HeaderTests.sender)
+        return stride(from: 0, to: frame.count, by: sliceBytes).map { offset in
+            let slice = frame[offset...].prefix(sliceBytes)
+            var header = [UInt8](repeating: 0, count: WireFormat.fragmentHeaderBytes)
+            FragmentHeader(
+                lane: batch.descriptor.lane, generation: batch.descriptor.generation,
+                sequence: batch.descriptor.sequence, offset: offset, sliceBytes: slice.count, frameBytes: frame.count
+            ).write(to: &header, from: HeaderTests.sender)
+            return header + slice
+        }
+    }
+
+    /// Returns when the replica has taken them.
+    func send(_ datagrams: some Collection<[UInt8]>) {
+        var message = [CChar](repeating: 0, count: 512)
+        let descriptor = trm_udp_open(&options, &message, message.count)
+        defer { close(descriptor) }
+        func taken() -> UInt64 { counters.fragmentsReceived + counters.refused - counters[.noBuffer] }
+        let (bytes, wanted) = (Array(datagrams.joined()), taken() + UInt64(datagrams.count))
+        #expect(Glibc.send(descriptor, bytes, bytes.count, 0) == bytes.count)
+        #expect(turn([node]) { taken() >= wanted })
+    }
+}
+
+@Suite(.serialized) struct DirectReceiveTests {
+    @Test(arguments: [false, true]) func batchesThatArriveInOrderAreNotCopied(byUnicast: Bool) throws {
+        let nodes = try Loopback.nodes(2) { options, _ in (options.mtuBytes, options.unicastOnly) = (1_500, byUnicast) }
+        let (large, small) = (TestBatch(lane: 0, sequence: 1), TestBatch(lane: 0, sequence: 2, bytes: 64))
+        func send(_ batch: TestBatch, times: Int) throws -> (copied: UInt64, calls: UInt64) {
+            let before = nodes[1].network.counters
+            for _ in 0..<times {
+                nodes[1].seen = []
+                nodes[0].network.multicast(batch.descriptor, payload: batch.pointer, token: 1)
+                try #require(turn(nodes) { !nodes[1].seen.isEmpty })
+                guard case .batch(batch.descriptor, 0, _, batch.payload, true) = nodes[1].seen[0] else {
+                    Issue.record("another batch has arrived")
+                    break
+                }
+            }
+            let after = nodes[1].network.counters
+            return (after.batchesCopied - before.batchesCopied, after.directReceives - before.directReceives)
+        }
+        for _ in 0..<2 {
+            _ = try send(large, times: 50)
+            #expect(try send(large, times: 10).copied == 0)
+            _ = try send(small, times: 70)
+            #expect(try send(small, times: 10).calls == 0, "the ring takes short datagrams again")
+        }
+        #expect(nodes[1].network.counters.refused == 0 && nodes[1].network.counters.receiveBuffersExhausted == 0)
+    }
+
+    @Test func runsOfTwoLanesMayAlternateAndComeInAnyOrder() throws {
+        let receiver = try Receiver()
+        let before = receiver.counters.batchesCopied
+        let batches = [TestBatch(lane: 1, sequence: 1), TestBatch(lane: 2, sequence: 1)]
+        for part in [15..<30, 0..<15, 30..<44] {
+            for batch in batches { receiver.send(Receiver.fragments(batch)[part]) }
+        }
+        #expect(receiver.contents == batches.map(\.payload) && receiver.counters.batchesCopied == before)
+    }
+
+    @Test func aRunWithAGapOrWithTwoFramesIsTakenApart() throws {
+        let receiver = try Receiver()
+        let batches = [TestBatch(lane: 1, sequence: 1), TestBatch(lane: 1, sequence: 2)]
+        let (first, second) = (Receiver.fragments(batches[0]), Receiver.fragments(batches[1]))
+        receiver.send(first[..<10] + first[11..<20])
+        receiver.send(first[20..<30] + second[..<10])
+        receiver.send(first[30...])
+        receiver.send(second[10...])
+        receiver.send(first[10...10])
+        #expect(receiver.contents == [batches[1].payload, batches[0].payload] && receiver.counters.refused == 0)
+    }
+
+    @Test func aRunOverwritesNoSliceThatHasCome() throws {
+        let receiver = try Receiver()
+        let batch = TestBatch(lane: 1, sequence: 1)
+        let fragments = Receiver.fragments(batch)
+        receiver.send(fragments[10..<20])
+        receiver.send(fragments[..<10] + Receiver.fragments(TestBatch(lane: 2, sequence: 1))[..<10])
+        receiver.send(fragments[20...])
+        #expect(receiver.contents == [batch.payload])
+    }
+
+    @Test func aDamagedHeaderWithinARunCostsOnlyItsFragment() throws {
+        let receiver = try Receiver()
+        let batch = TestBatch(lane: 1, sequence: 1)
+        var fragments = Receiver.fragments(batch)
+        fragments[7][32] ^= 1
+        receiver.send(fragments)
+        #expect(receiver.counters[.headerChecksum] == 1 && receiver.contents.isEmpty)
+        receiver.send(Receiver.fragments(batch)[7...7])
+        #expect(receiver.contents == [batch.payload])
+    }
+
+    @Test func withoutAFreeBufferTheSocketIsStillRead() throws {
+        let receiver = try Receiver()
+        receiver.node.returnsBuffers = false
+        let fragments = Receiver.fragments(TestBatch(lane: 1, sequence: 1))
+        for _ in 0...receiver.node.buffers { receiver.send(fragments) }
+        #expect(receiver.counters[.noBuffer] == UInt64(fragments.count))
+        receiver.node.provideHeld()
+        receiver.send(fragments)
+        #expect(receiver.contents.count == receiver.node.buffers + 1)
+    }
+}
