@@ -11,6 +11,8 @@ public struct OwnLane: ~Copyable {
     private let pinned = Pinned()
     private let settings: EngineSettings
     private var laggards: Laggards
+    var sizer: WindowSizer
+    private let isDurable: Bool
     private(set) var sealed: UInt64 = 0
     /// The last batch without commands.
     private var empty: UInt64 = 0
@@ -23,6 +25,8 @@ public struct OwnLane: ~Copyable {
     public init(_ settings: EngineSettings, isDurable: Bool) {
         self.settings = settings
         laggards = Laggards(settings, isDurable: isDurable)
+        sizer = WindowSizer(whole: settings.windowBatches)
+        self.isDurable = isDurable
     }
 
     /// Batches that are sealed and not executed here.
@@ -89,14 +93,21 @@ public struct OwnLane: ~Copyable {
         laggards.review(sealed: sealed, core: core, now: now)
     }
 
-    /// Own batches in flight at most: as few as keep the disk busy. While 10 records wait behind a write, a fifth of the window is enough, 3 by
+    /// After a batch was sealed and appended. In memory the CPUs are the bottleneck, and the whole window saves them turns.
+    mutating func noteAppended(originalBytes: Int, recordsWaiting: UInt64) {
+        guard isDurable, originalBytes > settings.batchBytes / 2, inFlight >= window(recordsWaiting: recordsWaiting)
+        else { return }
+        sizer.noteFull()
+    }
+
+    /// Own batches in flight at most: as few as keep the disk busy. ``WindowSizer`` follows a lasting load, and this a burst. While 10 records wait behind a write, a fifth of the window is enough, 3 by
     /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` rises by an eighth, and the throughput
     /// stays the same. With 6 records it lost up to 6 % of its throughput; with 4 records and 2 batches, `--replicas 5` lost a sixth.
     ///
     /// It is bytes that keep a disk busy, so both numbers grow by as much as compression shrinks the records.
     public func window(recordsWaiting: UInt64) -> Int {
         let whole = settings.windowBatches
-        return recordsWaiting << 8 < 10 * gain ? whole : min(whole, (max(3, whole / 5) * gain) >> 8)
+        return recordsWaiting << 8 < 10 * gain ? sizer.window : min(sizer.window, (max(3, whole / 5) * gain) >> 8)
     }
     /// Whether own execution is within a window, and no member that counts lags too far.
     func isWindowOpen(recordsWaiting: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64)

@@ -116,6 +116,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         tally.counters.ownPayloadBytes += UInt64(submission.payloadBytes)
         if !core.membership.isAlone { disseminate(batch, buffer: submission.buffer) }
         append(batch, buffer: submission.buffer)
+        own.noteAppended(
+            originalBytes: submission.originalBytes ?? submission.payloadBytes, recordsWaiting: log.recordsWaiting)
         snapshots.pace.writes.took(ownBytes: roundedToPages(Limits.headerBytes + submission.payloadBytes))
         _ = pool.drop(submission.buffer, .filling)
     }

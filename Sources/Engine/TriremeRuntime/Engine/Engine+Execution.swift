@@ -154,6 +154,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             batches.store.executed(execution.cursor.lane, execution.cursor.generation, slot: execution.cursor.slot)
         }
         if isOwn { own.noteExecuted(execution.cursor.next) }
+        own.sizer.noteExecuted(
+            bytes: Int(cell.pointee.batch.payloadBytes), isOwn: isOwn, orderTime: execution.cursor.timestamp)
         batches.executed(
             cell, buffer, slot: execution.cursor.slot, isDurable: log.device.isDurable, core: &core, network: &network)
         execution.cursor.next += 1

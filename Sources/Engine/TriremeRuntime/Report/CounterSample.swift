@@ -27,6 +27,7 @@ public struct CounterSample {
     public var snapshotSlot: UInt64 = 0
     // The engine and its neighbours.
     public var ownInFlight: UInt64 = 0
+    public var ownWindow: UInt64 = 0
     public var awaitingCopies: UInt64 = 0
     public var stateDigest: UInt64 = 0
     public var snapshotPause: UInt64 = 0
@@ -71,6 +72,7 @@ public struct CounterSample {
         isStranded = engine.core.isStranded
         snapshotSlot = engine.core.snapshot.slot
         ownInFlight = engine.ownInFlight
+        ownWindow = UInt64(engine.own.sizer.window)
         awaitingCopies = UInt64(engine.gateway.batchesAwaitingCopies)
         isStoppedByDamage = engine.loss.isStopped
         skippedBatches = engine.loss.skippedBatches
