@@ -97,14 +97,16 @@ quick: test-setup
 	.build_debug/debug/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(QUICK))'
 
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
+# All at once, the slowed tests would run into their timeouts.
+FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
 race-test: test-setup
 	TRIREME_RACES=1 Tools/build "the suites" --build-tests --scratch-path .build_thread
 	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
-	TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
+	$(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
 	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce'
 memory-test: test-setup
 	Tools/build "the suites" --build-tests --sanitize address --scratch-path .build_address
-	ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 .build_address/release/triremePackageTests.xctest --testing-library swift-testing \
+	$(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 .build_address/release/triremePackageTests.xctest --testing-library swift-testing \
 	  $(if $(FILTER),--filter '$(FILTER)',--skip 'everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
 
 # Inputs that libFuzzer makes up, for everything that takes bytes from outside: make fuzz SECONDS=600 [DECODER=resp].

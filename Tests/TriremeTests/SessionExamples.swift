@@ -120,6 +120,44 @@ import Trireme
         #expect(try await replica.submit(order).prefix(2) == [233, 3])
     }
 
+    @Test func aGatewaySubmitsTheCommandsOfManySessionsAtOnce() async throws {
+        let replica = try await start()[0]
+        var sessions: [Session] = []
+        for _ in 0..<3 { sessions.append(try await replica.openSession()) }
+        // More than a batch holds.
+        let count = 6_000
+        var ids = (0..<count).map {
+            CommandID(session: sessions[$0 % 3].id, number: UInt64($0 / 3), oldestUnanswered: 0)
+        }
+        let commands = Array(repeatElement(order, count: count).joined())
+        var client = try replica.client()
+        func submit(_ range: Range<Int>) throws(TriremeError) -> Int {
+            try client.submit(
+                commands.span.bytes.extracting(first: 16 * range.count), each: 16, ids: ids.span.extracting(range),
+                deadline: .after(.seconds(100)), tag: UInt64(range.lowerBound))
+        }
+        // The second pass retries them all, and gets the same replies.
+        for _ in 0..<2 {
+            var (sent, replies) = (0, [Int]())
+            while replies.count < count, !client.isStopped {
+                sent += (try? submit(sent..<count)) ?? 0
+                client.collect(waitingAtMost: .milliseconds(10)) { tag, outcome in
+                    guard case .reply(let bytes) = outcome else { return replies.append(-1) }
+                    replies.append(Int(bytes[0]) + Int(bytes[1]) << 8 - Int(tag))
+                }
+            }
+            #expect(Set(replies) == [1], "each command has its own place in the count")
+        }
+        ids[70] = CommandID(session: sessions[0].id, number: 1, oldestUnanswered: 2)
+        #expect(try submit(0..<100) == 70)
+        let invalid = #expect(throws: TriremeError.self) { try submit(70..<100) }
+        #expect(invalid?.code == .invalidArgument)
+        let mismatch = #expect(throws: TriremeError.self) {
+            try client.submit(commands.span.bytes, each: 16, ids: ids.span.extracting(first: 2), tag: 0)
+        }
+        #expect(mismatch?.message.hasPrefix("6000 commands were submitted with 2 ids") == true)
+    }
+
     @Test func aFormerHolderIsFencedOff() async throws {
         let replicas = try await start(Lock())
         var storage = Storage()

@@ -44,15 +44,15 @@ private final class Receiver {
         }
     }
 
-    /// Returns when the replica has taken them.
-    func send(_ datagrams: some Collection<[UInt8]>) {
+    /// - Parameter waits: whether it returns only when the replica has taken them.
+    func send(_ datagrams: some Collection<[UInt8]>, waits: Bool = true) {
         var message = [CChar](repeating: 0, count: 512)
         let descriptor = trm_udp_open(&options, &message, message.count)
         defer { close(descriptor) }
         func taken() -> UInt64 { counters.fragmentsReceived + counters.refused - counters[.noBuffer] }
         let (bytes, wanted) = (Array(datagrams.joined()), taken() + UInt64(datagrams.count))
         #expect(Glibc.send(descriptor, bytes, bytes.count, 0) == bytes.count)
-        #expect(turn([node]) { taken() >= wanted })
+        if waits { #expect(turn([node]) { taken() >= wanted }) }
     }
 }
 
@@ -124,6 +124,16 @@ private final class Receiver {
         #expect(receiver.counters[.headerChecksum] == 1 && receiver.contents.isEmpty)
         receiver.send(Receiver.fragments(batch)[7...7])
         #expect(receiver.contents == [batch.payload])
+    }
+
+    /// The others must not take its overload for a multicast that fails.
+    @Test func aReplicaThatFallsBehindKnowsThatItIsLate() throws {
+        let receiver = try Receiver()
+        #expect(receiver.node.network.isLate == false)
+        let run = Receiver.fragments(TestBatch(lane: 1, sequence: 1))[..<2]
+        for _ in 0..<39 { receiver.send(run, waits: false) }
+        receiver.send(run)
+        #expect(receiver.node.network.isLate == true)
     }
 
     @Test func withoutAFreeBufferTheSocketIsStillRead() throws {

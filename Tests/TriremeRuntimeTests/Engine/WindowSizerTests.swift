@@ -29,7 +29,7 @@ private struct Cluster {
                 luck = 1 + noise * (Double(random >> 40) / Double(1 << 23) - 1)
             }
             // The first batch of a phase switches the windows.
-            for origin in sizers.indices { sizers[origin].noteExecuted(bytes: 0, isOwn: false, orderTime: time) }
+            for origin in sizers.indices { sizers[origin].noteExecuted(bytes: 0, ownLatency: nil, orderTime: time) }
             let windows = windows.map(Double.init)
             let sum = windows.reduce(0, +)
             total += rate(sum / 3) / rate(16)
@@ -37,7 +37,8 @@ private struct Cluster {
                 if isFull { sizers[origin].noteFull() }
                 for lane in sizers.indices {
                     let bytes = Int(luck * rate(sum / 3) * windows[lane] / sum)
-                    sizers[origin].noteExecuted(bytes: bytes, isOwn: lane == origin, orderTime: time)
+                    sizers[origin].noteExecuted(
+                        bytes: bytes, ownLatency: lane == origin ? 5_000_000 : nil, orderTime: time)
                 }
             }
         }
@@ -60,6 +61,24 @@ private func saturating(at knee: Double) -> (Double) -> Double { { 1e6 * min($0,
         var cluster = Cluster(seed: seed) { 1e7 * $0 / ($0 + 2) }
         cluster.noise = 0.25
         #expect(cluster.run(seconds: 300) >= 0.97)
+    }
+
+    /// Each batch takes the same time, so the throughput follows the window.
+    @Test(arguments: [2, 20, 24, 40, 60, 90, 100, 150] as [UInt64])
+    func aDistantClusterKeepsItsThroughput(latencyMilliseconds latency: UInt64) {
+        var sizer = WindowSizer(whole: 16)
+        var (inFlight, executed) = ([UInt64](), UInt64(0))
+        let times = 1_000_000..<1_060_000 as Range<UInt64>
+        for now in times {
+            while let sealedAt = inFlight.first, sealedAt + latency <= now {
+                sizer.noteExecuted(bytes: 60_000, ownLatency: latency * 1_000_000, orderTime: sealedAt * 1_000)
+                inFlight.removeFirst()
+                executed += 1
+            }
+            while inFlight.count < sizer.window { inFlight.append(now) }
+            sizer.noteFull()
+        }
+        #expect(Double(executed * latency) >= 0.97 * 16 * Double(times.count))
     }
 
     @Test func anOriginDoesNotGiveItsShareToOnesThatKeepTheirWindows() {

@@ -46,6 +46,44 @@ extension Client {
         return taken
     }
 
+    /// Submits commands of one length that belong to any sessions, as a gateway with many clients has them. Their tags count up.
+    ///
+    /// - Parameter ids: one for each command.
+    /// - Returns: how many were submitted, from the first on. It throws only if the first one was not.
+    public mutating func submit(
+        _ commands: borrowing RawSpan, each length: Int, ids: Span<CommandID>, deadline: Deadline? = nil, tag: UInt64
+    ) throws(TriremeError) -> Int {
+        try check(commands.byteCount, each: length)
+        guard ids.count == commands.byteCount / length else {
+            throw TriremeError(
+                .invalidArgument,
+                "\(commands.byteCount / length) commands were submitted with \(ids.count) ids: pass one id for each command"
+            )
+        }
+        var envelopes = InlineArray<64, Envelope>(repeating: Envelope())
+        var taken = 0
+        while taken < ids.count {
+            var count = 0
+            do throws(TriremeError) {
+                while count < min(envelopes.count, ids.count - taken) {
+                    envelopes[count] = try Envelope(ids[taken + count], deadline, in: cluster)
+                    count += 1
+                }
+            } catch {
+                guard taken + count > 0 else { throw error }
+            }
+            let (more, refusal) = commands.extracting(droppingFirst: taken * length).withUnsafeBytes { rest in
+                envelopes.span.extracting(first: count).withUnsafeBufferPointer {
+                    base.submit(rest, each: length, envelopes: $0, tag: tag &+ UInt64(taken))
+                }
+            }
+            if taken == 0, let refusal { throw TriremeError(refusal) }
+            taken += more
+            guard more == envelopes.count else { break }
+        }
+        return taken
+    }
+
     /// As ``send(_:tag:_:)-(RawSpan,_,_)``, with a session, a deadline, or both.
     public mutating func send(
         _ command: borrowing RawSpan, id: CommandID?, deadline: Deadline? = nil, tag: UInt64,

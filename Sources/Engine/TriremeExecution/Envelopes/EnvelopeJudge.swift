@@ -29,7 +29,7 @@ struct EnvelopeJudge {
     }
 
     @inline(__always)
-    private func judge(_ run: EnvelopeRun) {
+    private mutating func judge(_ run: EnvelopeRun) {
         let (envelope, session) = (run.envelope, run.envelope.session)
         let isLate = envelope.deadline != 0 && job.timestamp > envelope.deadline
         guard session != 0 else { return give(isLate ? .refuse(.expired) : .execute, to: run.count) }
@@ -48,8 +48,10 @@ struct EnvelopeJudge {
     }
 
     /// The session is asked first: only a new command can expire, and that becomes its outcome ◆.
+    ///
+    /// It changes no property. Without `mutating`, the compiler copies the judge for every run.
     @inline(never)
-    private func split(_ all: JudgedBatch.Segment, isLate: Bool) {
+    private mutating func split(_ all: JudgedBatch.Segment, isLate: Bool) {
         var part = all
         while part.number < all.numbers.upperBound {
             let use = table.use(of: part.number, in: all.session)

@@ -16,6 +16,8 @@ public struct WindowSizer {
     private static var keptShare: Double { 0.97 }
     /// The own lane's rate may change by this factor. Beyond it the load has changed, or another origin has taken this one's share.
     private static var ownRateFactor: Double { 1.3 }
+    /// A change of the window shows in the timestamps one latency later. With a longer mean latency, the phases would blur.
+    private static var latencyNanosecondsMaximum: UInt64 { 25_000_000 }
     /// Only larger windows are tried.
     private static var leastSize: Int { 3 }
 
@@ -47,8 +49,9 @@ public struct WindowSizer {
     private var phase: UInt64 = 0
     private var bytes: (all: Int, own: Int) = (0, 0)
     private var ownBytesOfRound: Double = 0
+    private var latencies: (sum: UInt64, count: UInt64) = (0, 0)
     private var wasFull: Bool = false
-    /// Phases in a row in which the window held this origin up.
+    /// Phases in a row in which the window held this origin up, and its batches were quick enough for a trial.
     private var fullPhases: Int = 0
 
     /// Own batches that may be in flight now.
@@ -62,18 +65,24 @@ public struct WindowSizer {
 
     /// A batch of any lane was executed.
     ///
-    /// - Parameter orderTime: the time of its slot, in microseconds.
+    /// - Parameters:
+    ///   - ownLatency: of an own batch, the nanoseconds since it was sealed.
+    ///   - orderTime: the time of its slot, in microseconds.
     @inline(__always)
-    public mutating func noteExecuted(bytes count: Int, isOwn: Bool, orderTime: UInt64) {
+    public mutating func noteExecuted(bytes count: Int, ownLatency: UInt64?, orderTime: UInt64) {
         if case let next = orderTime / Self.phaseMicroseconds, next != phase { begin(phase: next) }
-        bytes = (bytes.all &+ count, bytes.own &+ (isOwn ? count : 0))
+        bytes.all &+= count
+        guard let ownLatency else { return }
+        bytes.own &+= count
+        latencies = (latencies.sum &+ ownLatency, latencies.count &+ 1)
     }
 
     @inline(never)
     private mutating func begin(phase next: UInt64) {
-        fullPhases = wasFull && next == phase + 1 ? fullPhases + 1 : 0
+        let isQuick = latencies.sum < latencies.count * Self.latencyNanosecondsMaximum
+        fullPhases = wasFull && isQuick && next == phase + 1 ? fullPhases + 1 : 0
         if fullPhases == 0 { forget() } else { countPhase() }
-        (phase, bytes, wasFull) = (next, (0, 0), false)
+        (phase, bytes, latencies, wasFull) = (next, (0, 0), (0, 0), false)
         if phase % Self.phasesPerRound == 0 {
             if fullPhases > 1 { endRound() }
             ownBytesOfRound = 0

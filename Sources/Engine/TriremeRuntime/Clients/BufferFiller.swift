@@ -42,6 +42,33 @@ struct BufferFiller {
         return appendOne(first, envelope, to: port) ? 1 : 0
     }
 
+    /// Commands of one length, each with its own envelope. One claim serves all that are packed side by side.
+    mutating func append(
+        _ commands: UnsafeRawBufferPointer, each length: Int, envelopes: UnsafeBufferPointer<Envelope>,
+        to port: ClientPort
+    ) -> Int {
+        let (used, first) = (OpenWord.length(state), OpenWord.count(state))
+        let count = min(envelopes.count, (room - RunWriter.reserveBytes - used) / (length + RunWriter.runBytesMaximum))
+        guard let buffer = open, port.takesEnvelopes, state & OpenWord.packed != 0, stride == length, count > 0,
+            claim(buffer, port)
+        else {
+            return append(UnsafeRawBufferPointer(rebasing: commands[..<length]), each: length, envelopes[0], to: port)
+        }
+        (port.pool.payload(buffer) + used).copyMemory(from: commands.baseAddress!, byteCount: count * length)
+        var table = table
+        let end = port.pool.payload(buffer) + port.pool.payloadBytes
+        for place in 0..<count {
+            table.add(envelopes[place], first: first &+ place, count: 1, end: end)
+            state |= Self.marks(of: envelopes[place])
+        }
+        (self.table, room) = (table, port.pool.payloadBytes - table.byteCount)
+        publish(count, footprint: count * length, nil, in: buffer, port)
+        return count
+    }
+    private static func marks(of envelope: Envelope) -> UInt64 {
+        OpenWord.enveloped | (envelope.hasLocalDeadline ? OpenWord.localDeadlines : 0)
+    }
+
     @inline(__always)
     private mutating func appendOne(
         _ command: UnsafeRawBufferPointer, _ envelope: Envelope?, to port: ClientPort
@@ -137,7 +164,7 @@ struct BufferFiller {
         if let envelope {
             table.add(envelope, first: first, count: count, end: port.pool.payload(buffer) + port.pool.payloadBytes)
             room = port.pool.payloadBytes - table.byteCount
-            state |= OpenWord.enveloped | (envelope.hasLocalDeadline ? OpenWord.localDeadlines : 0)
+            state |= Self.marks(of: envelope)
         }
         state += OpenWord.commands(count, footprint: footprint)
         trm_store_release_u64(port.word(buffer), state)

@@ -130,6 +130,9 @@ public final class ClientPort: @unchecked Sendable {
     func append(_ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope) -> Int {
         filler.append(commands, each: length, envelope, to: self)
     }
+    func append(_ commands: UnsafeRawBufferPointer, each length: Int, envelopes: UnsafeBufferPointer<Envelope>) -> Int {
+        filler.append(commands, each: length, envelopes: envelopes, to: self)
+    }
     /// Whether the cluster version is known to have sessions, deadlines and large commands.
     public var takesEnvelopes: Bool { envelopes.state == .taken }
 

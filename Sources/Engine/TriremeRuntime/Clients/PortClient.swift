@@ -97,6 +97,24 @@ public struct PortClient {
         }
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
     }
+
+    /// The same where each command has its own envelope.
+    public mutating func submit(
+        _ commands: UnsafeRawBufferPointer, each length: Int, envelopes: UnsafeBufferPointer<Envelope>, tag: UInt64
+    ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
+        if let refusal = refusalOfEnvelopes { return (0, refusal) }
+        let wanted = min(envelopes.count, room)
+        var taken = 0
+        while taken < wanted {
+            let count = port.append(
+                UnsafeRawBufferPointer(rebasing: commands[(taken * length)...]), each: length,
+                envelopes: UnsafeBufferPointer(rebasing: envelopes[taken..<wanted]))
+            guard count > 0 else { break }
+            tags.append(tag &+ UInt64(taken), count: count)
+            taken += count
+        }
+        return (taken, taken > 0 || envelopes.isEmpty ? nil : .overloaded)
+    }
     @inline(__always) private var refusalOfEnvelopes: CommandOutcome.Refusal? {
         port.refusal ?? (port.envelopes.state == .refused ? .noEnvelopes : nil)
     }

@@ -155,7 +155,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         if isOwn { own.noteExecuted(execution.cursor.next) }
         own.sizer.noteExecuted(
-            bytes: Int(cell.pointee.batch.payloadBytes), isOwn: isOwn, orderTime: execution.cursor.timestamp)
+            bytes: Int(cell.pointee.batch.payloadBytes),
+            ownLatency: isOwn ? now - min(now, cell.pointee.sealedAt) : nil, orderTime: execution.cursor.timestamp)
         batches.executed(
             cell, buffer, slot: execution.cursor.slot, isDurable: log.device.isDurable, core: &core, network: &network)
         execution.cursor.next += 1

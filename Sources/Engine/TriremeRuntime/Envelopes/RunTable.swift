@@ -82,6 +82,9 @@ public struct RunWriter {
     /// What one call of ``add(_:first:count:end:)`` may need: a run for the commands before, one with a deadline, and the trailer.
     public static var reserveBytes: Int { 2 * RunTable.runBytes + 8 + RunTable.trailerBytes }
 
+    /// What each further call may need, if its commands follow those of the call before.
+    static var runBytesMaximum: Int { RunTable.runBytes + 8 }
+
     private var runsBytes = 0
     /// Commands up to the end of the last run.
     private var covered = 0

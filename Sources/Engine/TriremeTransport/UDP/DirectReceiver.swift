@@ -10,8 +10,8 @@ struct DirectReceiver: ~Copyable {
     private static var costBytes: Int { 8_192 }
     /// It takes over once it would have saved so much, and hands back once it has lost as much.
     private static var creditMaximum: Int { 64 * costBytes }
-    /// Reads before the rest of the turn goes on.
-    private static var readsPerTurn: Int { 64 }
+    /// Reads before the rest of the turn goes on: as many as the ring has buffers.
+    private static var readsPerTurn: Int { 32 }
     private static var headerBytes: Int { WireFormat.fragmentHeaderBytes }
     private static var scratchBytes: Int { 65_536 }
 
@@ -34,6 +34,9 @@ struct DirectReceiver: ~Copyable {
         scratch.deallocate()
         pieces.deallocate()
     }
+
+    /// Whether datagrams come faster than this turn takes them.
+    var isBacklogged: Bool { readsLeft == 0 }
 
     /// Takes note of what the ring has received, and stops the ring once reading directly pays.
     mutating func note(_ open: OpenBuffer, of receiver: inout ReceiveRing) {

@@ -65,9 +65,9 @@ public struct UDPNetwork: Network, ~Copyable {
     var interfaceCheckAt: UInt64 = 0
 
     /// When batches had to wait for buffers here, or this replica for a processor.
-    private var lateAt: UInt64 = 0
+    var lateAt: UInt64 = 0
     // Local: half a second covers a round of fast probes.
-    var isLate: Bool { lateAt > 0 && now < lateAt + 500_000_000 }
+    package var isLate: Bool { lateAt > 0 && now < lateAt + 500_000_000 }
     /// Whether turns come only with rare heartbeats.
     private var isResting: Bool = false
     var dataRing: ReceiveRing

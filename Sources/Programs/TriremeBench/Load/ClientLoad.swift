@@ -238,16 +238,15 @@ final class ClientLoad: @unchecked Sendable {
         _ count: Int, each stride: Int, in sessions: inout ClientSessions, to client: inout Client, tag: UInt64
     ) throws(TriremeError) -> (Int, Int) {
         let start = memory + offset
-        if stride > 0, sessions.isSingle {
+        if stride > 0 {
             let commands = UnsafeRawBufferPointer(start: start, count: count * stride)
-            let taken = try client.submit(commands, each: stride, id: sessions.nextID, tag: tag)
-            sessions.noteSubmitted(taken)
+            let taken = try sessions.submit(commands, each: stride, to: &client, tag: tag)
             return (taken, taken * stride)
         }
         var (taken, bytes) = (0, 0)
         while taken < count {
-            let length = stride > 0 ? stride : Int((start + bytes).loadUnaligned(as: UInt32.self).littleEndian)
-            let command = start + bytes + (stride > 0 ? 0 : CommandLayout.headerBytes)
+            let length = Int((start + bytes).loadUnaligned(as: UInt32.self).littleEndian)
+            let command = start + bytes + CommandLayout.headerBytes
             do {
                 try client.submit(
                     UnsafeRawBufferPointer(start: command, count: length), id: sessions.nextID, tag: tag + UInt64(taken)
@@ -258,7 +257,7 @@ final class ClientLoad: @unchecked Sendable {
             }
             sessions.noteSubmitted(1)
             taken += 1
-            bytes += stride > 0 ? stride : CommandLayout.footprint(length)
+            bytes += CommandLayout.footprint(length)
         }
         return (taken, bytes)
     }

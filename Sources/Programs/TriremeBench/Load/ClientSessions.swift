@@ -1,4 +1,4 @@
-// The sessions of one lane's load. The thread of the lane's clients; nothing is allocated after they are open.
+// The sessions of one lane's load. The thread of the lane's clients; nothing is allocated after the first commands.
 import Glibc
 import Trireme
 
@@ -6,6 +6,8 @@ import Trireme
 /// what each session still waits for.
 struct ClientSessions {
     private var sessions: [SessionID] = []
+    /// Room for the ids of one call.
+    private var ids: [CommandID] = []
     /// The session of the next command, and that command's number.
     private var next: (turn: Int, number: UInt64) = (0, 0)
     /// The same for the oldest command without an outcome.
@@ -40,12 +42,37 @@ struct ClientSessions {
         }
     }
 
-    /// Whether commands in a row have one session, so that one call can submit them.
-    var isSingle: Bool { sessions.count == 1 }
-    var nextID: CommandID {
+    /// Submits commands of one length with one call, and returns how many were taken.
+    mutating func submit(_ commands: UnsafeRawBufferPointer, each length: Int, to client: inout Client, tag: UInt64)
+        throws(TriremeError) -> Int
+    {
+        guard sessions.count > 1 else {
+            let taken = try client.submit(commands, each: length, id: nextID, tag: tag)
+            noteSubmitted(taken)
+            return taken
+        }
+        let count = commands.count / length
+        if ids.count < count { ids = Array(repeating: nextID, count: count) }
+        var (place, written) = (next, exchange(&ids, with: []))
+        written.withUnsafeMutableBufferPointer { ids in
+            for index in 0..<count {
+                ids[index] = id(at: place)
+                place = place.turn &+ 1 == sessions.count ? (0, place.number &+ 1) : (place.turn &+ 1, place.number)
+            }
+        }
+        defer { ids = written }
+        let taken = try client.submit(
+            commands.bytes, each: length, ids: written.span.extracting(first: count), tag: tag)
+        let (rounds, turn) = (next.turn + taken).quotientAndRemainder(dividingBy: sessions.count)
+        next = (turn, next.number &+ UInt64(rounds))
+        return taken
+    }
+
+    var nextID: CommandID { id(at: next) }
+    @inline(__always) private func id(at place: (turn: Int, number: UInt64)) -> CommandID {
         CommandID(
-            session: sessions[next.turn], number: next.number,
-            oldestUnanswered: oldest.number &+ (next.turn < oldest.turn ? 1 : 0))
+            session: sessions[place.turn], number: place.number,
+            oldestUnanswered: oldest.number &+ (place.turn < oldest.turn ? 1 : 0))
     }
     /// - Parameter count: above 1 for a single session only.
     mutating func noteSubmitted(_ count: Int) {
