@@ -73,6 +73,33 @@ extension CommandOutcomes {
         #expect(taken.contains(10) && taken.count == 11, "each byte that came free was used: \(taken)")
     }
 
+    @Test func aSmallGroupPassesTheRestOfALargeOne() {
+        let queue = GroupQueue()
+        for (name, count) in [(1, 100), (2, 2)] as [(UInt8, Int)] {
+            queue.append(CommandGroup(ByteList(Array(repeating: [name], count: count)), deadline: nil))
+        }
+        var taken: [UInt8] = []
+        for turn in 1...2 {
+            queue.offer { (commands, _, _) throws(TriremeError) in
+                guard taken.count < 3 * turn else { throw TriremeError(.overloaded, "no room") }
+                taken.append(commands[0])
+                return 1
+            }
+        }
+        #expect(taken == [1, 1, 1, 2, 2, 1])
+    }
+
+    @Test func aGroupThatIsOverIsFreedBeforeItsTimeout() async {
+        weak var left: CommandGroup?
+        for _ in 0..<100 {
+            _ = await CommandGroup(ByteList([[1]]), deadline: nil).outcomes(timeout: .seconds(3_600)) {
+                left = $0
+                $0.refuse(TriremeError(.unavailable, "no quorum"))
+            }
+            #expect(left == nil)
+        }
+    }
+
     @Test(arguments: [false, true]) func groupsBeyondTheClientsRoomShareItWithSingleCommands(isRemote: Bool)
         async throws
     {

@@ -1,4 +1,5 @@
 // Many commands of a task that waits for all their outcomes. Any thread.
+import Dispatch
 import Synchronization
 import TriremeConfiguration
 
@@ -17,6 +18,9 @@ package final class CommandGroup: Sendable {
         var waiter: UnsafeContinuation<Void, Never>?
     }
 
+    private static let late: String = "no reply came within the timeout"
+    private static let timers: DispatchQueue = DispatchQueue(label: "trireme-timeouts")
+
     private let commands: ByteList
     private let deadline: Deadline?
     private let state: Mutex<State> = Mutex(State())
@@ -25,11 +29,8 @@ package final class CommandGroup: Sendable {
 
     /// - Parameter start: hands the group to a ``GroupQueue``.
     package func outcomes(timeout: Duration?, start: (CommandGroup) -> Void) async -> GroupOutcomes {
-        let late = "no reply came within the timeout"
-        if commands.count == 0 || timeout.map({ $0 <= .zero }) == true { abandon(late) }
-        let timer = timeout.map { timeout in
-            Task { if (try? await Task.sleep(nanoseconds: timeout.wholeNanoseconds)) != nil { abandon(late) } }
-        }
+        if commands.count == 0 || timeout.map({ $0 <= .zero }) == true { abandon(Self.late) }
+        let timer = timeout.map(startTimer)
         defer { timer?.cancel() }
         await withTaskCancellationHandler {
             await withUnsafeContinuation { waiter in
@@ -45,6 +46,15 @@ package final class CommandGroup: Sendable {
         var outcomes = state.withLock { exchange(&$0.outcomes, with: GroupOutcomes()) }
         outcomes.failures.sort { $0.index < $1.index }
         return outcomes
+    }
+
+    /// A sleeping task would not do: a cancelled one keeps its memory until its time is up, and a busy pool of tasks runs it late.
+    private func startTimer(_ timeout: Duration) -> any DispatchSourceTimer {
+        let timer = DispatchSource.makeTimerSource(queue: Self.timers)
+        timer.setEventHandler { [weak self] in self?.abandon(Self.late) }
+        timer.schedule(deadline: .now() + .nanoseconds(Int(clamping: timeout.wholeNanoseconds)))
+        timer.activate()
+        return timer
     }
 
     /// Fails the commands that no client has taken.

@@ -30,14 +30,15 @@ package final class GroupQueue {
         sweepCount = max(64, 2 * waiting.count)
     }
 
-    /// Submits what waits, until the client is overloaded.
+    /// Submits what waits, until the client is overloaded. A group that got some of the room goes to the end, so a large one holds up no small one.
     package func offer(to submit: CommandGroup.Submit) {
-        let before = inFlight.count
-        defer { hasSubmitted = hasSubmitted || inFlight.count > before }
-        while !waiting.isEmpty, case let group = waiting[0],
-            group.offer(to: submit, taken: { inFlight.append((group, $0)) })
-        {
+        while !waiting.isEmpty {
+            let (group, before) = (waiting[0], inFlight.count)
+            let isDone = group.offer(to: submit) { inFlight.append((group, $0)) }
+            guard isDone || inFlight.count > before else { return }
+            hasSubmitted = hasSubmitted || inFlight.count > before
             waiting.popFirst()
+            guard isDone else { return waiting.append(group) }
         }
     }
 

@@ -140,8 +140,6 @@ final class AsyncSubmitter: @unchecked Sendable {
                 startQueued()
                 return (state.inFlight.count > before, !state.queue.isEmpty)
             }
-            // A read needs none of the room that a group may wait for.
-            startQueued(while: \.isRead)
             guard hasWaiting, !state.wantsBuffers else { break }
             // One more try finds a buffer that came before the reactor saw this.
             want(buffers: true)
@@ -149,8 +147,8 @@ final class AsyncSubmitter: @unchecked Sendable {
         if state.wantsBuffers, !hasWaiting { want(buffers: false) }
     }
 
-    private func startQueued(while isWanted: (Submission) -> Bool = { _ in true }) {
-        while let submission = state.queue.first, isWanted(submission) {
+    private func startQueued() {
+        while let submission = state.queue.first {
             do { try start(submission) } catch {
                 if error.code == .overloaded { return }
                 submission.refuse(error)
