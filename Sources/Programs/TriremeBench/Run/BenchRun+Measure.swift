@@ -104,11 +104,13 @@ extension BenchRun {
         try verifySessions()
         if let link = options.linkRate, let idle {
             let settled = try datagrams()
+            let received = settled.received &- idle.received
+            // What was sent to a killed replica is not lost, so only the known losses count then.
+            let expected = killed.isEmpty ? settled.expected &- idle.expected : received &+ result.knownLosses
             result.network = NetworkFigures(
                 link: link, origins: options.oneLane ? 1 : options.replicas, replicas: options.replicas,
                 orderedBitsPerSecond: result.commandsPerSecond * options.meanCommandBytes * 8,
-                datagramsExpected: settled.expected &- idle.expected,
-                datagramsReceived: settled.received &- idle.received)
+                datagramsExpected: expected, datagramsReceived: received)
             // The links carry the batches as they are compressed.
             let ratio = result.compression.ratio
             result.network?.limitBitsPerSecond *= ratio
