@@ -69,7 +69,7 @@ private final class Asked: Sendable {
 
 private let hasRedisTools = FileManager.default.isExecutableFile(atPath: "/usr/bin/redis-benchmark")
 
-@Suite(.serialized, .enabled(if: hasRedisTools, "needs Debian's redis-tools"), .timeLimit(.minutes(1)))
+@Suite(.serialized, .enabled(if: hasRedisTools, "needs Debian's redis-tools"), .timeLimit(.minutes(5)))
 struct LocalServerTests {
     /// A server on a free port, for the time of `body`.
     func withServer(

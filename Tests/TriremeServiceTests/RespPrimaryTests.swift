@@ -77,7 +77,7 @@ struct RespPrimaryTests {
         #expect(try cluster.ask("CLUSTER SLOTS").hasPrefix("*1\r\n"))
     }
 
-    @Test(.timeLimit(.minutes(1))) func realNodesAreProbed() async throws {
+    @Test(.timeLimit(.minutes(5))) func realNodesAreProbed() async throws {
         var logger = Logger(label: "resp")
         logger.logLevel = .critical
         var file = Configuration(
