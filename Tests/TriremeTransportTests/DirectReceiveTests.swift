@@ -9,6 +9,7 @@ import TriremeTransport
 private final class Receiver {
     static let sliceBytes = 1_408
     let node: Node
+    let startedAt: UInt64
     private var options = trm_udp_options()
     var counters: TransportCounters { node.network.counters }
     var contents: [[UInt8]] {
@@ -20,6 +21,7 @@ private final class Receiver {
         var network = Loopback.options(0, of: 3, at: place)
         network.mtuBytes = 1_500
         node = try Node(network)
+        startedAt = trm_monotonic_nanoseconds()
         (options.connect_address, options.connect_port) = (127 << 24 | 1, place.port)
         options.segment_bytes = UInt16(WireFormat.fragmentHeaderBytes + Self.sliceBytes)
         let fragments = Self.fragments(TestBatch(lane: 1, sequence: 1_000))
@@ -131,9 +133,15 @@ private final class Receiver {
         let receiver = try Receiver()
         #expect(receiver.node.network.isLate == false)
         let run = Receiver.fragments(TestBatch(lane: 1, sequence: 1))[..<2]
-        for _ in 0..<39 { receiver.send(run, waits: false) }
+        for _ in 0..<31 { receiver.send(run, waits: false) }
         receiver.send(run)
         #expect(receiver.node.network.isLate == true)
+        // The socket stays empty for 700 ms, in turns without a pause.
+        for step in 1...70 as ClosedRange<UInt64> {
+            receiver.node.network.tick(now: receiver.startedAt + step * 10_000_000)
+            receiver.node.turn()
+        }
+        #expect(receiver.node.network.isLate == false)
     }
 
     @Test func withoutAFreeBufferTheSocketIsStillRead() throws {

@@ -11,6 +11,7 @@ private struct Cluster {
     /// Bytes in 10 ms, by the mean window.
     var rate: (Double) -> Double
     var noise = 0.0
+    var latency: UInt64 = 5_000_000
     private var time: UInt64 = 1_800_000_000_000_000 + 1_300_000
     private var random: UInt64
     private var luck = 1.0
@@ -38,7 +39,7 @@ private struct Cluster {
                 for lane in sizers.indices {
                     let bytes = Int(luck * rate(sum / 3) * windows[lane] / sum)
                     sizers[origin].noteExecuted(
-                        bytes: bytes, ownLatency: lane == origin ? 5_000_000 : nil, orderTime: time)
+                        bytes: bytes, ownLatency: lane == origin ? latency : nil, orderTime: time)
                 }
             }
         }
@@ -94,6 +95,14 @@ private func saturating(at knee: Double) -> (Double) -> Double { { 1e6 * min($0,
         cluster.isFull = false
         cluster.run(seconds: 1)
         #expect(cluster.windows == [16, 16, 16])
+    }
+
+    @Test func slowBatchesLeaveTheSizeThatWasFound() {
+        var cluster = Cluster(rate: saturating(at: 2))
+        cluster.run(seconds: 6)
+        cluster.latency = 40_000_000
+        cluster.run(seconds: 2)
+        #expect(cluster.windows == [4, 4, 4])
     }
 
     @Test func aFallingRateBeginsAnotherSearch() {

@@ -51,8 +51,9 @@ public struct WindowSizer {
     private var ownBytesOfRound: Double = 0
     private var latencies: (sum: UInt64, count: UInt64) = (0, 0)
     private var wasFull: Bool = false
-    /// Phases in a row in which the window held this origin up, and its batches were quick enough for a trial.
+    /// Phases in a row in which the window held this origin up, and in which its batches were quick enough for a trial.
     private var fullPhases: Int = 0
+    private var quickPhases: Int = 0
 
     /// Own batches that may be in flight now.
     public private(set) var window: Int
@@ -80,7 +81,9 @@ public struct WindowSizer {
     @inline(never)
     private mutating func begin(phase next: UInt64) {
         let isQuick = latencies.sum < latencies.count * Self.latencyNanosecondsMaximum
-        fullPhases = wasFull && isQuick && next == phase + 1 ? fullPhases + 1 : 0
+        fullPhases = wasFull && next == phase + 1 ? fullPhases + 1 : 0
+        quickPhases = isQuick ? quickPhases + 1 : 0
+        if !isQuick { trial = nil }
         if fullPhases == 0 { forget() } else { countPhase() }
         (phase, bytes, latencies, wasFull) = (next, (0, 0), (0, 0), false)
         if phase % Self.phasesPerRound == 0 {
@@ -126,6 +129,7 @@ public struct WindowSizer {
             forget()
         }
         // The search halves the ratio of the two sizes, until less than a third is left to gain.
-        trial = 2 * size > 3 * tooSmall ? Trial(size: Int(Double(size * tooSmall).squareRoot().rounded())) : nil
+        let goesOn = 2 * size > 3 * tooSmall && quickPhases > 1
+        trial = goesOn ? Trial(size: Int(Double(size * tooSmall).squareRoot().rounded())) : nil
     }
 }

@@ -35,8 +35,8 @@ struct DirectReceiver: ~Copyable {
         pieces.deallocate()
     }
 
-    /// Whether datagrams come faster than this turn takes them.
-    var isBacklogged: Bool { readsLeft == 0 }
+    /// Whether the last read has used up this turn's share, so datagrams may come faster than they are taken.
+    var isBacklogged: Bool { readsLeft == 0 && !isWaiting }
 
     /// Takes note of what the ring has received, and stops the ring once reading directly pays.
     mutating func note(_ open: OpenBuffer, of receiver: inout ReceiveRing) {
@@ -46,7 +46,11 @@ struct DirectReceiver: ~Copyable {
     private mutating func account(savedBytes: Int, _ receiver: inout ReceiveRing) {
         credit = max(0, min(credit + savedBytes - Self.costBytes, Self.creditMaximum))
         if credit == Self.creditMaximum { receiver.stop() }
-        if credit == 0, receiver.isStopping { receiver.resume() }
+        if credit == 0, receiver.isStopping { handBack(to: &receiver) }
+    }
+    private mutating func handBack(to receiver: inout ReceiveRing) {
+        (credit, readsLeft) = (0, Self.readsPerTurn)
+        receiver.resume()
     }
 
     mutating func completed(_ completion: trm_completion) {
@@ -87,10 +91,7 @@ struct DirectReceiver: ~Copyable {
         if result != -EAGAIN { counters.receiveErrors &+= 1 }
         let token = TransportToken.make(.readable, role.rawValue)
         isWaiting = result == -EAGAIN && credit > 0 && trm_ring_await_datagram(ring, file, token) == 0
-        if !isWaiting {
-            credit = 0
-            receiver.resume()
-        }
+        if !isWaiting { handBack(to: &receiver) }
         return nil
     }
 

@@ -69,7 +69,7 @@ extension UDPNetwork {
         current =
             directData.read(after: &dataRing, framing: &framing, free: &free, counters: &counters)
             ?? directUnicast.read(after: &unicastRing, framing: &framing, free: &free, counters: &counters)
-        if dataRing.isStopped, directData.isBacklogged { lateAt = now }
+        if directData.isBacklogged { lateAt = now }
         return current != nil
     }
 
