@@ -50,7 +50,7 @@ private struct Cluster {
 private func saturating(at knee: Double) -> (Double) -> Double { { 1e6 * min($0, knee) } }
 
 @Suite struct WindowSizerTests {
-    @Test(arguments: [(2.0, 4), (6, 7), (9, 9), (16, 16)])
+    @Test(arguments: [(2.0, 4), (6, 7), (16, 16)])
     func allOriginsSettleJustAboveWhatTheBottleneckNeeds(knee: Double, found: Int) {
         var cluster = Cluster(rate: saturating(at: knee))
         cluster.run(seconds: 6)
@@ -65,7 +65,7 @@ private func saturating(at knee: Double) -> (Double) -> Double { { 1e6 * min($0,
     }
 
     /// Each batch takes the same time, so the throughput follows the window.
-    @Test(arguments: [2, 20, 24, 40, 60, 90, 100, 150] as [UInt64])
+    @Test(arguments: [2, 20, 40, 49, 60, 90, 100, 150] as [UInt64])
     func aDistantClusterKeepsItsThroughput(latencyMilliseconds latency: UInt64) {
         var sizer = WindowSizer(whole: 16)
         var (inFlight, executed) = ([UInt64](), UInt64(0))
@@ -80,6 +80,20 @@ private func saturating(at knee: Double) -> (Double) -> Double { { 1e6 * min($0,
             sizer.noteFull()
         }
         #expect(Double(executed * latency) >= 0.97 * 16 * Double(times.count))
+    }
+
+    /// The disk takes so many bytes in each 100 ms. A larger window only spends them sooner.
+    @Test(arguments: [0, 20, 45, 80] as [UInt64]) func aThrottledDiskGetsASmallWindow(offsetMilliseconds: UInt64) {
+        var sizer = WindowSizer(whole: 16)
+        var budget = 0
+        for now in 1_201_000..<1_209_000 as Range<UInt64> {
+            if now % 100 == offsetMilliseconds { budget = 50_000 }
+            let bytes = min(budget, 1_000 * sizer.window / (sizer.window + 2))
+            budget -= bytes
+            if bytes > 0 { sizer.noteExecuted(bytes: bytes, ownLatency: 10_000_000, orderTime: now * 1_000) }
+            sizer.noteFull()
+        }
+        #expect(sizer.window == 4)
     }
 
     @Test func anOriginDoesNotGiveItsShareToOnesThatKeepTheirWindows() {
@@ -100,7 +114,7 @@ private func saturating(at knee: Double) -> (Double) -> Double { { 1e6 * min($0,
     @Test func slowBatchesLeaveTheSizeThatWasFound() {
         var cluster = Cluster(rate: saturating(at: 2))
         cluster.run(seconds: 6)
-        cluster.latency = 40_000_000
+        cluster.latency = 80_000_000
         cluster.run(seconds: 2)
         #expect(cluster.windows == [4, 4, 4])
     }

@@ -6,10 +6,11 @@
 /// The slots' timestamps divide time into phases. So all origins switch together, count the same bytes, and choose the same size.
 public struct WindowSizer {
     private static var phaseMicroseconds: UInt64 { 100_000 }
-    /// Trials begin and end with a round of so many phases.
-    private static var phasesPerRound: UInt64 { 10 }
+    /// Trials begin and end with a round of so many phases. The first half of a round has the whole window, and the second the smaller one.
+    private static var phasesPerRound: UInt64 { 2 * phasesPerHalf }
+    private static var phasesPerHalf: UInt64 { 5 }
     /// A trial that is still in doubt after so many pairs of phases goes by its mean.
-    private static var pairsMaximum: Double { 20 }
+    private static var pairsMaximum: Double { 16 }
     /// The search begins again at multiples of so many phases.
     private static var phasesPerSearch: UInt64 { 300 }
     /// The share of the whole window's throughput that a smaller one has to keep.
@@ -17,7 +18,7 @@ public struct WindowSizer {
     /// The own lane's rate may change by this factor. Beyond it the load has changed, or another origin has taken this one's share.
     private static var ownRateFactor: Double { 1.3 }
     /// A change of the window shows in the timestamps one latency later. With a longer mean latency, the phases would blur.
-    private static var latencyNanosecondsMaximum: UInt64 { 25_000_000 }
+    private static var latencyNanosecondsMaximum: UInt64 { 50_000_000 }
     /// Only larger windows are tried.
     private static var leastSize: Int { 3 }
 
@@ -26,15 +27,16 @@ public struct WindowSizer {
         var pairs: Double = 0
         /// The sum and the sum of squares of what the smaller window has executed beyond the share that it has to keep.
         var surplus: (sum: Double, squares: Double) = (0, 0)
-        var lastWholeBytes: Double = 0
+        /// Of the phases in the first half of this round.
+        var wholeBytes: InlineArray<5, Double> = InlineArray(repeating: 0)
         var ownBytes: (whole: Double, smaller: Double) = (0, 0)
 
         /// Whether the smaller window is enough; `nil` while that is in doubt.
         var verdict: Bool? {
             let mean = surplus.sum / pairs
-            guard mean >= 0, ownBytes.smaller * WindowSizer.ownRateFactor >= ownBytes.whole else { return false }
-            let variance = max(0, surplus.squares - mean * surplus.sum) / (pairs - 1)
-            return mean * mean * pairs >= 2 * variance || pairs >= WindowSizer.pairsMaximum ? true : nil
+            let error = (max(0, surplus.squares - mean * surplus.sum) / (pairs - 1) / pairs).squareRoot()
+            guard mean >= -error, ownBytes.smaller * WindowSizer.ownRateFactor >= ownBytes.whole else { return false }
+            return mean >= 2 * error ? true : pairs >= WindowSizer.pairsMaximum ? mean >= 0 : nil
         }
     }
 
@@ -90,8 +92,10 @@ public struct WindowSizer {
             if fullPhases > 1 { endRound() }
             ownBytesOfRound = 0
         }
-        window = trial.map { phase % 2 == 0 ? whole : $0.size } ?? size
+        window = trial.map { isInFirstHalf ? whole : $0.size } ?? size
     }
+
+    private var isInFirstHalf: Bool { phase % Self.phasesPerRound < Self.phasesPerHalf }
 
     /// The next burst shall find the whole window.
     private mutating func forget() { (size, tooSmall, trial) = (whole, Self.leastSize, nil) }
@@ -99,12 +103,14 @@ public struct WindowSizer {
     private mutating func countPhase() {
         let (all, own) = (Double(bytes.all), Double(bytes.own))
         ownBytesOfRound += own
-        guard var counted = trial else { return }
-        if phase % 2 == 0 {
-            counted.lastWholeBytes = all
+        // The first phase of a half still shows the other window: in its batches in flight, and in what a throttled disk has left.
+        let place = Int(phase % Self.phasesPerHalf)
+        guard var counted = trial, place > 0 else { return }
+        if isInFirstHalf {
+            counted.wholeBytes[place] = all
             counted.ownBytes.whole += own
         } else {
-            let surplus = all - Self.keptShare * counted.lastWholeBytes
+            let surplus = all - Self.keptShare * counted.wholeBytes[place]
             counted.surplus = (counted.surplus.sum + surplus, counted.surplus.squares + surplus * surplus)
             counted.ownBytes.smaller += own
             counted.pairs += 1
@@ -128,8 +134,8 @@ public struct WindowSizer {
         {
             forget()
         }
-        // The search halves the ratio of the two sizes, until less than a third is left to gain.
-        let goesOn = 2 * size > 3 * tooSmall && quickPhases > 1
+        // Each trial halves the ratio of the two sizes. Once one has failed, the next may cost throughput too, so it needs more to gain.
+        let goesOn = 2 * size > (tooSmall == Self.leastSize ? 3 : 6) * tooSmall && quickPhases > 1
         trial = goesOn ? Trial(size: Int(Double(size * tooSmall).squareRoot().rounded())) : nil
     }
 }
