@@ -93,18 +93,19 @@ public struct OwnLane: ~Copyable {
         laggards.review(sealed: sealed, core: core, now: now)
     }
 
-    /// After a batch was sealed and appended. In memory the CPUs are the bottleneck, and the whole window saves them turns.
+    /// Tells the sizer when a well filled batch has closed the window. A cluster in memory keeps the whole window, which saves its CPUs turns.
     mutating func noteAppended(originalBytes: Int, recordsWaiting: UInt64) {
         guard isDurable, originalBytes > settings.batchBytes / 2, inFlight >= window(recordsWaiting: recordsWaiting)
         else { return }
         sizer.noteFull()
     }
 
-    /// Own batches in flight at most: as few as keep the disk busy. ``WindowSizer`` follows a lasting load, and this a burst. While 10 records wait behind a write, a fifth of the window is enough, 3 by
+    /// Own batches in flight at most: as few as keep the disk busy. While 10 records wait behind a write, a fifth of the window is enough, 3 by
     /// default. More batches would only wait longer: with the whole window, the median latency of `make bench` rises by an eighth, and the throughput
     /// stays the same. With 6 records it lost up to 6 % of its throughput; with 4 records and 2 batches, `--replicas 5` lost a sixth.
     ///
     /// It is bytes that keep a disk busy, so both numbers grow by as much as compression shrinks the records.
+    /// This rule reacts to a burst. ``WindowSizer`` sets the limit for a lasting load.
     public func window(recordsWaiting: UInt64) -> Int {
         let whole = settings.windowBatches
         return recordsWaiting << 8 < 10 * gain ? sizer.window : min(sizer.window, (max(3, whole / 5) * gain) >> 8)

@@ -98,7 +98,7 @@ public struct PortClient {
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
     }
 
-    /// The same where each command has its own envelope.
+    /// Submits commands of one length, each with its own envelope.
     public mutating func submit(
         _ commands: UnsafeRawBufferPointer, each length: Int, envelopes: UnsafeBufferPointer<Envelope>, tag: UInt64
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {

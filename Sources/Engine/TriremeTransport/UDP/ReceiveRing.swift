@@ -23,8 +23,9 @@ struct ReceiveRing: ~Copyable {
     /// Buffers that the kernel has and has not used.
     private(set) var available = 0
     private(set) var isArmed = false
-    /// Whether own buffers are kept from the kernel, so that the receive ends for lack of them; and which, one bit each.
+    /// Whether the ring keeps its buffers from the kernel, so that the receive ends for lack of them.
     private(set) var isStopping: Bool = false
+    /// One bit for each buffer that the ring keeps back.
     private var withheld: UInt64 = 0
 
     /// `strideBytes` 0: buffers are provided. Otherwise `entries` buffers of that many bytes are made and handed over.
@@ -75,7 +76,7 @@ struct ReceiveRing: ~Copyable {
         withheld |= 1 << UInt64(number)
     }
 
-    /// Lets the receive end once it has used the buffers that it has. No datagram is lost or overtaken by that.
+    /// Lets the receive end once it has used the buffers that it has. That loses no datagram, and keeps their order.
     mutating func stop() {
         precondition(capacity <= UInt64.bitWidth, "a ring with so many buffers cannot stop")
         isStopping = true

@@ -11,7 +11,7 @@ import TriremeCore
 /// handed up where it lies. Otherwise datagrams are received into memory of the network's own and each batch is
 /// assembled by one copy into a provided buffer. What comes by unicast is copied too: if it took the engine's buffers, an
 /// engine that holds all of them until something is decided could not hear what decides it. While fragments arrive in long runs,
-/// ``DirectReceiver`` saves the copy on both ways.
+/// ``DirectReceiver`` saves that copy, for multicast and unicast.
 public struct UDPNetwork: Network, ~Copyable {
     private let pinned = Pinned()
     /// Places that it uses in the ring's registered files and buffer groups.
