@@ -65,7 +65,8 @@ let engine = layer(
     module(
         "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", lz4),
     module(
-        "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine"),
+        "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine",
+        "TriremeTyped", "TriremeWire"),
     module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
     .target(name: "CTrireme"),
     .systemLibrary(name: "CLZ4"))
@@ -73,12 +74,15 @@ let engine = layer(
 /// Clients on other hosts, and the listener that serves them.
 let remote = layer(
     "Sources/Remote",
-    module("TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeRequests", tls),
+    module(
+        "TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeRequests", "TriremeTyped",
+        "TriremeWire", tls),
     module(
         "TriremeClient", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration", "TriremeRequests",
         "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
     module(
-        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeRuntime", access),
+        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeExecution",
+        "TriremeRuntime", access),
     .target(name: "CTriremeSockets"))
 
 /// A host with replicas of several shards.
@@ -198,7 +202,8 @@ let tests = layer(
         "TriremeRuntimeTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeRuntime", "TriremeStorage",
         "TriremeTransport"),
     suite(
-        "TriremeTests", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeClient",
+        "TriremeTests", "CTrireme", "CTriremeAPI", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCAPI",
+        "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
         "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", metrics),
     suite(

@@ -15,7 +15,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # Names of Swift and its library, of systemd, of Python, and of Linux and its programs, which this tree does not declare.
 FOREIGN = set("""
     Bool Dictionary Double Hasher Sendable Set String hashValue public
-    Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Never Optional Range Substring UInt UInt32 UInt64 Void indirect nil
+    Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Int8 Never Optional Range Substring UInt UInt128 UInt32 UInt64 Void indirect nil
     CPUAffinity LimitNOFILE
     TypeError ValueError datetime str
     defer dmesg docker eth0 eth1 irqbalance ldconfig libnuma1 podman smartctl tc uuidgen

@@ -4,6 +4,17 @@ import TriremeClientProtocol
 
 private let position = FeedPosition(cluster: ClusterID(high: 1, low: 2), slot: 3, index: 4, number: 5)
 
+private struct Typed: ReplicatedService {
+    indirect enum Command: Evolving {
+        case put([String: Set<Int8>], InlineArray<2, Float>, note: String?)
+        case nested(Command?)
+        static var edits: [TypeEdit] { [.added("put.note"), .retired("gone")] }
+    }
+    var sums: [Int: Double] = [:]
+    mutating func execute(_ command: Command, in context: inout Context) -> Int? { nil }
+}
+private let schema = try! ServiceSchema(Typed.self)
+
 private func written(_ write: (StreamBuffer, Items) -> Void) -> [UInt8] {
     let buffer = StreamBuffer()
     [UInt8]([1, 0, 0, 0, 9, 3, 0, 0, 0, 7, 7, 7]).withUnsafeBytes { bytes in
@@ -22,6 +33,7 @@ let exampleClientMessages = written { buffer, items in
         .closeSession(1),
         .subscribe(id: 1, .events, .after(position)), .unsubscribe(id: 1), .awaitTime(id: 1, time: 7),
         .hello(user: [], secret: [], statusMilliseconds: 0, .map),
+        .hello(user: [], secret: [], statusMilliseconds: 0, wantsSchema: true),
         .hello(user: [], secret: [], statusMilliseconds: 0, .cluster(position.cluster)),
     ]
     for message in messages { message.write(to: buffer) }
@@ -41,6 +53,8 @@ let exampleReplicaMessages = written { buffer, items in
         .failure(.session, mayBeExecuted: false, TriremeError(.tooManySessions, "x")),
         .subscribed(id: 0, after: position),
         .entry(id: 0, entry), .subscriptionEnded(id: 0, TriremeError(.trimmed, "x")),
+        .schemas([schema.stored]), .refusal(.commands, .unfit),
+        .refusal(.local, .notice(.moved(RangePlaces.Run(0...9, shard: 1, epoch: 2)))),
     ]
     for message in messages { message.write(to: buffer) }
 }
@@ -70,6 +84,14 @@ func takeClientMessages(_ bytes: [UInt8]) {
     }
 }
 
+/// Any schema that decodes can be compared, shown, and used to read commands.
+private func compare(_ other: ServiceSchema) {
+    _ = (try? schema.check(after: other), try? other.check(after: schema), other.json)
+    let (check, command) = (CommandCheck(), try! Wire().encode(Typed.Command.nested(.put([:], [0, 1], note: "n"))))
+    check.follow(other, own: schema)
+    _ = (try? check.admit(command), CommandPrinter(other).json(command))
+}
+
 /// Whatever a replica says, each tag comes back exactly once.
 func takeReplicaMessages(_ bytes: [UInt8]) {
     let conversation = Conversation(RemoteSettings(addresses: []))
@@ -85,6 +107,7 @@ func takeReplicaMessages(_ bytes: [UInt8]) {
             let owner = map.shards[map.place(ofRange: KeyRange.count - 1)]
             return precondition(RemoteSettings(addresses: ["a:1"]).ofShard(owner).cluster == owner.cluster)
         }
+        if case .schemas(let schemas) = message { return schemas.compactMap(ServiceSchema.init).forEach(compare) }
         if case .status(_, let time) = message { return clock.note(time, now: 1_000) }
         _ = try conversation.take(message, of: position.cluster, entries: { _, _ in }, note)
         _ = conversation.takeUnread(limit: .max, note)

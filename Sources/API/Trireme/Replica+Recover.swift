@@ -146,6 +146,7 @@ extension ReplicaHost {
             try Backup.checkNew(path)
             var execution = ExecutionSettings(ExecutionChoice(.fused, partitions: machine.count, processors: 1))
             execution.feeds = FeedSettings(configuration.feeds, cluster: configuration.clusterID)
+            execution.schemas = try SchemaSettings(for: machine, configuration, directory: dataDirectory)
             let host = StateMachineHost(machine, sink: Nobody(), execution: execution)
             defer { host.end() }
             try last.execute(in: host)

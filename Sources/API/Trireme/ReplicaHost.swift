@@ -19,6 +19,8 @@ package final class ReplicaHost: Sendable {
     /// Resumes the embedder's tasks.
     let relay: Relay
     let feeds: FeedHub
+    /// `nil` unless the state machine is a typed service.
+    package let schemas: SchemaBoard?
     private let ending: ReplicaEnding
     private let keys: ReplicaKeys?
     let limits: Client.Limits
@@ -35,11 +37,12 @@ package final class ReplicaHost: Sendable {
 
     private init(
         reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
-        limits: Client.Limits, feeds: FeedHub, keys: ReplicaKeys?, configuration: Configuration
+        limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration
     ) {
         self.configuration = configuration
         self.keys = keys
         self.feeds = feeds
+        self.schemas = schemas
         self.limits = limits
         self.reactor = reactor
         self.clients = clients
@@ -81,6 +84,8 @@ package final class ReplicaHost: Sendable {
             throw TriremeError(RuntimeError(refusal))
         }
         try OutgrownMark(in: dataDirectory).check()
+        var schemas =
+            isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)
         chosen.joins = joins
         chosen.beforeVoting = beforeVoting
         if let placement { chosen.placement = placement }
@@ -89,6 +94,7 @@ package final class ReplicaHost: Sendable {
         let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
         let calls = CallNotes()
         chosen.tell = log.tell
+        schemas.keep(in: dataDirectory, of: configuration.clusterID, tell: log.tell)
         chosen.onLocked = {
             let former = calls.open(in: dataDirectory)
             for call in former { log.tell(.warning(CrashReport.sentence(call, directory: dataDirectory))) }
@@ -118,13 +124,14 @@ package final class ReplicaHost: Sendable {
                     relay.close()
                     log.close()
                 },
-                neighbours: { pool, waker in
+                neighbours: { [schemas] pool, waker in
                     var execution = ExecutionSettings(choice)
                     execution.cpus = options.placement.executionCPUs
                     execution.threadPrefix = options.threadPrefix
                     execution.idle = ExecutionIdle(options.placement.idle)
                     execution.wake = { waker.wake() }
                     execution.calls = calls
+                    execution.schemas = schemas
                     execution.feeds = feeds.settings(relay: relay, tell: log.tell)
                     let budget = ReplyBudget(bytes: configuration.replyBudgetMebibytes << 20)
                     execution.replies = ReplyRules(
@@ -141,6 +148,7 @@ package final class ReplicaHost: Sendable {
                         pool: pool, windowBatches: options.engine.windowBatches,
                         retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
                     gateway.budget = budget
+                    gateway.refusals = schemas.board.map { RefusalFilter($0.types) }
                     made.clients = gateway
                     return Neighbours(
                         application: StateMachineHost(machine, sink: gateway, execution: execution),
@@ -155,7 +163,8 @@ package final class ReplicaHost: Sendable {
             let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
-                limits: Client.Limits(configuration), feeds: feeds, keys: keys, configuration: configuration)
+                limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
+                configuration: configuration)
         } catch {
             relay.close()
             log.close()

@@ -86,6 +86,10 @@ public struct ReplicaStatus: Sendable, Equatable {
     public let level: Int
     /// The version of the state machine that is in force in the cluster.
     public let stateMachineVersion: Int
+    /// Of a typed service: rises whenever other types come into force. It is 0 until the cluster has adopted a schema.
+    public let schemaEdition: Int
+    /// Of a typed service: the remote clients at this replica that send bytes, or are too old to compare their types.
+    public let clientsWithoutSchema: Int
     /// How long the sequencer may leave a question unanswered at present before this replica suspects it.
     public let suspicionTimeout: Duration
     /// Set once this replica's state has differed from that of a majority which agrees, until ``Replica/resync(from:)``.
@@ -108,7 +112,10 @@ public struct ReplicaStatus: Sendable, Equatable {
         decidedSlot = report.commitIndex
         executedSlot = report.executedSlot
         level = Int(report.versions.level)
-        stateMachineVersion = Int(report.versions.machine)
+        stateMachineVersion = Int(
+            min(UInt64(report.versions.machine), report.schema.edition > 0 ? report.schema.version : .max))
+        schemaEdition = Int(clamping: report.schema.edition)
+        clientsWithoutSchema = Int(clamping: report.schema.uncheckedClients)
         suspicionTimeout = .nanoseconds(Int64(clamping: report.suspicionNanoseconds))
         divergence = Divergence(report.members[report.me].state)
         timeLead = .nanoseconds(Int64(clamping: report.timeLeadNanoseconds))

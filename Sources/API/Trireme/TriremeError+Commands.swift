@@ -1,5 +1,6 @@
 // What a client is told of a command that has no reply.
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 
 extension TriremeError {
@@ -17,6 +18,7 @@ extension TriremeError {
             case .unreadable: .unreadable
             case .noEnvelopes: .noEnvelopes
             case .ruledOut(let fault): TriremeError(fault)
+            case .byService, .locked, .moved: TriremeError(ServiceRefusal(refusal) ?? .unfit)
             }
     }
     @usableFromInline package init(_ uncertainty: CommandOutcome.Uncertainty) {

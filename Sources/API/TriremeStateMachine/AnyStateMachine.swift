@@ -28,6 +28,7 @@ package class AnyStateMachine {
     package func endRestore() throws { fatalError("abstract") }
     package var digest: UInt64 { fatalError("abstract") }
     package var newestVersion: Int { fatalError("abstract") }
+    package var schemaLink: AnyObject? { fatalError("abstract") }
 }
 
 final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine {
@@ -66,4 +67,5 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
     override func endRestore() throws { try machine.endRestore() }
     override var digest: UInt64 { machine.digest }
     override var newestVersion: Int { machine.newestVersion }
+    override var schemaLink: AnyObject? { machine.schemaLink }
 }

@@ -96,6 +96,17 @@ extension ReplyWriter {
         events.cause = .command(batch.context(of: index).position.index)
         events.emit(event)
     }
+    /// The command with this index in its slot has executed these commands, and was none itself.
+    @usableFromInline package mutating func substitute(_ executed: [[UInt8]] = [], for index: UInt32) {
+        substitutes.cause = .command(index)
+        for command in executed.isEmpty ? [[]] : executed { substitutes.emit(command) }
+    }
+    /// Whether the feeds have to look at this writer.
+    package var hasFeedEntries: Bool { !events.isEmpty || !substitutes.isEmpty }
+    package mutating func removeFeedEntries() {
+        events.removeAll()
+        substitutes.removeAll()
+    }
     /// Where a writer's events go. A stored property has the same address for as long as its writer has.
     @inlinable @inline(__always)
     package static func events(of writer: UnsafeMutablePointer<ReplyWriter>) -> UnsafeMutablePointer<EventWriter> {

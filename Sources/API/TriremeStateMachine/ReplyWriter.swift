@@ -55,6 +55,8 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     @usableFromInline package var expiresAt = UInt64.max
     /// What the batch's commands have emitted. Whoever takes the events removes them.
     @usableFromInline package var events = EventWriter()
+    /// What the feed of commands gets in place of a command: nothing for an empty entry, and otherwise its entries.
+    package var substitutes = EventWriter()
     /// Bytes of the reply that is not finished yet.
     package var openBytes: Int { end - start - 4 }
 

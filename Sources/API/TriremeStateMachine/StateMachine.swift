@@ -145,6 +145,9 @@ public protocol StateMachine: ~Copyable {
 
     /// Everything was read: the place to check the whole.
     mutating func endRestore() throws
+
+    /// What binds a typed service to the cluster's schema. Leave it to the default, or pass on that of a `ServiceMachine` which you wrap.
+    var schemaLink: AnyObject? { get }
 }
 
 /// Whether a snapshot has more to write.
@@ -193,4 +196,6 @@ extension StateMachine where Self: ~Copyable {
     }
     /// By default, nothing is left to do after the last piece.
     public mutating func endRestore() throws {}
+    /// By default, the state machine has no types that a cluster could compare.
+    public var schemaLink: AnyObject? { nil }
 }

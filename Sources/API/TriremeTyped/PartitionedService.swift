@@ -35,9 +35,23 @@ public protocol PartitionedService: ReplicatedService {
 
 extension PartitionedService {
     /// Refuses the command.
-    public static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply? { nil }
+    public static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply? {
+        DefaultedHooks.note(
+            "static func execute(_ command: Command, across partitions: inout ServicePartitions<Self>) -> Reply?")
+        return nil
+    }
     /// Refuses the query.
-    public static func answer(_ query: Query, across partitions: [Self]) -> Answer? { nil }
+    public static func answer(_ query: Query, across partitions: [Self]) -> Answer? {
+        DefaultedHooks.note("static func answer(_ query: Query, across partitions: [Self]) -> Answer?")
+        return nil
+    }
+
+    package static func isForSeveral(command: Any) -> Bool {
+        (command as? Command).map { partition(of: $0) == nil } ?? false
+    }
+    package static func isForSeveral(query: Any) -> Bool {
+        (query as? Query).map { partition(ofQuery: $0) == nil } ?? false
+    }
 
     /// A replica that was given one `service` routes nothing, so commands for several partitions come here too.
     @_documentation(visibility: internal) @inlinable

@@ -49,8 +49,8 @@ public protocol ReplicatedService: SendableMetatype {
     /// until ``ServiceContext/version`` has reached it.
     static var newestVersion: Int { get }
 
-    /// The version that brought this command; 1 unless you say otherwise. Until that version is in force the command is refused, as an older
-    /// program refuses it.
+    /// The version that brought this command; 1 unless you say otherwise. Until that version is in force the command is refused. A new case
+    /// needs no version, since the cluster's schema refuses it until every member has it.
     static func version(of command: Command) -> Int
 
     /// A number that replicas compare to see that their states agree.
@@ -80,7 +80,10 @@ extension ReplicatedService {
     @_documentation(visibility: internal)
     public mutating func deliver(timer: UInt64, in context: inout Context) {}
     /// Ignores the end of the session.
-    public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {}
+    public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {
+        DefaultedHooks.note(
+            "mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context)")
+    }
     /// The first version.
     public static var newestVersion: Int { 1 }
     /// Says that the service has no such property.

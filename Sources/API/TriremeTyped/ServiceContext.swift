@@ -39,9 +39,12 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
     }
 
     /// Emits an event. Consumers get the events in this order, from any replica.
+    ///
+    /// Until every member has a new case or field, the feed omits that event or that field.
     @inlinable public mutating func emit(_ event: Service.Event) {
         let runtime = runtime.takeUnretainedValue()
         events.pointee.cause = cause
+        guard runtime.rules?.events == nil else { return runtime.emit(limited: event, to: events) }
         runtime.wires.event.withBytes(of: event, using: &runtime.buffer) { events.pointee.emit($0) }
     }
 }

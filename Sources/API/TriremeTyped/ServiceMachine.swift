@@ -5,7 +5,8 @@ import TriremeWire
 /// The `StateMachine` of a ``ReplicatedService``. A `ServiceReplica` makes its own; you need one for calls of the raw layer, such as
 /// `Replica.recover`.
 ///
-/// Its commands, replies, queries, answers and events are the bytes of `Wire`. An empty reply means that the command was refused. Its snapshot
+/// Its commands, replies, queries, answers and events are the bytes of `Wire`. An empty reply means that the command was refused,
+/// which a replica tells its clients as an error. Its snapshot
 /// is the service's stored properties, and then its timers and its transactions.
 public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyable {
     /// The state as it is now.
@@ -18,7 +19,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public init(_ service: Service) throws(WireError) { self.init(service, wires: try ServiceWires()) }
 
     package init(_ service: Service, wires: ServiceWires<Service>, signal: ShardSignal? = nil) {
-        runtime = ServiceRuntime(wires, signal: signal)
+        runtime = ServiceRuntime(wires, initialDigest: wires.state.digest(of: service), signal: signal)
         self.service = service
     }
 
@@ -64,6 +65,8 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
 
     /// The service's. It is 0, with which no replica starts, where the service's property is not `static`.
     public var newestVersion: Int { service.newestVersion == .min ? Service.newestVersion : 0 }
+    /// Lets the cluster's schema decide which commands are valid.
+    public var schemaLink: AnyObject? { runtime }
     /// Covers the service, its timers and its transactions.
     public var digest: UInt64 { service.digest &+ runtime.timers.digest &+ runtime.participant.digest }
 }

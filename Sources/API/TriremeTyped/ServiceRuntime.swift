@@ -4,7 +4,7 @@ import TriremeWire
 
 /// What Trireme keeps for one partition of a service. It is public because the loops are compiled into the service's module.
 @_documentation(visibility: internal)
-public final class ServiceRuntime<Service: ReplicatedService> {
+public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     @usableFromInline let wires: ServiceWires<Service>
     /// Part of the replicated state.
     @usableFromInline @exclusivity(unchecked) var timers = Timers()
@@ -14,9 +14,17 @@ public final class ServiceRuntime<Service: ReplicatedService> {
     /// Part of the replicated state. It stays empty unless the service has transactions.
     @usableFromInline let participant: TypedParticipant
 
-    init(_ wires: ServiceWires<Service>, signal: ShardSignal?) {
+    /// `nil` where the service's own types decide what is valid.
+    @usableFromInline @exclusivity(unchecked) private(set) var rules: SchemaRules?
+    package let initialDigest: UInt64
+    package var types: ServiceTypes { wires.types }
+
+    init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {
         (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
+        self.initialDigest = initialDigest
     }
+
+    package func obey(_ rules: SchemaRules?) { self.rules = rules }
 
     /// What became of a command.
     @usableFromInline enum Outcome {
@@ -28,7 +36,8 @@ public final class ServiceRuntime<Service: ReplicatedService> {
         case noticed([UInt8])
     }
 
-    /// Calls `body` for each command that decodes and whose version is in force. A refused command gets an empty reply.
+    /// Calls `body` for each command that the schema and the version in force allow ◆. A refused command gets an empty reply, and the
+    /// feed of commands omits it.
     ///
     /// - Parameter undecoded: gives the reply to bytes that are not a command.
     @inlinable @inline(__always)
@@ -37,29 +46,50 @@ public final class ServiceRuntime<Service: ReplicatedService> {
         undecoded: (UnsafeRawBufferPointer, borrowing ServiceContext<Service>) -> [UInt8] = { _, _ in [] },
         _ body: (Service.Command, inout ServiceContext<Service>) -> Outcome
     ) {
-        let (wires, now, version) = (wires, batch.timestamp, batch.version)
+        let (wires, now, version, grammar) = (wires, batch.timestamp, batch.version, rules?.commands)
         withUnsafeMutablePointer(to: &replies) { replies in
             var commands = batch.commands
             for index in 0..<batch.count {
                 guard let bytes = commands.next() else { return }
-                guard let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) }) else {
+                guard bytes.withUnsafeBytes({ grammar?.allows($0) != false }),
+                    let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) })
+                else {
                     let context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
                     let reply = bytes.withUnsafeBytes { undecoded($0, context) }
-                    replies.pointee.write(reply)
+                    finish(unexecuted: index, of: batch, with: reply, &replies.pointee)
                     continue
                 }
                 guard Service.version(of: command) <= version else {
-                    replies.pointee.finish()
+                    finish(unexecuted: index, of: batch, with: [], &replies.pointee)
                     continue
                 }
                 var context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
                 switch body(command, &context) {
                 case .executed(let reply): write(reply, by: wires.reply, to: &replies.pointee)
-                case .refused: replies.pointee.finish()
+                case .refused: finish(unexecuted: index, of: batch, with: [], &replies.pointee)
                 case .unanswered: replies.pointee.finishAsMissing()
-                case .noticed(let notice): replies.pointee.write(notice)
+                case .noticed(let notice): finish(unexecuted: index, of: batch, with: notice, &replies.pointee)
                 }
             }
+        }
+    }
+
+    /// For a command that was refused, or a step, which may have committed a transaction's commands.
+    @usableFromInline @inline(never)
+    func finish(
+        unexecuted index: Int, of batch: borrowing CommandBatch, with reply: [UInt8], _ replies: inout ReplyWriter
+    ) {
+        replies.substitute(exchange(&participant.committed, with: []), for: batch.context(of: index).position.index)
+        replies.write(reply)
+    }
+
+    /// Emits what the schema in force has of an event, so that members with an older program have the same feed ◆.
+    @usableFromInline @inline(never)
+    func emit(limited event: Service.Event, to events: UnsafeMutablePointer<EventWriter>) {
+        let bytes = wires.event.encode(event)
+        // Consumers are told of one that has no encoding.
+        if let known = bytes.isEmpty ? bytes : bytes.withUnsafeBytes({ rules?.events?.trimmed($0) }) {
+            events.pointee.emit(known)
         }
     }
 

@@ -18,6 +18,24 @@ import TriremeWire
         event = try Wire()
         state = try Wire()
         _ = try (Service.self as? any MovableService.Type)?.contentsLayout()
+        _ = try Self.allTypes()
+    }
+
+    private static func allTypes() throws(WireError) -> TypeLayout {
+        if let movable = Service.self as? any MovableService.Type { return try movable.allTypes() }
+        return try Wire<AllTypes<Service, Never>>().typeLayout
+    }
+    package var schema: ServiceSchema {
+        guard let types = try? Self.allTypes() else {
+            preconditionFailure("a service's types have lost their encoding")
+        }
+        return ServiceSchema(Service.self, types: types)
+    }
+
+    var types: ServiceTypes {
+        ServiceTypes(
+            schema: schema, notice: { [reply, answer] in $1 ? answer.notice(in: $0) : reply.notice(in: $0) },
+            bytes: { [reply, answer] in $1 ? answer.encode(notice: $0) : reply.encode(notice: $0) })
     }
 
     package var steps: TransactionCoding.Encoder { .init(commands: command, queries: query) }

@@ -35,7 +35,7 @@ public struct Wire<Value>: @unchecked Sendable {
 
     /// Replaces the buffer's bytes by those that ``encode(_:)`` returns.
     ///
-    /// It allocates only to grow the buffer, to sort a set or a dictionary, and to copy an enum of more than 1 KiB.
+    /// It allocates only to grow the buffer, to sort a set or a dictionary, to copy an enum of more than 1 KiB, and for added fields.
     @inlinable @inline(__always)
     public func encode(_ value: Value, into buffer: inout WireBuffer) {
         let size = MemoryLayout<Value>.size
@@ -67,6 +67,16 @@ public struct Wire<Value>: @unchecked Sendable {
     ///
     /// - Throws: an error that names the field, the byte and the reason.
     public func decode(_ bytes: [UInt8]) throws(WireError) -> Value {
+        guard let grammar = plan.pointee.additions else { return try decode(inPlace: bytes) }
+        guard let inPlace = bytes.withUnsafeBytes(grammar.inPlace) else {
+            throw WireError(
+                "\(Value.self) does not decode: the \(bytes.count) bytes are no such value, or have a case or an added field that it lacks"
+            )
+        }
+        return try decode(inPlace: inPlace)
+    }
+
+    private func decode(inPlace bytes: [UInt8]) throws(WireError) -> Value {
         var fault = DecodingFault()
         if let value = bytes.withUnsafeBytes({
             value(from: $0, levels: Nesting.limit, isSnapshot: false, fault: &fault)
@@ -80,7 +90,7 @@ public struct Wire<Value>: @unchecked Sendable {
 
     /// Returns the value that has exactly these bytes, or `nil` if there is none. The bytes need no alignment.
     ///
-    /// It allocates only what the value itself holds, and a temporary copy of a value of more than 1 KiB.
+    /// It allocates only what the value itself holds, and a temporary copy of a value of more than 1 KiB or with added fields.
     @inlinable @inline(__always)
     public func value(from bytes: UnsafeRawBufferPointer) -> Value? {
         if _isPOD(Value.self), plan.pointee.isBitwise {
@@ -118,6 +128,12 @@ public struct Wire<Value>: @unchecked Sendable {
             input = UnsafeRawPointer(spare)
         }
         return flat.pointee.decode(input, size: size, into: target)
+    }
+
+    /// As ``decode(_:)``, and passes over the added fields of a newer type.
+    package func decodeKnownFields(of bytes: [UInt8]) throws(WireError) -> Value {
+        if let value = bytes.withUnsafeBytes({ value(from: $0) }) { return value }
+        return try decode(bytes.withUnsafeBytes(PlanCache.grammar(of: plan).trimmed) ?? bytes)
     }
 
     /// Returns a hash of the whole value, for comparing replicas. It is not cryptographic.
@@ -166,14 +182,37 @@ extension Plan {
     static func encode(_ value: UnsafeRawPointer, _ plan: PlanPointer, into buffer: UnsafeMutablePointer<WireBuffer>) {
         buffer.pointee.count = 0
         var encoder = ValueEncoder(into: buffer, levels: Nesting.limit, sorts: true)
-        if !encoder.encodeItem(value, plan) { buffer.pointee.count = 0 }
+        guard encoder.encodeItem(value, plan) else {
+            buffer.pointee.count = 0
+            return
+        }
+        if plan.pointee.additions != nil { moveAdditions(plan, in: buffer) }
+    }
+    @inline(never)
+    private static func moveAdditions(_ plan: PlanPointer, in buffer: UnsafeMutablePointer<WireBuffer>) {
+        var wire = WireBuffer()
+        let isSplit = plan.pointee.additions?.split(buffer.pointee.bytes, into: &wire) == true
+        buffer.pointee.count = 0
+        if isSplit { wire.withBytes { buffer.pointee.append($0.baseAddress, count: $0.count) } }
     }
 
     @usableFromInline
     static func decode(_ bytes: UnsafeRawBufferPointer, _ plan: PlanPointer, into target: UnsafeMutableRawPointer)
         -> Bool
     {
+        guard plan.pointee.additions == nil else { return decode(withAdditions: bytes, plan, into: target) }
         var decoder = ValueDecoder(bytes)
         return decoder.decodeAll(target, plan)
+    }
+    @inline(never)
+    private static func decode(
+        withAdditions bytes: UnsafeRawBufferPointer, _ plan: PlanPointer, into target: UnsafeMutableRawPointer
+    ) -> Bool {
+        var inPlace = WireBuffer()
+        guard plan.pointee.additions?.join(bytes, .refuse, into: &inPlace) == true else { return false }
+        return inPlace.withBytes { bytes in
+            var decoder = ValueDecoder(bytes)
+            return decoder.decodeAll(target, plan)
+        }
     }
 }

@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, the version of the state machine, and the capability to compress. Four bytes; all only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 13
+    public static let newestLevel: UInt8 = 14
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -35,6 +35,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let learnerLevel: UInt8 = 13
     /// From this level on compared digests cover the sessions, and an abandoned large command expires (PROTOCOL §5, §16).
     public static let sessionDigestLevel: UInt8 = 13
+    /// From this level on batches may be notes, a snapshot may have a schema, and the feed of commands omits refused ones (PROTOCOL §21).
+    public static let schemaLevel: UInt8 = 14
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

@@ -132,7 +132,7 @@ final class ExecutionCrew: @unchecked Sendable {
             start: replies + place * repliesPerJob, count: trm_load_relaxed_u64(left(taken) + 5) == 0 ? 0 : several + 1)
         answer.pointee.handOver()
         answer.pointee.withBytes { body(jobs[place], $0, expiresAt, events) }
-        for writer in events.indices { events[writer].events.removeAll() }
+        for writer in events.indices { events[writer].removeFeedEntries() }
         answer.pointee.removeAll(freesLarge: true)
         taken += 1
     }

@@ -33,6 +33,8 @@ struct ExecutionJob {
     var firesTimers = false
     /// Whether the cluster version has holds.
     var takesHolds = false
+    /// Whether the cluster version lets a typed service say what the feed of commands gets.
+    var takesSubstitutes = false
     /// `nil` for a plain batch with which no session ends.
     var judged: Unmanaged<JudgedBatch>?
 

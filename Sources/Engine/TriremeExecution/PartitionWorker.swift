@@ -119,7 +119,7 @@ final class PartitionWorker {
             for partition in partitions {
                 let replies = crew.replies(of: next, partition: partition)
                 job.pointee.end(crew.state.machines[partition], events: &replies.pointee.events)
-                if !replies.pointee.events.isEmpty { crew.noteEvents(of: next) }
+                if replies.pointee.hasFeedEntries { crew.noteEvents(of: next) }
             }
             account.batches &+= 1
         case .beginSnapshot:
@@ -261,7 +261,7 @@ final class PartitionWorker {
         replies.pointee.check(rules, slot: job.pointee.slot)
         replies.pointee.finishAll()
         _ = replies.pointee.endBatch()
-        if !replies.pointee.events.isEmpty { crew.noteEvents(of: next) }
+        if replies.pointee.hasFeedEntries { crew.noteEvents(of: next) }
         account.commands &+= UInt64(run.count)
         crew.goOn(after: crossings)
     }

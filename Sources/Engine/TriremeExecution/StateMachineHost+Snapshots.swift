@@ -6,7 +6,7 @@ import TriremeStateMachine
 extension StateMachineHost {
     package func beginSnapshot() throws {
         turn = 0
-        section.begin(hasEnvelopes ? envelopes : nil)
+        section.begin(hasEnvelopes ? envelopes : nil, schema: schemas.snapshotBytes)
         feedWriter.begin(isThere: hasHolds)
         step(.beginSnapshot)
     }
@@ -91,11 +91,11 @@ extension StateMachineHost {
         feedReader.begin(feeds, slot: slot, isThere: hasHolds)
         sorter = SnapshotSorter()
         nextPlace = .none
-        try section.beginRestore(envelopes, isThere: hasEnvelopes)
+        try section.beginRestore(envelopes, schemas: schemas, isThere: hasEnvelopes)
         try record.during(.restore) { for snapshot in snapshots { try snapshot.beginRestore() } }
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
-        guard let piece = try section.restore(piece, isLast: isLast, into: envelopes),
+        guard let piece = try section.restore(piece, isLast: isLast, into: envelopes, schemas),
             let piece = try feedReader.restore(piece, isLast: isLast, into: feeds)
         else { return }
         if isLast { feedWriter.noteRestored(entryBytes: feedReader.entryBytes) }

@@ -22,6 +22,7 @@ package struct ExecutionSettings {
     package var replies = ReplyRules()
     package var calls = CallNotes()
     package var feeds = FeedSettings()
+    package var schemas = SchemaSettings()
     package init(_ choice: ExecutionChoice) { self.choice = choice }
 }
 
@@ -41,7 +42,9 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) private var trimAt: UInt64 = 0
     private static let trimNanoseconds: UInt64 = 1_000_000_000
     /// Of the state machine, in force for what is executed next.
-    @exclusivity(unchecked) var version = 1
+    var version: Int { schemas.version }
+    let schemas: SchemaWarden
+    package var schemaKeeper: (any SchemaKeeper)? { schemas }
     /// Whether the cluster version has sessions and timers.
     @exclusivity(unchecked) private(set) var hasEnvelopes = false
     let envelopes = Envelopes()
@@ -91,6 +94,7 @@ package final class StateMachineHost: Application {
         choice = settings.choice
         rules = settings.replies
         feeds = Feeds(settings.feeds)
+        schemas = SchemaWarden(state, settings.schemas)
         timerAt = state.nextTimer
         replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
@@ -98,6 +102,7 @@ package final class StateMachineHost: Application {
             PartitionSnapshot(
                 machine, label: state.count == 1 ? nil : SnapshotLabel(partition: place, partitions: state.count))
         }
+        schemas.drain = { [unowned self] in drain() }
         useThreads(choice.threads)
     }
     /// One state machine on the caller's thread.
@@ -125,8 +130,11 @@ package final class StateMachineHost: Application {
         )
     }
     package func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool {
-        // No gateway waits for it.
-        !hasEnvelopes || execute(batch, UnsafeRawBufferPointer(start: nil, count: 0), slot, timestamp, isOwn: false)
+        // No gateway waits for it, and the bytes of a note are not for the state machine.
+        var batch = batch
+        batch.stride = 0
+        return !hasEnvelopes
+            || execute(batch, UnsafeRawBufferPointer(start: nil, count: 0), slot, timestamp, isOwn: false)
     }
     private func execute(
         _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, _ slot: UInt64, _ timestamp: UInt64, isOwn: Bool
@@ -138,9 +146,11 @@ package final class StateMachineHost: Application {
             payload: payload, count: Int(batch.count), stride: batch.commandStride,
             call: MachineCall(applying: batch, slot: slot), timestamp: timestamp,
             origins: CommandOrigins(firstIndex: index), version: version, isOwn: isOwn,
-            isWanted: isOwn && sink.wantsReplies, firesTimers: hasEnvelopes, takesHolds: hasHolds)
+            isWanted: isOwn && sink.wantsReplies, firesTimers: hasEnvelopes, takesHolds: hasHolds,
+            takesSubstitutes: envelopes.level >= Versions.schemaLevel)
         if !hasEnvelopes, timestamp >= timerAt { hasLateTimer = true }
         envelopes.judge(&job, batch)
+        guard schemas.admits(job) else { return true }
         guard let crew else {
             executeHere(job)
             return true
@@ -169,9 +179,9 @@ package final class StateMachineHost: Application {
         let range = replies.endBatch()
         replies.handOver()
         if since > 0 { account(commands: job.count, since: since) }
-        let hasEvents = !replies.events.isEmpty
+        let hasEvents = replies.hasFeedEntries
         withUnsafeMutablePointer(to: &replies) { feeds.finish(job, events: .init(start: $0, count: hasEvents ? 1 : 0)) }
-        if hasEvents { replies.events.removeAll() }
+        if hasEvents { replies.removeFeedEntries() }
         replies.withBytes { finish(job, replies: UnsafeRawBufferPointer(rebasing: $0[range])) }
         replies.removeAll()
     }
@@ -297,7 +307,7 @@ package final class StateMachineHost: Application {
         digestNanoseconds = digests[0].nanoseconds
         return digests.removeFirst()
     }
-    package func use(version: UInt16) { self.version = Int(version) }
+    package func use(version: UInt16) { schemas.raisedVersion = Int(version) }
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
         envelopes.level = level

@@ -2,6 +2,7 @@
 import CTrireme
 import TriremeRuntime
 import TriremeStateMachine
+import TriremeTyped
 
 /// The state of one replica. Owned by the threads that execute, one partition by one thread at a time.
 package struct StateMachines {
@@ -37,6 +38,9 @@ package struct StateMachines {
 
     package var count: Int { machines.count }
     package var newestVersion: Int { machines[0].newestVersion }
+    var followers: [any SchemaFollower] { machines.compactMap { $0.schemaLink as? any SchemaFollower } }
+    /// `nil` unless it is a typed service.
+    package var types: ServiceTypes? { followers.first?.types }
     package var digest: UInt64 { machines.reduce(0) { $0 &+ $1.digest } }
     /// The earliest of all partitions; `UInt64.max` for none.
     var nextTimer: UInt64 { machines.reduce(.max) { min($0, $1.nextTimer) } }

@@ -52,6 +52,9 @@ public protocol Application: AnyObject {
     /// When work that is in progress needs the next turn, even if nothing else does; `UInt64.max` for never.
     var nextTurnAt: UInt64 { get }
 
+    /// `nil`: notes mean nothing to this application. Asked once.
+    var schemaKeeper: (any SchemaKeeper)? { get }
+
     /// Answers reads from the state after every batch that was handed over. `sink` gets the answers in this call, or in a later one if other
     /// threads execute.
     func answer(_ reads: ReadBatch, to sink: any AnswerSink)
@@ -147,6 +150,7 @@ public struct EnvelopeCounts: Sendable, Equatable {
 extension Application {
     public func use(version: UInt16) {}
     public func use(level: UInt8) {}
+    public var schemaKeeper: (any SchemaKeeper)? { nil }
     public var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
     public func omitEntriesFromSnapshot() {}
     public func snapshotBecameDurable() {}
@@ -192,7 +196,7 @@ public struct Submission {
     var hasLocalDeadlines = false
     /// Of the payload before it was compressed; `nil`: it is not.
     package var originalBytes: Int?
-    var isEmpty: Bool { count == 0 && form == .plain }
+    var isEmpty: Bool { count == 0 && (form == .plain || form == .note) }
     public init(buffer: UInt32, payloadBytes: Int, count: Int, stride: Int, form: BatchForm = .plain) {
         self.form = form
         self.buffer = buffer

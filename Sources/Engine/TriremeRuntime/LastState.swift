@@ -126,6 +126,12 @@ public struct LastState: ~Copyable {
                 }
                 let batch = cell.pointee.batch
                 guard !batch.isEmpty else {
+                    if batch.form == .note {
+                        let note = try directory.read(batch, at: cell.pointee.offset, into: frame)
+                        application.schemaKeeper?.take(
+                            note: .init(start: note, count: Int(batch.payloadBytes)), of: batch)
+                        try heedSchema(of: application)
+                    }
                     _ = application.executeEmpty(batch, slot: slot, timestamp: timestamp)
                     continue
                 }
@@ -138,11 +144,24 @@ public struct LastState: ~Copyable {
                 case .malformed: application.skipLost(in: slot, lane: batch.lane)
                 case .failed(let reason): throw StorageError(.damaged, reason)
                 }
+                try heedSchema(of: application)
                 executedBytes += UInt64(batch.payloadBytes)
                 progress("executing the log", executedBytes, payloadBytes)
             }
         }
         if let finding = recovered.core.fatal { throw StorageError(.damaged, finding) }
+    }
+
+    private func heedSchema(of application: any Application) throws(StorageError) {
+        switch application.schemaKeeper?.takeObjection() {
+        case nil: break
+        case .misfit(let reason): throw StorageError(.stateMachine, reason)
+        case .doubtfulState:
+            throw StorageError(
+                .stateMachine,
+                "the directory has no file schema, and this program has additions that its first commands did not have: use the program that has founded the cluster"
+            )
+        }
     }
 
     /// Writes a state machine's state to a new file, after ``execute(in:)``.

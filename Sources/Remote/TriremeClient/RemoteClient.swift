@@ -116,6 +116,18 @@ public final class RemoteClient: @unchecked Sendable {
         _ = try add(query, count: 1, RequestTerms(strength: strength), tag: tag)
     }
 
+    /// Gives requests whose keys have moved to `handler`, and not back to the caller.
+    package func divertMoved(to handler: @escaping (MovedRequest) -> Void) { conversation.onMoved = handler }
+    /// A read becomes linearizable, since a replica that lags may not have the key yet ◆.
+    package func resubmit(_ request: MovedRequest) throws(TriremeError) {
+        let terms = request.terms.strength == nil ? request.terms : RequestTerms(strength: .linearizable)
+        try request.bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
+            _ = try add(bytes, count: 1, terms, tag: request.tag)
+        }
+    }
+    /// Of a typed client.
+    var commandCheck: CommandCheck? { connector.schemas?.commands }
+
     @inline(__always)
     private func add(
         _ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64

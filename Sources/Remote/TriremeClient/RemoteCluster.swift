@@ -10,15 +10,23 @@
 /// ```
 ///
 /// It has one thread and one connection until ``close(timeout:)``, or until nobody refers to it or to one of its feeds.
+/// Beyond 64 subscriptions, it has one more of each for every 64.
 public final class RemoteCluster: Sendable {
     let thread: ClientThread
+    let feedThreads: FeedThreads
 
     /// Returns once a replica has let the client in.
     ///
     /// - Throws: as ``RemoteClient/init(_:)`` and ``RemoteClient/connect(timeout:)``, with the settings' timeout.
-    public init(_ settings: RemoteSettings) async throws(TriremeError) { thread = try await ClientThread(settings) }
+    public init(_ settings: RemoteSettings) async throws(TriremeError) {
+        thread = try await ClientThread(settings)
+        feedThreads = FeedThreads(thread, settings)
+    }
     /// Returns at once. Requests wait for the connection.
-    init(unconnected settings: RemoteSettings) throws(TriremeError) { thread = try ClientThread(unconnected: settings) }
+    init(unconnected settings: RemoteSettings) throws(TriremeError) {
+        thread = try ClientThread(unconnected: settings)
+        feedThreads = FeedThreads(thread, settings)
+    }
     deinit { thread.post(.close(.seconds(1), nil)) }
 
     /// The cluster that has answered.
@@ -77,6 +85,7 @@ public final class RemoteCluster: Sendable {
     ///
     /// - Parameter timeout: how long to wait until the cluster has ended the session.
     public func close(timeout: Duration = .seconds(1)) async {
+        feedThreads.close()
         await withCheckedContinuation { thread.post(.close(timeout, $0)) }
     }
 }

@@ -21,7 +21,7 @@ public struct RemoteFeed<Value: Sendable>: AsyncSequence, Sendable {
         return feed
     }
 
-    /// Each iterator is one of the client's 64 subscriptions, until it is dropped.
+    /// Each iterator is one subscription, until it is dropped.
     public func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(feed: self, subscription: RemoteSubscription(to: kind, from: start, of: cluster))
     }

@@ -14,9 +14,10 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
     /// Returns once a replica has let the client in.
     ///
     /// - Throws: as ``RemoteCluster/init(_:)``, and `invalidArgument` when one of the service's types has no encoding.
+    ///   `unsupportedVersion` when its types do not fit the service's; later calls throw that too, if an upgrade brings it about.
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
         coder = try ServiceCoder()
-        raw = try await RemoteCluster(settings)
+        raw = try await RemoteCluster(settings.with(coder.wires.schema))
     }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
@@ -25,8 +26,9 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
-        let (reply, position) = try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout)
-        return (try coder.remoteReply(reply, to: bytes), position)
+        return try await coder.reply(to: bytes) { () throws(TriremeError) in
+            try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout)
+        }
     }
 
     /// Asks the state at one replica. A query that throws had no effect.
@@ -35,8 +37,9 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
         let bytes = coder.wires.query.encode(query)
-        let (answer, position) = try await raw.readWithPosition(bytes, strength, timeout: timeout)
-        return (try coder.remoteAnswer(answer, to: bytes), position)
+        return try await coder.answer(to: bytes) { () throws(TriremeError) in
+            try await raw.readWithPosition(bytes, strength, timeout: timeout)
+        }
     }
 
     /// The events after a position, and then each new one. It throws `unsupportedVersion` for an event that this program cannot decode.
@@ -48,34 +51,13 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
             }
         }
     }
-    /// The commands that the service has executed after a position, and then each new one. Those that this program cannot decode are left out.
+    /// The commands that the service has executed after a position, and then each new one. It throws as the events do.
     public func commands(after position: FeedPosition?) -> RemoteFeed<Service.Command> {
-        RemoteFeed(cluster: raw, kind: .commands, start: .after(position)) { [coder] entry in
-            entry.value.withUnsafeBytes { coder.command($0, inForce: entry.version) }
+        RemoteFeed(cluster: raw, kind: .commands, start: .after(position)) { [coder] (entry) throws(TriremeError) in
+            try coder.command(entry)
         }
     }
 
     /// Ends the session and the connection.
     public func close(timeout: Duration = .seconds(1)) async { await raw.close(timeout: timeout) }
-}
-
-extension ServiceCoder {
-    @usableFromInline func remoteReply(_ bytes: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
-        try Self.decoding { () throws(TriremeError) in try reply(bytes, to: command) }
-    }
-    func remoteAnswer(_ bytes: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {
-        try Self.decoding { () throws(TriremeError) in try answer(bytes, to: query) }
-    }
-
-    /// Only a remote client can have other types than its service.
-    private static func decoding<Value>(_ decode: () throws(TriremeError) -> Value) throws(TriremeError) -> Value {
-        do {
-            return try decode()
-        } catch {
-            guard error.code != .conflict else { throw error }
-            throw TriremeError(
-                error.code, "the cluster may run another service than this program's \(Service.self); if not, \(error)",
-                cause: error)
-        }
-    }
 }

@@ -44,9 +44,18 @@ public struct RemoteSettings: Sendable {
     /// Asked for each connection, where ``secret`` comes from a file.
     package var renewedSecret: (@Sendable () -> String?)?
 
+    /// Of a typed client, which compares it with the service's.
+    package var schema: ServiceSchema?
+
     /// The defaults, with the addresses to begin with.
     public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {
         (self.addresses, self.user, self.secret, self.tls) = (addresses, user, secret, tls)
+    }
+
+    package func with(_ schema: ServiceSchema?) -> RemoteSettings {
+        var settings = self
+        settings.schema = schema
+        return settings
     }
 
     /// Checks all settings, and returns the addresses.

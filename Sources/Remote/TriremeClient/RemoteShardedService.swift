@@ -14,10 +14,11 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
     /// Returns once a host has told the map.
     ///
     /// - Throws: as ``RemoteShards/init(_:)``, and `invalidArgument` when one of the service's types has no encoding.
+    ///   Each shard compares the types at its first use, and a call throws `unsupportedVersion` if they do not fit.
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
         let coder = try ServiceCoder<Service>()
-        raw = try await RemoteShards(settings)
-        router = ServiceRouter(raw.router, coder, isRemote: true)
+        raw = try await RemoteShards(settings.with(coder.wires.schema))
+        router = ServiceRouter(raw.router, coder)
     }
 
     /// Submits a command to its shard, again if need be, and waits for its reply. It is executed once at most.
@@ -47,7 +48,7 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
     public func events(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Event> {
         raw.events(of: shards, after: cursor).events(router.coder)
     }
-    /// The executed commands of some shards in one order. Those that this program cannot decode are left out.
+    /// The executed commands of some shards in one order. It throws `unsupportedVersion` for one that it cannot decode.
     public func commands(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Command> {
         raw.commands(of: shards, after: cursor).commands(router.coder)
     }

@@ -38,7 +38,7 @@ public final class RemoteShards: Sendable {
     public func submitWithPosition(
         _ command: [UInt8], key: ShardKey, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await router.link(for: key).submit(command, deadline: deadline, timeout: timeout)
+        try await router.submit(command, range: key.range, deadline: deadline, timeout: timeout)
     }
 
     /// Reads the state of a key's shard. A position for `.atLeast` has to be one of that shard.
@@ -51,7 +51,7 @@ public final class RemoteShards: Sendable {
     public func readWithPosition(
         _ query: [UInt8], key: ShardKey, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await router.link(for: key).read(query, strength, timeout: timeout)
+        try await router.read(query, range: key.range, strength, timeout: timeout)
     }
 
     /// The events of some shards in one order.

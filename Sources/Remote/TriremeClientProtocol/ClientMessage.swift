@@ -26,7 +26,8 @@ package enum Purpose: Equatable, Sendable {
 }
 
 package enum ClientMessage {
-    case hello(user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, Purpose = .anyCluster)
+    case hello(
+        user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, Purpose = .anyCluster, wantsSchema: Bool = false)
     case commands(CommandHeader, Items)
     case reads(ReadStrength, Items)
     case openSession(idleMicroseconds: UInt64)
@@ -40,11 +41,12 @@ package enum ClientMessage {
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
         var fields = FieldReader(body)
         switch kind {
-        case 1, 9, 10:
+        case 1, 9, 10, 12, 13:
             self = .hello(
                 user: Array(try fields.sized()), secret: Array(try fields.sized()),
                 statusMilliseconds: try fields.u32(),
-                kind == 1 ? .anyCluster : kind == 10 ? .map : .cluster(try fields.cluster()))
+                kind == 1 || kind == 12 ? .anyCluster : kind == 10 ? .map : .cluster(try fields.cluster()),
+                wantsSchema: kind >= 12)
         case 2:
             let header = CommandHeader(
                 session: try fields.u64(), number: try fields.u64(), oldestUnanswered: try fields.u64(),
@@ -60,7 +62,7 @@ package enum ClientMessage {
                 FeedStart(try fields.choice(of: FeedStart.Kind.allCases, "the start"), position: try fields.position()))
         case 8: self = .unsubscribe(id: try fields.u64())
         case 11: self = .awaitTime(id: try fields.u64(), time: try fields.u64())
-        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 11")
+        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 13")
         }
         try fields.finish()
     }
@@ -77,8 +79,9 @@ package enum ClientMessage {
 
     package func write(to out: StreamBuffer) {
         switch self {
-        case .hello(let user, let secret, let status, let purpose):
-            out.message(purpose == .anyCluster ? 1 : purpose == .map ? 10 : 9) {
+        case .hello(let user, let secret, let status, let purpose, let wantsSchema):
+            out.message(purpose == .map ? 10 : purpose == .anyCluster ? (wantsSchema ? 12 : 1) : (wantsSchema ? 13 : 9))
+            {
                 for field in [user, secret] { field.withUnsafeBytes { out.append(sized: $0) } }
                 out.append(status)
                 if case .cluster(let cluster) = purpose { out.append(cluster) }

@@ -1,6 +1,8 @@
 // What a replica sends (docs/reference/client-protocol.md).
 import TriremeConfiguration
 import TriremeRequests
+import TriremeTyped
+import TriremeWire
 
 package struct MemberAddress: Equatable, Sendable {
     package let id: UInt32
@@ -33,6 +35,12 @@ package enum ReplicaMessage {
     /// No later entry of the subscription has an earlier time.
     case passed(id: UInt64, time: UInt64)
 
+    /// The one that decides about commands, and then that of the replica's program if it is another one.
+    case schemas([ServiceSchema.Stored])
+    /// The outcome of one request, and of all its copies.
+    case refusal(RequestQueue, ServiceRefusal)
+
+    private static let schemaWire: Wire<[ServiceSchema.Stored]> = TransactionCoding.wire()
     static let repliesKind: UInt32 = 19
 
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
@@ -65,7 +73,13 @@ package enum ReplicaMessage {
         case 24: self = .goodbye(try fields.error())
         case 25: self = .map(try fields.map())
         case 26: self = .passed(id: try fields.u64(), time: try fields.u64())
-        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 26")
+        case 27:
+            guard let schemas = Self.schemaWire.value(from: try fields.sized()) else {
+                throw Malformed("a schema does not decode")
+            }
+            self = .schemas(schemas)
+        case 28: self = .refusal(try Self.queue(&fields), try Self.refusal(&fields))
+        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 28")
         }
         try fields.finish()
     }
@@ -79,6 +93,16 @@ package enum ReplicaMessage {
             throw Malformed("the queue is \(number), and must be 0 to 5")
         }
         return queue
+    }
+    private static func refusal(_ fields: inout FieldReader) throws(Malformed) -> ServiceRefusal {
+        if let plain = try fields.choice(of: [ServiceRefusal.unfit, .notice(.locked), nil], "the reason") {
+            return plain
+        }
+        let (first, last) = (Int(try fields.u32()), Int(try fields.u32()))
+        guard first <= last, last < KeyRange.count else {
+            throw Malformed("the ranges \(first) to \(last) do not exist")
+        }
+        return .notice(.moved(RangePlaces.Run(first...last, shard: Int(try fields.u32()), epoch: try fields.u32())))
     }
     private static func members(_ fields: inout FieldReader) throws(Malformed) -> [MemberAddress] {
         try fields.list(of: "members", atMost: ClientProtocol.membersMaximum) { (fields) throws(Malformed) in
@@ -141,6 +165,16 @@ package enum ReplicaMessage {
                 out.append(id)
                 out.append(time)
             }
+        case .schemas(let schemas):
+            out.message(27) { Self.schemaWire.encode(schemas).withUnsafeBytes { out.append(sized: $0) } }
+        case .refusal(let queue, let refusal):
+            let words: [UInt32] =
+                switch refusal {
+                case .unfit: [0]
+                case .notice(.locked): [1]
+                case .notice(.moved(let run)): [2, UInt32(run.first), UInt32(run.last), UInt32(run.shard), run.epoch]
+                }
+            out.message(28) { for word in [queue.rawValue] + words { out.append(word) } }
         }
     }
 

@@ -1,6 +1,7 @@
-// What a listener tells its clients unasked: whether the replica is ready, its clock, and the members. The listener's thread.
+// What a listener tells its clients unasked: whether the replica is ready, its clock, the members and the schema. The listener's thread.
 import Trireme
 import TriremeClientProtocol
+import TriremeExecution
 import TriremeRuntime
 
 struct Bulletin {
@@ -9,6 +10,7 @@ struct Bulletin {
         var edition: Int = 0
         var health: ReplicaHealth = .notReady
         var ticksAgo: UInt32 = 0
+        var schemaEdition: Int = 0
     }
     private let host: ReplicaHost
     private let address: String
@@ -17,7 +19,12 @@ struct Bulletin {
     /// Rises when `members` changes.
     private var edition: Int = 0
 
-    init(_ host: ReplicaHost, address: String) { (self.host, self.address) = (host, address) }
+    private var schema: SchemaEdition?
+    private let older: OlderClients?
+
+    init(_ host: ReplicaHost, address: String) {
+        (self.host, self.address, older) = (host, address, host.schemas.map { OlderClients($0.types) })
+    }
 
     func begin() { host.announce(clientAddress: address) }
 
@@ -33,6 +40,7 @@ struct Bulletin {
         let report = host.board.report
         let present = Self.members(in: report, of: host, ownAddress: address)
         if present != members { (members, edition) = (present, edition + 1) }
+        schema = host.schemas?.edition
         health = report.readiness == .ready ? .ready : report.readiness == .stuck ? .stuck : .notReady
     }
 
@@ -46,20 +54,34 @@ struct Bulletin {
 
     mutating func welcome(_ connection: Connection) {
         refresh()
-        connection.told = Told(edition: edition, health: health)
+        connection.told = told
+        if connection.version < ClientProtocol.schemaVersion { connection.older = older }
+        if let board = host.schemas, !connection.wantsSchema { connection.countAsUnchecked(at: board) }
+        sendSchemas(to: connection)
         connection.send(.welcome(host.cluster, health, clock: monotonicNanoseconds() / 1_000, members))
+    }
+
+    private var told: Told { Told(edition: edition, health: health, schemaEdition: schema?.number ?? 0) }
+    private func sendSchemas(to connection: Connection) {
+        guard connection.wantsSchema, let own = host.schemas?.types.schema.stored else { return }
+        connection.send(.schemas(schema.map { $0.stored == own ? [own] : [$0.stored, own] } ?? [own]))
     }
 
     /// Call it with every tick. Returns whether it has sent something.
     func update(_ connection: Connection) -> Bool {
         connection.told.ticksAgo += 1
         let told = connection.told
-        guard told.edition != edition || told.health != health || told.ticksAgo >= connection.statusTicks else {
+        let hasOtherSchema = told.schemaEdition != schema?.number ?? 0
+        guard
+            told.edition != edition || told.health != health || hasOtherSchema
+                || told.ticksAgo >= connection.statusTicks
+        else {
             return false
         }
         if told.edition != edition { connection.send(.members(members)) }
+        if hasOtherSchema { sendSchemas(to: connection) }
         connection.send(.status(health, clock: monotonicNanoseconds() / 1_000))
-        connection.told = Told(edition: edition, health: health)
+        connection.told = self.told
         return true
     }
 }

@@ -1,6 +1,7 @@
 // What a listener knows of one remote client, and what it writes to it. The listener's thread.
 import Trireme
 import TriremeClientProtocol
+import TriremeExecution
 import TriremeRuntime
 
 final class Connection {
@@ -25,6 +26,12 @@ final class Connection {
     var since: UInt64
     /// What its hello has asked for.
     var purpose: Purpose = .anyCluster
+    var version: UInt8 = ClientProtocol.version
+    var wantsSchema: Bool = false
+    /// Set where a typed service has a client of an older version.
+    @exclusivity(unchecked) var older: OlderClients?
+    /// Set while it counts among the clients without a schema.
+    private var uncheckedAt: SchemaBoard?
     private(set) var caller: Caller = Caller(mayWrite: false)
 
     /// By `RequestQueue.index`.
@@ -70,11 +77,17 @@ final class Connection {
         stage = next
         guard next == .leaving || next == .closed else { return }
         feeds.take()?.unsubscribeAll()
+        uncheckedAt.take()?.count(uncheckedClients: -1)
         isHeld = false
     }
     func admit(_ caller: Caller) {
         self.caller = caller
         enter(.open)
+    }
+
+    func countAsUnchecked(at board: SchemaBoard) {
+        uncheckedAt = board
+        board.count(uncheckedClients: 1)
     }
 
     func send(_ message: ReplicaMessage) { message.write(to: stream.output) }
@@ -126,13 +139,22 @@ final class Connection {
         var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
         // The client asks its reads again, and the replies to its commands would be lost.
         let (output, outputMaximum) = (stream.output, (queue.isRead ? 1 : 4) * limits.allOutputBytes)
+        let additions = older?.grammar(of: queue)
         let count = client.collectRuns(limit: limit) { outcome, count, position in
             guard isOpen else { return }
             switch outcome {
             case .executed(let reply):
-                writer.append(
-                    reply, count: count, stride: CommandLayout.footprint(reply.count), slot: position.slot,
-                    index: position.index)
+                let stride = CommandLayout.footprint(reply.count)
+                if let additions {
+                    for number in 0..<count {
+                        let one = UnsafeRawBufferPointer(
+                            start: reply.baseAddress?.advanced(by: number * stride), count: reply.count)
+                        let index = position.index &+ (queue.isRead ? 0 : UInt32(number))
+                        writer.append(additions.withoutAdditions(one), slot: position.slot, index: index)
+                    }
+                } else {
+                    writer.append(reply, count: count, stride: stride, slot: position.slot, index: position.index)
+                }
                 guard reply.count > largest || reply.count > 1_024 else { return }
                 largest = max(largest, reply.count)
                 guard output.count - largest > outputMaximum else { return }
@@ -142,8 +164,7 @@ final class Connection {
                     .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread")
                 if queue.isRead { fail(queue, error, mayBeExecuted: false) } else { dismiss(error) }
             case .refused(let refusal):
-                writer.finish()
-                for _ in 0..<count { fail(queue, TriremeError(refusal), mayBeExecuted: false) }
+                for _ in 0..<count { refuse(refusal, in: queue, at: position, &writer) }
             case .unknown(let doubt):
                 writer.finish()
                 for _ in 0..<count { fail(queue, TriremeError(doubt), mayBeExecuted: true) }
@@ -155,6 +176,22 @@ final class Connection {
         window.note(outcomes: count, ofBytes: largest, inFlight: inFlight[queue.index])
         inFlight[queue.index] -= count
         return count
+    }
+
+    private func refuse(
+        _ refusal: CommandOutcome.Refusal, in queue: RequestQueue, at position: OrderPosition,
+        _ writer: inout RepliesWriter
+    ) {
+        let ofService = ServiceRefusal(refusal)
+        if let ofService, let reply = older?.reply(for: ofService, in: queue) {
+            return reply.withUnsafeBytes { writer.append($0, slot: position.slot, index: position.index) }
+        }
+        writer.finish()
+        if let ofService {
+            send(.refusal(queue, ofService))
+        } else {
+            fail(queue, TriremeError(refusal), mayBeExecuted: false)
+        }
     }
 
     // MARK: Subscriptions

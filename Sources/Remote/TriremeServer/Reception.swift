@@ -46,7 +46,8 @@ struct Reception {
             }
             guard let version = try ClientProtocol.takeGreeting(input) else { return nil }
             guard version > 0 else { throw Malformed("its version is 0") }
-            ClientProtocol.greet(connection.stream.output, version: min(version, ClientProtocol.version))
+            connection.version = min(version, ClientProtocol.version)
+            ClientProtocol.greet(connection.stream.output, version: connection.version)
             connection.enter(.hello)
         }
         guard connection.stage == .hello, let frame = Frame(input.bytes) else { return nil }
@@ -55,14 +56,15 @@ struct Reception {
         }
         guard let body = frame.body else { return nil }
         guard
-            case .hello(let user, let secret, let status, let purpose) = try ClientMessage(kind: frame.kind, body: body)
+            case .hello(let user, let secret, let status, let purpose, let wantsSchema) = try ClientMessage(
+                kind: frame.kind, body: body)
         else {
             throw Malformed("the first message is no hello")
         }
         input.removeFirst(frame.totalBytes)
         let range = ClientProtocol.statusMilliseconds
         connection.statusTicks = max(1, min(status, range.upperBound) / range.lowerBound)
-        connection.purpose = purpose
+        (connection.purpose, connection.wantsSchema) = (purpose, wantsSchema)
         connection.enter(.checking)
         return gate.check(user: user, secret: secret) { [mailbox, id = connection.id] verdict in
             mailbox.post { $0.settle(id: id, verdict) }

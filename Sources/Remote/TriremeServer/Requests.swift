@@ -77,7 +77,7 @@ final class Requests {
                 ?? FeedSender { [mailbox, owner = connection.id] in mailbox.post { $0.touch(id: owner) } }
             connection.feeds = feeds
             // The client goes on after this position if the replica fails before the first entry.
-            if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica) {
+            if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica, older: connection.older) {
                 connection.send(.subscribed(id: id, after: newest))
             }
         case .unsubscribe(let id): connection.feeds?.unsubscribe(id: id)

@@ -10,22 +10,26 @@ package final class HostLinks: Sendable {
     let local: ShardSupervisor
     let id: Int
     private let user: ShardHost.User?
+    private let schema: ServiceSchema?
     private let file: Shared<Configuration>
 
-    package init(_ configuration: Configuration, host: Int, user: ShardHost.User?, local: ShardSupervisor)
+    package init(
+        _ configuration: Configuration, host: Int, user: ShardHost.User?, local: ShardSupervisor,
+        schema: ServiceSchema? = nil
+    )
         throws(TriremeError)
     {
         let file = Shared(configuration)
-        (self.local, id, self.user, self.file) = (local, host, user, file)
+        (self.local, id, self.user, self.file, self.schema) = (local, host, user, file, schema)
         usage = configuration.rangesFollowSeconds == nil ? nil : UsageCounter()
         router = ShardRouter(ShardAtlas(try configuration.shardMap)) {
-            NearestLink(to: $0, local, OtherHosts(file.value, user: user))
+            NearestLink(to: $0, local, OtherHosts(file.value, user: user, schema: schema))
         }
     }
 
     var isRunning: Bool { !local.hasStopped }
     var configuration: Configuration { file.value }
-    var others: OtherHosts { OtherHosts(configuration, user: user) }
+    var others: OtherHosts { OtherHosts(configuration, user: user, schema: schema) }
 
     /// Takes a configuration that has passed `checkFollows`.
     package func adopt(_ configuration: Configuration) throws(TriremeError) {

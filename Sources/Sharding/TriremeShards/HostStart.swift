@@ -13,6 +13,7 @@ package struct HostStart: Sendable {
     let onFailure: ShardHost.FailureHandler?
     var hasTransactions: Bool = false
     var hasMoves: Bool = false
+    var schema: ServiceSchema?
 
     package init(
         _ configuration: Configuration, _ id: Int, _ dataDirectory: String, _ format: Bool, _ joins: Bool,

@@ -3,8 +3,9 @@
 struct OtherHosts: Sendable {
     private var settings: RemoteSettings
 
-    init(_ configuration: Configuration, user: ShardHost.User?) {
+    init(_ configuration: Configuration, user: ShardHost.User?, schema: ServiceSchema?) {
         settings = RemoteSettings(addresses: configuration.guideAddresses, user: user?.name, secret: user?.secret)
+        settings.schema = schema
         settings.renewedSecret = user?.renewedSecret
         settings.tls = configuration.tls.map { tls in
             let presents = tls.clientAuthority != nil

@@ -50,6 +50,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         var start = start
         start.hasTransactions = Service.self is any TransactionalService.Type
         start.hasMoves = Service.self is any MovableService.Type
+        start.schema = coder.wires.schema
         try start.configuration.validate()
         try start.checkReach(in: start.configuration)
         let signals = ShardSignals()
@@ -138,7 +139,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     public func events(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Event> {
         raw.events(of: shards, after: cursor).events(coder)
     }
-    /// The executed commands of some shards in one order. Those that this program cannot decode are left out.
+    /// The executed commands of some shards in one order. It throws `unsupportedVersion` for one that it cannot decode.
     public func commands(of shards: [Int]? = nil, after cursor: ShardCursor?) -> MergedFeed<Service.Command> {
         raw.commands(of: shards, after: cursor).commands(coder)
     }

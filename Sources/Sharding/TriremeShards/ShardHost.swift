@@ -81,7 +81,8 @@ public final class ShardHost: Sendable {
         }
         let local = try await LocalShards(start, starting: starting)
         (self.local, configuration, id) = (local, start.configuration, start.id)
-        links = try HostLinks(start.configuration, host: start.id, user: start.user, local: local.supervisor)
+        links = try HostLinks(
+            start.configuration, host: start.id, user: start.user, local: local.supervisor, schema: start.schema)
     }
 
     /// The map that remote clients get, which follows changes of members; `nil` without a client port.
@@ -108,7 +109,7 @@ public final class ShardHost: Sendable {
     )
         async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition)
     {
-        try await router.link(for: key).submit(command, deadline: deadline, timeout: timeout)
+        try await router.submit(command, range: key.range, deadline: deadline, timeout: timeout)
     }
 
     /// Reads the state of the key's shard. A position of another shard gets `wrongCluster`.
@@ -123,7 +124,7 @@ public final class ShardHost: Sendable {
     public func readWithPosition(
         _ query: [UInt8], key: ShardKey, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await router.link(for: key).read(query, strength, timeout: timeout)
+        try await router.read(query, range: key.range, strength, timeout: timeout)
     }
 
     /// Makes a session for all shards. It opens a session in each shard with its first command there, and keeps that alive.

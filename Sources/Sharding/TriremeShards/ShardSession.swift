@@ -35,7 +35,7 @@ public final class ShardSession: Sendable {
     )
         async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition)
     {
-        try await router.link(for: key).submit(command, deadline: deadline, timeout: timeout)
+        try await router.submit(command, range: key.range, deadline: deadline, timeout: timeout)
     }
 
     /// Ends its session in every shard. One that is not reached within the timeout expires by itself.

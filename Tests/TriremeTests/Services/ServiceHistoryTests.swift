@@ -43,33 +43,12 @@ private struct Market<Command: Release, Since: Release>: TransactionalService {
         static var number: Int { 2 }
     }
 
-    @Test func theErrorNamesTheChange() throws {
-        enum Moved {
-            case buy(price: Int, seat: Int)
-            case swap([Int: String?])
-        }
-        enum Renamed {
-            case purchase(seat: Int, price: Int)
-            case swap([Int: String?])
-        }
-        enum Retyped {
-            case buy(seat: Int, price: Int)
-            case swap([Int: Int32?])
-        }
-        let layout = try Wire<First>().layout
-        #expect(try Wire<Second>().change(since: layout) == nil)
-        #expect(try Wire<Longer>().change(since: layout) == "Longer.buy had 2 fields, and has 3")
-        #expect(try Wire<Moved>().change(since: layout) == "Moved.buy.seat has moved among its fields")
-        #expect(try Wire<Renamed>().change(since: layout) == "the case Renamed.buy is gone")
-        #expect(try Wire<Retyped>().change(since: layout) == "Retyped.swap[][] was a String, and is an Int32")
-    }
-
     @Test func aChangedCommandOrInitialStateIsRefusedAndNothingIsLost() async throws {
         let cluster = TestCluster(members: 1)
         try await cluster.start(0, format: true, service: Shop<First>()).submit(.buy(seat: 1, price: 2))
         cluster.stop(0)
         let longer = await #expect(throws: TriremeError.self) { try await cluster.start(0, service: Shop<Longer>()) }
-        #expect(longer?.code == .stateMachine && longer?.message.contains("Longer.buy had 2 fields") == true)
+        #expect(longer?.code == .stateMachine && longer?.message.contains("Command.buy.note is new") == true)
         let fuller = await #expect(throws: TriremeError.self) {
             try await cluster.start(0, service: Shop<First>(stock: 200))
         }

@@ -11,8 +11,8 @@ import Trireme
         cluster.replicas[id] = replica.raw
         return replica
     }
-    private func code(_ body: () async throws -> Void) async -> TriremeError.Code? {
-        await #expect(throws: TriremeError.self) { try await body() }?.code
+    private func code(_ body: () async throws -> some Any) async -> TriremeError.Code? {
+        await #expect(throws: TriremeError.self) { _ = try await body() }?.code
     }
 
     @Test(arguments: [Configuration.Execution.fused, .partitions])
@@ -50,12 +50,12 @@ import Trireme
         let replica = try await start(0, of: cluster)
         #expect(await code { try await replica.submit(.future) } == .unsupportedVersion)
         #expect(await code { try await replica.submit(.forbidden) } == .invalidArgument)
-        #expect(try await replica.raw.submit([1, 2, 3]) == [])
-        #expect(try await replica.raw.read([9, 9, 9]) == [])
+        #expect(await code { try await replica.raw.submit([1, 2, 3]) } == .invalidArgument)
+        #expect(await code { try await replica.raw.read([9, 9, 9]) } == .invalidArgument)
         try await replica.submit(.add(key: 1, 1))
         var commands: [Probe.Command] = []
-        for try await entry in replica.commands(after: nil).prefix(2) { commands.append(entry.value) }
-        #expect(commands == [.forbidden, .add(key: 1, 1)])
+        for try await entry in replica.commands(after: nil).prefix(1) { commands.append(entry.value) }
+        #expect(commands == [.add(key: 1, 1)])
         // A command that has changed the state was not refused.
         #expect(await code { try await replica.submit(.halfDone) } == .outcomeUnknown)
     }
@@ -144,6 +144,8 @@ import Trireme
     }
     @Test func anEventThatDoesNotDecodeIsAnErrorAndNoGap() async throws {
         let cluster = TestCluster(members: 1)
+        // With a schema, no such program would start.
+        cluster.configuration.level = 13
         let former = try await cluster.start(0, format: true, service: Terse())
         try await former.openSession().submit(true)
         _ = try await former.raw.snapshot()

@@ -182,9 +182,15 @@ extension ShardHostTests {
         }
 
         @Test func aShardWithAnEarlierProgramMakesNoOtherLockAKey() async throws {
+            struct Earlier: ShardedService, Sendable {
+                static func key(of command: Vault.Command) -> ShardKey { ShardKey(command.account) }
+                mutating func execute(_ command: Vault.Command, in context: inout Context) -> Vault.Reply {
+                    .init(balance: 0, writes: 0)
+                }
+            }
             let cluster = try Hosts(2, shards: [[0], [1]])
             let host = try await cluster.start(0, format: true, service: Vault())
-            _ = try await cluster.start(1, format: true, service: ShardExamples.Bank())
+            _ = try await cluster.start(1, format: true, service: Earlier())
             try await eventually { host.raw.replicas[0]?.status.stateMachineVersion == 3 }
             let commands = transfer(1, from: host.account(in: 0), to: host.account(in: 1))
             #expect(

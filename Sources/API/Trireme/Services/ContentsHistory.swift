@@ -8,19 +8,25 @@ struct ContentsHistory {
     private var next: [Int: [UInt8]] = [:]
 
     /// - Throws: where the type does not fit an earlier program's.
-    init<Service: ReplicatedService>(of service: Service.Type, directory: String) throws(TriremeError) {
+    init<Service: ReplicatedService>(of service: Service.Type, directory: String, comparesTypes: Bool)
+        throws(TriremeError)
+    {
         file = SmallFile(path: absolute(directory) + "/contents")
         stored = try file.read().flatMap { try? Wire<[Int: [UInt8]]>().decode($0) } ?? [:]
         guard let movable = service as? any MovableService.Type else { return }
         next = stored.filter { $0.key <= Service.newestVersion }
-        if let change = next.values.lazy.compactMap({ try? movable.contentsChange(since: $0) }).first {
+        let own = (try? movable.contentsLayout()) ?? []
+        let changes = next.values.lazy.compactMap {
+            try? ServiceHistory.change(of: "Contents", from: $0, to: own, isNewVersion: true)
+        }
+        if comparesTypes, let change = changes.first {
             throw TriremeError(
                 .stateMachine,
-                "the service's Contents does not fit the data in \(directory), since \(change): keep the type as it was, and add a case for what is new; "
+                "the service's Contents does not fit the data in \(directory), since \(change); "
                     + "or delete \(file.path), if no range is moving and every member has a snapshot from after the last move"
             )
         }
-        next[Service.newestVersion] = try? movable.contentsLayout()
+        next[Service.newestVersion] = own
     }
 
     /// Returns whether the file has this program's layout.

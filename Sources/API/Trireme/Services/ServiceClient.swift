@@ -16,10 +16,12 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
 
     @usableFromInline var base: Client
     @usableFromInline let coder: ServiceCoder<Service>
+    @usableFromInline let check: CommandCheck
     @usableFromInline var buffer = WireBuffer()
 
-    init(_ base: consuming Client, coder: ServiceCoder<Service>) {
+    init(_ base: consuming Client, coder: ServiceCoder<Service>, check: CommandCheck) {
         self.base = base
+        self.check = check
         self.coder = coder
     }
 
@@ -35,6 +37,7 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil, tag: UInt64
     ) throws(TriremeError) {
         try coder.wires.command.withBytes(of: command, using: &buffer) { (bytes) throws(TriremeError) in
+            if case nil = id { try check.admit(bytes) }
             guard case (nil, nil) = (id, deadline) else {
                 return try base.submit(bytes, id: id, deadline: deadline, tag: tag)
             }
@@ -106,25 +109,9 @@ extension ServiceCoder {
     /// For a client, which no longer has the command.
     @usableFromInline func outcome(withoutReply outcome: Client.Outcome) -> ServiceClient<Service>.Outcome {
         switch outcome {
-        case .reply(let bytes): self.outcome(ofUndecoded: bytes)
-        case .refused(let error): .refused(error)
-        case .unknown(let error): .unknown(error)
+        case .reply(let bytes): do { return .reply(try decode(reply: Array(bytes))) } catch { return .unknown(error) }
+        case .refused(let error): return .refused(error)
+        case .unknown(let error): return .unknown(error)
         }
     }
-    private func outcome(ofUndecoded reply: UnsafeRawBufferPointer) -> ServiceClient<Service>.Outcome {
-        guard !reply.isEmpty else {
-            return .refused(
-                TriremeError(
-                    .invalidArgument,
-                    "the service has refused the command: its version is not in force, it does not decode, or execute(_:across:) gave no reply"
-                ))
-        }
-        if let notice = wires.reply.notice(in: Array(reply)) { return .refused(TriremeError(notice)) }
-        do {
-            return .reply(try wires.reply.decode(Array(reply)))
-        } catch {
-            return .unknown(Self.unreadableReply(error))
-        }
-    }
-
 }

@@ -1,8 +1,8 @@
 // What the programs that have used a data directory said of their service (docs/internals/disk-format.md).
 import Logging
+import TriremeExecution
 
-/// Refuses a program that would execute the log in another way: a command that no longer decodes is refused without a trace, also one that
-/// was acknowledged.
+/// Refuses a program that would execute the log in another way. It compares types only until the cluster has adopted a schema.
 package struct ServiceHistory {
     /// The last program with a version.
     private struct Entry: Equatable {
@@ -31,15 +31,18 @@ package struct ServiceHistory {
             version: Service.newestVersion, initialDigest: initialDigest, command: wires.command.layout,
             event: wires.event.layout)
         features = try FeatureRecord.all(of: Service.self, directory: directory)
-        contents = try ContentsHistory(of: Service.self, directory: directory)
+        let hasSchema = try SchemaFile(in: absolute(directory)).read(of: nil) != nil
+        contents = try ContentsHistory(of: Service.self, directory: directory, comparesTypes: !hasSchema)
         var change: String?
         let bytes = try file.read()
         do {
             if let bytes { content = try Wire().decode(bytes) }
             // The engine refuses this program if a later version has been in force.
             for entry in content.entries where entry.version <= own.version && change == nil {
-                change = try wires.command.change(since: entry.command) ?? wires.event.change(since: entry.event)
-                change = change.map { "\($0): keep the type as it was, and add a case for what is new" }
+                for (name, now, before) in [("Command", own.command, entry.command), ("Event", own.event, entry.event)]
+                where !hasSchema && change == nil {
+                    change = try Self.change(of: name, from: before, to: now, isNewVersion: entry.version < own.version)
+                }
                 if change == nil, entry.initialDigest != initialDigest {
                     change =
                         "its initial state is another one: keep that, begin new fields with zero, and set them by a command"
@@ -59,6 +62,21 @@ package struct ServiceHistory {
             .stateMachine,
             "the service does not fit the data in \(directory), since \(change); or delete \(file.path), if every member has a snapshot and "
                 + "nothing of the former kind is in a log or a feed")
+    }
+
+    /// Without a schema in force, only a new version holds a new case back, and nothing a new field.
+    static func change(of name: String, from before: [UInt8], to now: [UInt8], isNewVersion: Bool) throws(WireError)
+        -> String?
+    {
+        guard before != now else { return nil }
+        let difference = TypeDifference(
+            of: try TypeLayout(stored: now), from: try TypeLayout(stored: before), name: name)
+        let new =
+            isNewVersion
+            ? nil : difference.extra.first.map { "\($0) is new: raise newestVersion, and guard it by that version" }
+        return (difference.conflict ?? difference.lacking.first.map { "\($0) is missing: keep it" } ?? new).map {
+            "\($0); the cluster has adopted no schema yet, so additions also have to wait until all members have run this release of Trireme with the former types"
+        }
     }
 
     /// Call this once the replica has the directory.

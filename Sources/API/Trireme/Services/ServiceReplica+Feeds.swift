@@ -18,8 +18,11 @@ extension ServiceReplica {
 
     /// The commands that the service has executed after a position, and then each new one: for audit and replay.
     ///
-    /// Bytes that do not decode are left out, and so are commands whose version was not in force. The service never saw those.
+    /// It has the commands of committed transactions, and none that were refused. It throws `unsupportedVersion` for one that this program
+    /// cannot decode.
     public func commands(after position: FeedPosition?) -> Feed<Service.Command> {
-        raw.feed(.commands, after: position) { [coder] bytes, _, inForce in coder.command(bytes, inForce: inForce) }
+        raw.feed(.commands, after: position) { [coder] (bytes, position, inForce) throws(TriremeError) in
+            try coder.command(bytes, at: position, inForce: inForce)
+        }
     }
 }

@@ -1,5 +1,6 @@
 // What a typed service embeds: a replica that takes and gives values instead of bytes.
 import Logging
+import TriremeExecution
 
 /// One replica of a `ReplicatedService`.
 ///
@@ -14,12 +15,13 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     /// The same replica in the raw layer.
     public let raw: Replica
     @usableFromInline let coder: ServiceCoder<Service>
+    @usableFromInline let check: CommandCheck
 
     /// Opens the data directory, recovers from it, and joins the others. The parameters are those of ``Replica``.
     ///
     /// - Parameter service: in its initial state, the same at every replica and for ever; restored from the snapshot where there is one.
-    /// - Throws: also `invalidArgument` when one of the service's types has no encoding, and `stateMachine` when its commands, events or
-    ///   initial state have changed in a way that does not fit the data.
+    /// - Throws: also `invalidArgument` when one of the service's types has no encoding, and `stateMachine` when its types or its
+    ///   initial state do not fit the cluster's schema. A replica that has yet to learn the schema ends later, and calls `onFailure`.
     public init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
         service: consuming sending Service, logger: Logger = Logger(label: "trireme"),
@@ -37,6 +39,7 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         raw = try await Replica(
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
             stateMachine: ServiceMachine(service, wires: coder.wires), logger: logger, onFailure: onFailure)
+        check = raw.commandCheck
         history.noteStart(logger: logger)
     }
 
@@ -58,6 +61,7 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
             partition: { ServiceMachine(services[$0].service, wires: coder.wires) }, logger: logger,
             onFailure: onFailure)
+        check = raw.commandCheck
         history.noteStart(logger: logger)
     }
 
@@ -65,25 +69,32 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     private struct Sent: @unchecked Sendable { let service: Service }
 
     /// For a replica that runs already.
-    package init(_ raw: Replica, coder: ServiceCoder<Service>) { (self.raw, self.coder) = (raw, coder) }
+    package init(_ raw: Replica, coder: ServiceCoder<Service>) {
+        (self.raw, self.coder, check) = (raw, coder, raw.commandCheck)
+    }
 
     // MARK: Commands
 
     /// Submits one command and waits for its reply. To retry safely after `outcomeUnknown`, use a session.
     ///
-    /// - Throws: also `unsupportedVersion` while the command's version is not in force, and `invalidArgument` when the service has refused it
+    /// - Throws: also `unsupportedVersion` while the command's version, case or field is not in force, and `invalidArgument` when the service has refused it
     ///   for another reason. It was not executed then.
     @inlinable @discardableResult public func submit(
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
+        let bytes = coder.wires.command.encode(command)
+        // A retry's first copy may have been executed at a replica that knows a later schema.
+        if id == nil { try check.admit(bytes) }
         let submission = try raw.submission(
-            coder.wires.command.encode(command), id: id, deadline: deadline, durability: durability, whenFull: whenFull,
+            bytes, id: id, deadline: deadline, durability: durability, whenFull: whenFull,
             timeout: timeout)
         await submission.run()
         extendLifetime(raw)
         var quick: Service.Reply?
-        try submission.withReply { quick = coder.wires.reply.value(from: $0) }
+        do { try submission.withReply { quick = coder.wires.reply.value(from: $0) } } catch {
+            throw coder.explain(error, of: submission.command)
+        }
         if let quick { return quick }
         return try coder.reply(submission.reply(), to: submission.command)
     }
@@ -94,9 +105,11 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
-        let (reply, position) = try await raw.submitWithPosition(
-            bytes, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
-        return (try coder.reply(reply, to: bytes), position)
+        if id == nil { try check.admit(bytes) }
+        return try await coder.reply(to: bytes) { () throws(TriremeError) in
+            try await raw.submitWithPosition(
+                bytes, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+        }
     }
 
     /// The form that `ServiceEndpoint` needs: without an id, and with the default durability.
@@ -120,7 +133,7 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     public func client(
         outstanding: Int = 16_384, durability: ReplyDurability = .quorum
     ) throws(TriremeError) -> ServiceClient<Service> {
-        ServiceClient(try raw.client(outstanding: outstanding, durability: durability), coder: coder)
+        ServiceClient(try raw.client(outstanding: outstanding, durability: durability), coder: coder, check: check)
     }
 
     // MARK: Queries
@@ -131,8 +144,9 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
         let bytes = coder.wires.query.encode(query)
-        let (answer, position) = try await raw.readWithPosition(bytes, strength, timeout: timeout)
-        return (try coder.answer(answer, to: bytes), position)
+        return try await coder.answer(to: bytes) { () throws(TriremeError) in
+            try await raw.readWithPosition(bytes, strength, timeout: timeout)
+        }
     }
 
     // MARK: The end
@@ -142,4 +156,9 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
 
     /// Hands the order to another member, answers the commands in flight, and ends; after the timeout as with ``stop()``.
     public func stop(within timeout: Duration) async { await raw.stop(within: timeout) }
+}
+
+extension Replica {
+    /// A witness has no types, and refuses every command anyway.
+    fileprivate var commandCheck: CommandCheck { host.schemas?.check ?? CommandCheck() }
 }

@@ -33,9 +33,9 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
         timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
-        let (reply, position) = try await raw.submitWithPosition(
-            bytes, deadline: deadline, durability: durability, timeout: timeout)
-        return (try coder.reply(reply, to: bytes), position)
+        return try await coder.reply(to: bytes) { () throws(TriremeError) in
+            try await raw.submitWithPosition(bytes, deadline: deadline, durability: durability, timeout: timeout)
+        }
     }
 
     /// Gives a command its number, and does not send it yet. After a timeout you can submit the request again.
@@ -47,8 +47,9 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
     @discardableResult public func submit(
         prepared request: Request, durability: ReplyDurability = .quorum, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        try coder.reply(
-            try await raw.submit(request.raw, durability: durability, timeout: timeout), to: request.raw.command)
+        try await coder.reply(to: request.raw.command) { () throws(TriremeError) in
+            try await raw.submitWithPosition(request.raw, durability: durability, timeout: timeout)
+        }.reply
     }
 
     /// Ends the session. The service hears of it, and later commands are refused.

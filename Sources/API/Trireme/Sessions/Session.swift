@@ -200,7 +200,7 @@ public final class Session: Sendable {
                     failures += 1
                     if running > 0, failures % running == 0 ? await backoff.wait() : !backoff.isOver { continue }
                 }
-                let isFinal = [.expired, .replyDropped, .outcomeUnknown].contains(error.code)
+                let isFinal = [.expired, .replyDropped, .outcomeUnknown].contains(error.code) || error.refusal != nil
                 throw isInDoubt == true && !isFinal ? .earlierCopyUnknown(error) : error
             }
         }

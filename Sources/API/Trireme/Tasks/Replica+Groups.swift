@@ -45,7 +45,6 @@ extension ServiceReplica {
     ) async -> CommandOutcomes<Service.Reply> {
         let list = coder.encode(commands)
         return coder.decode(
-            await raw.outcomes(of: list, deadline: deadline, durability: durability, timeout: timeout), of: list,
-            explain: coder.reply)
+            await raw.outcomes(of: list, deadline: deadline, durability: durability, timeout: timeout), of: list)
     }
 }

@@ -1,7 +1,7 @@
 // A JSON file as flat settings: "log.segments", "members.0.address". Arrays of objects get their place as a component.
 
 /// Any JSON value.
-enum SettingsTree {
+package enum SettingsTree {
     case none
     case bool(Bool)
     case int(Int)
@@ -9,6 +9,12 @@ enum SettingsTree {
     case string(String)
     case array([SettingsTree])
     case object([String: SettingsTree])
+
+    /// Reads a text as people save it.
+    package init(json: String) throws(TriremeError) {
+        guard json.contains(where: { !$0.isWhitespace }) else { throw TriremeError(.invalidArgument, "it is empty") }
+        self = try SettingsParser.parse(SettingsEncoding.utf8(Array(json.utf8)))
+    }
 
     /// The settings of this tree. A `null` counts as absent. A name with points, as the documentation writes it, is a path, too.
     func flattened(_ path: [String] = []) -> [(path: [String], value: Setting)] {

@@ -9,7 +9,7 @@ import TriremeWire
 /// A timer moves with the first key that ``TransactionalService/keys(ofTimer:)`` names, and keeps its number. So no two shards may use the
 /// same number. Sessions stay in their shard, so the state must not depend on them.
 public protocol MovableService: TransactionalService {
-    /// A part of the state. It stands in logs, so it may change only as a command may: by new cases of an enum.
+    /// A part of the state. It stands in logs, so it may change only as a command may.
     associatedtype Contents
 
     /// Everything that the state has for the keys of these ranges.
@@ -34,10 +34,7 @@ extension MovableService {
     public static var movesVersion: Int { transactionsVersion }
 
     package static func contentsLayout() throws(WireError) -> [UInt8] { try Wire<Contents>().layout }
-    /// How the type differs from an earlier layout in more than new cases.
-    package static func contentsChange(since layout: [UInt8]) throws -> String? {
-        try Wire<Contents>().change(since: layout)
-    }
+    static func allTypes() throws(WireError) -> TypeLayout { try Wire<AllTypes<Self, Cargo<Contents>>>().typeLayout }
     private static func cargo(_ bytes: [UInt8]) -> Cargo<Contents>? { try? Wire<Cargo<Contents>>().decode(bytes) }
 
     static func export<Same>(

@@ -36,6 +36,7 @@ package struct RangeReport: Sendable {
 /// A message is a mark and an encoded value. The service's own type always comes first: bytes that decode as that are never a message.
 package enum TransactionCoding {
     private static let mark: [UInt8] = Array("trm-txn1".utf8)
+    package static let markWord: UInt64 = mark.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
 
     // These types have an encoding, which every test of transactions relies on.
     // swift-format-ignore: NeverUseForceTry

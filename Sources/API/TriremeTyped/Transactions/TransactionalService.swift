@@ -49,9 +49,15 @@ extension TransactionOutcome: Equatable where Reply: Equatable {}
 
 extension TransactionalService {
     /// A timer may touch any key.
-    public func keys(ofTimer timer: UInt64) -> [ShardKey]? { nil }
+    public func keys(ofTimer timer: UInt64) -> [ShardKey]? {
+        DefaultedHooks.note("func keys(ofTimer timer: UInt64) -> [ShardKey]?")
+        return nil
+    }
     /// The end of a session may touch any key.
-    public func keys(ofSession session: UInt64) -> [ShardKey]? { nil }
+    public func keys(ofSession session: UInt64) -> [ShardKey]? {
+        DefaultedHooks.note("func keys(ofSession session: UInt64) -> [ShardKey]?")
+        return nil
+    }
     /// The service has always had transactions.
     public static var transactionsVersion: Int { 1 }
 

@@ -29,11 +29,17 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     // MARK: Transactions
 
     private func decode(_ part: TransactionPart) throws(TransactionRefusal) -> Service.Command {
-        guard let command = try? runtime.wires.command.decode(part.bytes), Service.version(of: command) <= version
+        guard part.bytes.withUnsafeBytes({ runtime.rules?.commands?.allows($0) != false }),
+            let command = try? runtime.wires.command.decode(part.bytes), Service.version(of: command) <= version
         else {
             throw .unknownCommand(index: part.index)
         }
         return command
+    }
+
+    /// What the schema in force has of a reply, so that all members vote and commit alike ◆. It is empty for a case that some lack.
+    private func known(ofReply bytes: [UInt8]) -> [UInt8] {
+        runtime.rules?.replies.map { bytes.withUnsafeBytes($0.trimmed) ?? [] } ?? bytes
     }
 
     func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64] {
@@ -57,7 +63,7 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
             case .no(let reply): throw .declined(reply: TransactionPart(index: part.index, bytes: wire.encode(reply)))
             case .yes(let reply):
                 // ◆ After a yes, nothing may keep the commit from being ordered and decoded.
-                let bytes = wire.encode(reply)
+                let bytes = known(ofReply: wire.encode(reply))
                 guard bytes.count <= TransactionHeader.replyBytesMaximum / header.commandCount,
                     (try? wire.decode(bytes)) != nil
                 else { throw .unfitReply(index: part.index) }
@@ -69,12 +75,18 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
 
     func commit(_ vote: PreparedVote, replies bytes: [[UInt8]]) -> [TransactionPart]? {
         let wires = runtime.wires
-        let replies = bytes.compactMap { try? wires.reply.decode($0) }
+        let replies = bytes.compactMap { try? wires.reply.decodeKnownFields(of: known(ofReply: $0)) }
         guard replies.count == bytes.count else { return nil }
         // All shards commit under the version of their votes.
         var context = context(version: vote.version)
-        for command in vote.commands.compactMap({ try? wires.command.decode($0.bytes) }) {
+        for part in vote.commands {
+            guard let command = try? wires.command.decode(part.bytes) else {
+                preconditionFailure(
+                    "\(Service.Command.self) has lost a case that a prepared transaction uses: start the program before this one"
+                )
+            }
             service.pointee.commit(command, replies: replies, in: &context)
+            runtime.participant.committed.append(part.bytes)
         }
         return []
     }
@@ -116,7 +128,8 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     }
 
     func accepts(_ contents: [UInt8]) -> Bool {
-        movable?.timers(in: contents)?.keys.allSatisfy { runtime.timers[$0] == nil } ?? false
+        contents.withUnsafeBytes { runtime.rules?.moves?.allows($0) != false }
+            && movable?.timers(in: contents)?.keys.allSatisfy { runtime.timers[$0] == nil } == true
     }
 
     func remove(_ ranges: KeyRanges) {

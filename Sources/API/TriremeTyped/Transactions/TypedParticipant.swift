@@ -17,6 +17,8 @@ import TriremeWire
     @usableFromInline @exclusivity(unchecked) private(set) var hasObstacles: Bool = false
     let core: Participant
     var waiting: WaitingWork = WaitingWork()
+    /// The commands that the present step has committed, for the feed.
+    var committed: [[UInt8]] = []
     private let transactionsVersion: Int?
     private let movesVersion: Int?
 

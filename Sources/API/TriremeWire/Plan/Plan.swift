@@ -5,14 +5,7 @@
 /// How to encode, decode and digest the values of one type.
 @usableFromInline
 struct Plan {
-    /// Snapshots store these numbers (docs/internals/disk-format.md#typed-state).
-    enum Kind: UInt8 {
-        case unsigned = 1
-        case signed, float, duration, bool, string, character
-        case structure, enumeration, optional, array, set, dictionary, inlineArray
-        /// A type that stands for another one. A snapshot's schema shows only that other one.
-        case represented
-    }
+    typealias Kind = TypeLayout.Kind
 
     /// A field of a struct, or a case of an enum.
     struct Member {
@@ -24,11 +17,12 @@ struct Plan {
         var code: UInt32
         /// The plan's adapter makes the box of an indirect case.
         var isIndirect = false
+        var isAdded = false
     }
 
     /// One action of the encoder or the decoder. Nested structs are flattened, and neighboring plain fields share a step.
     struct Step {
-        enum Action: UInt8 { case copy, bool, simpleCase, other }
+        enum Action: UInt8 { case copy, bool, simpleCase, other, added }
         var action: Action
         var offset: Int
         var byteCount: Int
@@ -42,6 +36,7 @@ struct Plan {
         var path: String
         var offset: Int
         var plan: PlanPointer
+        var isAdded = false
     }
 
     /// Whether the encoding is the value's memory, and any bytes of that length are a value.
@@ -66,7 +61,11 @@ struct Plan {
     @usableFromInline var flatCases: UnsafePointer<UnsafePointer<FlatLayout>?>?
     var adapter: Adapter?
     var boxer: Boxer?
+    /// Set in the plan that a `Wire` points to, where a value can have added fields.
+    var additions: Grammar?
+    /// As they are stored, which a rename does not change.
     var names: [String] = []
+    var retired: [String] = []
     var leaves: [Leaf] = []
 
     init(_ type: Any.Type) {

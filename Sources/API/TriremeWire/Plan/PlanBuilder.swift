@@ -6,6 +6,8 @@ struct PlanBuilder {
         var plan: PlanPointer
         var path: String
         var depth: Int
+        /// Of a payload, whose enum declares them.
+        var edits: [TypeEdit] = []
     }
 
     /// A generic type can contain ever larger instances of itself.
@@ -31,18 +33,27 @@ struct PlanBuilder {
             try builder.checkStackUse(of: plan)
         }
         FlatLayout.add(to: plan)
+        if described.contains(where: { $0.pointee.members.contains(where: \.isAdded) }) {
+            plan.pointee.additions = Grammar(TypeLayout(of: plan), keepsRetired: true)
+        }
+        if let field = plan.pointee.additions?.ambiguity {
+            throw WireError(
+                "\(builder.root) cannot be encoded: nothing tells \(field) from its neighbor; give it another name or place"
+            )
+        }
         return plan
     }
 
     private init(root: String) { self.root = root }
 
-    private mutating func plan(of type: Any.Type, path: String, depth: Int) -> PlanPointer {
-        if let known = plans[ObjectIdentifier(type)] { return known }
+    private mutating func plan(of type: Any.Type, path: String, depth: Int, edits: [TypeEdit] = []) -> PlanPointer {
+        // Another enum may have the same payload without those edits.
+        if edits.isEmpty, let known = plans[ObjectIdentifier(type)] { return known }
         let plan = PlanPointer.allocate(capacity: 1)
         plan.initialize(to: Plan(type))
-        plans[ObjectIdentifier(type)] = plan
+        if edits.isEmpty { plans[ObjectIdentifier(type)] = plan }
         paths[plan] = path
-        tasks.append(Task(type: type, plan: plan, path: path, depth: depth))
+        tasks.append(Task(type: type, plan: plan, path: path, depth: depth, edits: edits))
         return plan
     }
 
@@ -54,7 +65,13 @@ struct PlanBuilder {
         }
         let plan = task.plan
         var members: [Plan.Member] = []
+        let declared = (task.type as? any Evolving.Type)?.edits ?? task.edits
         if let shape = Shape.of(task.type) {
+            guard declared.isEmpty else {
+                throw WireError(
+                    "\(task.path) cannot be encoded: it has edits and a representation; declare the edits in the representation's type"
+                )
+            }
             plan.pointee.kind = shape.kind
             plan.pointee.adapter = shape.adapter
             plan.pointee.count = shape.count
@@ -65,18 +82,23 @@ struct PlanBuilder {
             }
         } else {
             plan.pointee.kind = plan.pointee.type.kind == .enumeration ? .enumeration : .structure
-            for member in try self.members(of: task) {
+            let all = try self.members(of: task)
+            let edits = try MemberEdits(declared, of: all, isEnum: plan.pointee.kind == .enumeration, path: task.path)
+            plan.pointee.retired = edits.retired
+            for member in all {
                 let path = "\(task.path).\(member.name)"
                 guard !member.isWeak else {
                     throw WireError("\(path) cannot be encoded: it is weak or unowned; store an identifier instead")
                 }
-                let inner = self.plan(of: member.type, path: path, depth: task.depth + 1)
+                let inner = self.plan(
+                    of: member.type, path: path, depth: task.depth + 1, edits: edits.ofPayload(of: member.name))
                 if member.isIndirect { inner.pointee.boxer = Boxer(member.type) }
-                plan.pointee.names.append(member.name)
+                let name = edits.storedName(of: member.name)
+                plan.pointee.names.append(name)
                 members.append(
                     Plan.Member(
-                        plan: inner, offset: member.offset, key: Digester.key(of: member.name),
-                        code: caseCode(member.name), isIndirect: member.isIndirect))
+                        plan: inner, offset: member.offset, key: Digester.key(of: name),
+                        code: caseCode(name), isIndirect: member.isIndirect, isAdded: edits.isAdded(member.name)))
             }
         }
         plan.pointee.members = immortal(members)
@@ -98,7 +120,7 @@ struct PlanBuilder {
         case .structure, .enumeration:
             let module = type.module
             if module == "__C" { throw refusal("imported from C", "use a Swift type, or \(conform)") }
-            // Bytes could make a Decimal that is equal to another one and has another hash, say.
+            // Bytes could make a value that is equal to another one and has another hash, say.
             if module.hasPrefix("Foundation"), !["UUID", "Date"].contains("\(task.type)") {
                 throw refusal("a type of Foundation whose fields are private", "use a plain type, or \(conform)")
             }
@@ -180,7 +202,9 @@ struct PlanBuilder {
                 try compile(field.plan)
                 plan.pointee.leastBytes += field.plan.pointee.leastBytes
                 leaves += field.plan.pointee.leaves.map {
-                    Plan.Leaf(path: ".\(name)\($0.path)", offset: field.offset + $0.offset, plan: $0.plan)
+                    Plan.Leaf(
+                        path: ".\(name)\($0.path)", offset: field.offset + $0.offset, plan: $0.plan,
+                        isAdded: $0.isAdded || field.isAdded)
                 }
             }
         }
@@ -212,7 +236,8 @@ struct PlanBuilder {
                 continue
             }
             let action: Plan.Step.Action =
-                plan.isBitwise ? .copy : plan.kind == .bool ? .bool : plan.isSimpleEnum ? .simpleCase : .other
+                plan.isBitwise
+                ? .copy : plan.kind == .bool ? .bool : plan.isSimpleEnum ? .simpleCase : leaf.isAdded ? .added : .other
             steps.append(
                 Plan.Step(action: action, offset: leaf.offset, byteCount: plan.leastBytes, plan: leaf.plan, leaf: index)
             )

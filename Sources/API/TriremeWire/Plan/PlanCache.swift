@@ -17,6 +17,17 @@ enum PlanCache {
         return buckets
     }()
 
+    /// Only a type that meets a newer one needs its grammar, so it is made on demand.
+    private static let grammars: Mutex<[UInt: Grammar]> = Mutex([:])
+
+    static func grammar(of plan: PlanPointer) -> Grammar {
+        let key = UInt(bitPattern: plan)
+        if let known = plan.pointee.additions ?? grammars.withLock({ $0[key] }) { return known }
+        let grammar = Grammar(TypeLayout(of: plan), keepsRetired: true)
+        grammars.withLock { $0[key] = grammar }
+        return grammar
+    }
+
     static func plan(of type: Any.Type) throws(WireError) -> PlanPointer {
         let identifier = ObjectIdentifier(type)
         let bucket = buckets + Int((UInt(bitPattern: identifier) &* 0x9E37_79B9_7F4A_7C15) >> 56)

@@ -99,6 +99,12 @@ struct RuntimeType {
         }
     }
 
+    /// The name of a struct, an enum or a class that is not the standard library's; otherwise empty.
+    var ownName: String {
+        guard kind == .reference || (kind == .structure || kind == .enumeration) && module != "Swift" else { return "" }
+        return "\(unsafeBitCast(metadata, to: Any.Type.self))"
+    }
+
     /// The members of a tuple, struct or enum; `nil` if the compiler left out their names or types.
     var members: [Member]? {
         if kind == .tuple { return elements }

@@ -11,9 +11,10 @@ struct Shape {
     static func of(_ type: Any.Type) -> Shape? {
         // The standard types come first, so that a conformance in some module cannot change their encoding.
         (type as? any StandardType.Type)?.shape ?? (type as? any WireRepresentable.Type)?.representedShape
+            ?? ofFoundation(type)
     }
 
-    fileprivate static func represented<Value, Representation>(
+    static func represented<Value, Representation>(
         _ represent: @escaping (Value) -> Representation, _ restore: @escaping (Representation) -> Value?
     ) -> Shape {
         Shape(

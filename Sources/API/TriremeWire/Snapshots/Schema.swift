@@ -90,9 +90,9 @@ struct Schema {
     }
 
     /// The kind of a type, for an error.
-    func name(of index: Int) -> String {
-        let size = Int(nodes[index].size)
-        return switch self[index].kind {
+    func name(of index: Int) -> String { Self.name(of: self[index].kind, size: Int(nodes[index].size)) }
+    static func name(of kind: Plan.Kind, size: Int) -> String {
+        switch kind {
         case .unsigned: "a UInt\(size * 8)"
         case .signed: "an Int\(size * 8)"
         case .float: size == 4 ? "a Float" : "a Double"

@@ -151,7 +151,7 @@ extension FlatLayout {
 
     /// Any buffer has room for the code, the fields and the excess of the last word.
     private static func isFlat(_ plan: PlanPointer) -> Bool {
-        plan.pointee.steps.allSatisfy { $0.action != .other }
+        plan.pointee.steps.allSatisfy { $0.action != .other && $0.action != .added }
             && 4 + plan.pointee.leastBytes + 8 <= WireBuffer.leastCapacity
     }
 

@@ -66,7 +66,11 @@ struct ValueDecoder {
         case .simpleCase:
             guard let tag = readTag(step.plan) else { return false }
             field.storeBytes(of: UInt8(truncatingIfNeeded: tag), as: UInt8.self)
-        case .other: return decodeOther(field, step.plan)
+        case .added where cursor < end && cursor.load(as: UInt8.self) == 0:
+            // It takes no level, so a program with the field accepts the same depth as one without it.
+            step.plan.pointee.type.add(tag: RuntimeType.noneTag, to: field)
+            cursor += 1
+        case .other, .added: return decodeOther(field, step.plan)
         }
         return true
     }
@@ -229,7 +233,7 @@ struct ValueDecoder {
     /// Destroys the fields that the earlier steps made.
     @inline(never)
     private func undo(before failed: Int, _ target: UnsafeMutableRawPointer, _ plan: PlanPointer) -> Bool {
-        for step in plan.pointee.steps[..<failed] where step.action == .other {
+        for step in plan.pointee.steps[..<failed] where step.action == .other || step.action == .added {
             step.plan.pointee.type.destroy(target + step.offset)
         }
         guard let fault else { return false }

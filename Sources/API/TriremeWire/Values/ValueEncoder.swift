@@ -33,7 +33,9 @@ struct ValueEncoder {
             case .copy: buffer.pointee.append(field, count: step.byteCount)
             case .bool: buffer.pointee.append(field.load(as: UInt8.self) & 1)
             case .simpleCase: buffer.pointee.append(step.plan.pointee.members[Int(field.load(as: UInt8.self))].code)
-            case .other: guard encodeOther(field, step.plan) else { return false }
+            case .added where step.plan.pointee.type.tag(of: field) == RuntimeType.noneTag:
+                buffer.pointee.append(UInt8(0))
+            case .other, .added: guard encodeOther(field, step.plan) else { return false }
             }
             index &+= 1
         }

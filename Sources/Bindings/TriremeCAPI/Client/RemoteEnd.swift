@@ -11,7 +11,11 @@ final class RemoteEnd: ShardEnd {
     /// A session that cannot be closed expires, so nobody waits longer for that.
     private static var closingLimit: Duration { .seconds(10) }
 
-    init(_ settings: RemoteSettings) throws(TriremeError) { client = try RemoteClient(settings) }
+    /// - Parameter onMoved: takes the requests whose keys are in another shard now.
+    init(_ settings: RemoteSettings, onMoved: ((MovedRequest) -> Void)? = nil) throws(TriremeError) {
+        client = try RemoteClient(settings)
+        onMoved.map(client.divertMoved)
+    }
 
     var isUsedUp: Bool { false }
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
@@ -58,6 +62,7 @@ final class RemoteEnd: ShardEnd {
             taken += 1
         }
     }
+    func resubmit(_ request: MovedRequest) throws(TriremeError) { try client.resubmit(request) }
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
         try subscription.checkIsOfOneFeed()
         try client.subscribe(to: subscription.kind, from: subscription.start, tag: subscription.tag)

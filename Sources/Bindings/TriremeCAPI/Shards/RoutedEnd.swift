@@ -9,6 +9,8 @@ final class RoutedEnd: ClientEnd {
     private let epoll: Epoll
     private let bell: Bell
     private let make: ShardEnds.Make
+    /// Of a remote client. The shards of an attached one are written in C, and never move.
+    private let moved: MovedRequests?
     /// Until the map has come: the client that asks for it, and since when.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, timeout: Duration?)?
     @exclusivity(unchecked) private var shards: (ends: ShardEnds, merges: Merges)?
@@ -16,23 +18,28 @@ final class RoutedEnd: ClientEnd {
     /// A request was refused as `overloaded`, so whatever may have made room ends a poll's wait.
     @exclusivity(unchecked) private var wantsRoom: Bool = false
 
-    /// - Parameter map: `nil` to ask for it with ``init(_:)``.
-    init(_ map: ShardMap?, make: @escaping ShardEnds.Make) throws(TriremeError) {
-        (epoll, bell, self.make) = (try Epoll(), try Bell(), make)
+    init(_ map: ShardMap, make: @escaping ShardEnds.Make) throws(TriremeError) {
+        (epoll, bell, self.make, moved) = (try Epoll(), try Bell(), make, nil)
         try epoll.add(bell.descriptor)
-        map.map(adopt)
+        adopt(map)
     }
-    convenience init(_ settings: RemoteSettings) throws(TriremeError) {
-        try self.init(nil) { (shard, _) throws(TriremeError) in try RemoteEnd(settings.ofShard(shard)) }
+    /// Asks the cluster for its map.
+    init(_ settings: RemoteSettings) throws(TriremeError) {
+        let epoll = try Epoll()
+        let moved = MovedRequests(settings, epoll)
+        (self.epoll, bell, self.moved) = (epoll, try Bell(), moved)
+        make = { (shard, _) throws(TriremeError) in
+            try RemoteEnd(settings.ofShard(shard)) { moved.add($0, from: shard.id) }
+        }
         let client = try RemoteClient(settings, wantsMap: true)
-        try epoll.add(client.descriptor)
+        for descriptor in [bell.descriptor, try client.descriptor] { try epoll.add(descriptor) }
         lookup = (client, .now, settings.timeout)
     }
 
     var descriptor: Int32 { epoll.descriptor }
     var outstanding: Int {
         guard let (ends, merges) = shards else { return 0 }
-        return ends.made(for: .requests).reduce(merges.count) { $0 + $1.outstanding }
+        return ends.made(for: .requests).reduce(merges.count + (moved?.count ?? 0)) { $0 + $1.outstanding }
     }
     var session: trireme_session {
         trireme_session(cluster: shards.map { trireme_cluster($0.ends.map.cluster) } ?? trireme_cluster(), number: 0)
@@ -93,8 +100,18 @@ final class RoutedEnd: ClientEnd {
                 until += 1
                 next = until < keys.count ? try? place(until) : nil
             } while next == row
-            try noting { () throws(TriremeError) in try body(ends.end(at: row, for: .requests), until, &taken) }
+            try noting { () throws(TriremeError) in try body(end(at: row, of: ends), until, &taken) }
         }
+    }
+
+    @inline(__always)
+    private func end(at place: Int, of ends: ShardEnds) throws(TriremeError) -> any ShardEnd {
+        if let moved, !moved.isIdle, moved.holdsBack(ends.map.shards[place].id) {
+            throw TriremeError(
+                .overloaded,
+                "keys of this shard have moved, and earlier requests follow them first: poll, and try again")
+        }
+        return try ends.end(at: place, for: .requests)
     }
 
     @inline(__always)
@@ -115,7 +132,7 @@ final class RoutedEnd: ClientEnd {
                 "the cluster has \(ends.map.shards.count) shards, so each request needs a key: call trireme_submit_by_key or trireme_read_by_key"
             )
         }
-        return try noting { () throws(TriremeError) in try body(ends.end(at: 0, for: .requests)) }
+        return try noting { () throws(TriremeError) in try body(end(at: 0, of: ends)) }
     }
     func submit(_ commands: SizedArray<trireme_command>, taken: inout Int) throws(TriremeError) {
         try withOnlyShard { (end) throws(TriremeError) in try end.submit(commands, taken: &taken) }
@@ -179,10 +196,11 @@ final class RoutedEnd: ClientEnd {
                 end.poll(into: &completions, timeout: .zero)
                 return completions.room == 0
             }
+        let hasFollowed = moved?.isIdle == false && moved?.advance(ends, into: &completions) == true
         merges.deliver(limit: completions.room, into: &completions)
         ends.flush()
         if ends.hasDue || completions.room == 0 { bell.ring() }
-        return hadNews
+        return hadNews || hasFollowed
     }
 
     func wake() {
@@ -204,6 +222,6 @@ final class RoutedEnd: ClientEnd {
         }
         for end in ends.made(for: .feeds) { _ = end.close(timeout: .zero) }
         for end in ends.made(for: .requests) { remains += end.close(timeout: max(.zero, deadline - .now)) }
-        return remains
+        return remains + (moved?.close() ?? [])
     }
 }

@@ -42,7 +42,7 @@ final class ShardEnds {
         var isUnflushed: Bool = false
     }
 
-    let map: ShardMap
+    @exclusivity(unchecked) private(set) var map: ShardMap
     private let epoll: Epoll
     private let make: Make
     /// Two for each place in the map.
@@ -58,6 +58,17 @@ final class ShardEnds {
         (self.map, self.epoll, self.make) = (map, epoll, make)
         slots = Array(repeating: Slot(), count: 2 * map.shards.count)
         events = Array(repeating: epoll_event(), count: 2 * map.shards.count + 1)
+    }
+
+    /// Takes a map with the same shards and other ranges.
+    func adopt(_ moved: ShardMap) { map = moved }
+    /// Takes a map with added shards.
+    func extend(to larger: ShardMap) {
+        guard larger.shards.starts(with: map.shards, by: { $0.cluster == $1.cluster }) else { return }
+        let added = 2 * (larger.shards.count - map.shards.count)
+        slots += Array(repeating: Slot(), count: added)
+        events += Array(repeating: epoll_event(), count: added)
+        map = larger
     }
 
     var hasDue: Bool { due.contains { !$0.isEmpty } }

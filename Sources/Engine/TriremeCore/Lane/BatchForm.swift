@@ -8,6 +8,8 @@ public enum BatchForm: UInt16, Sendable {
     case enveloped = 1
     /// A part of one large command. The batch counts that command if the part is the last one, and none otherwise.
     case piece = 2
+    /// No commands, and bytes by which the members agree on a schema (PROTOCOL §21).
+    case note = 3
 
     /// Bytes before the part in a piece: the bytes of the whole, and the part's offset in it.
     public static let pieceHeaderBytes = 8
@@ -28,20 +30,22 @@ extension BatchDescriptor {
     }
     /// Bytes of each command when all have one length; 0 when each carries its own.
     @inlinable public var commandStride: Int { Int(stride & 0xFFFF) }
-    /// It only has a slot decided (PROTOCOL §11).
-    @inlinable public var isEmpty: Bool { count == 0 && stride >> 16 == 0 }
+    /// No client waits for it: it only has a slot decided (PROTOCOL §11), or is a note.
+    @inlinable public var isEmpty: Bool { count == 0 && (stride >> 16 == 0 || stride >> 16 == BatchForm.note.rawValue) }
 
     /// Whether count, stride and length fit each other.
     public var isConsistent: Bool {
         let (count, bytes) = (Int(count), Int(payloadBytes))
         // The rest is checked against the expanded length.
         if isCompressed {
-            return form != nil && bytes > BatchForm.compressedHeaderBytes && (count > 0 || form == .piece)
+            return form != nil && form != .note && bytes > BatchForm.compressedHeaderBytes
+                && (count > 0 || form == .piece)
         }
         return switch form {
         case .plain: stride == 0 || count * commandStride == bytes
         case .enveloped: count > 0 && count * max(4, commandStride) < bytes
         case .piece: count <= 1 && commandStride == 0 && bytes > BatchForm.pieceHeaderBytes
+        case .note: count == 0 && commandStride == 0 && bytes > 0
         case nil: false
         }
     }

@@ -1,4 +1,4 @@
-// The start of a snapshot from cluster version 9 on: a length, and so many bytes of ``Envelopes`` (docs/internals/disk-format.md). The reactor's thread.
+// The start of a snapshot from cluster version 9 on: a length, and so many bytes of ``Envelopes`` and of the schema (docs/internals/disk-format.md). The reactor's thread.
 import TriremeStateMachine
 
 /// Copies that state at the snapshot's slot ◆, and holds the copy until it is written. The limits of sessions and commands bound the pause.
@@ -7,6 +7,7 @@ struct EnvelopeSection: ~Copyable {
 
     private var writer: SnapshotWriter?
     private var given = 0
+    private var schema: [UInt8] = []
     private var error: SnapshotError?
     /// Snapshots whose batches have not all finished. All but the last one were given up.
     private var unfinished = 0
@@ -20,23 +21,25 @@ struct EnvelopeSection: ~Copyable {
     /// Every batch of the snapshot's slot is judged.
     ///
     /// - Parameter envelopes: `nil` where the cluster version has no such section.
-    mutating func begin(_ envelopes: Envelopes?) {
+    mutating func begin(_ envelopes: Envelopes?, schema: [UInt8]) {
         end()
+        self.schema = schema
         unfinished += 1
         guard let envelopes else { return }
         writer = SnapshotWriter(capacity: Self.lengthBytes)
         write { (writer) throws(SnapshotError) in
             try writer.write(UInt64(0))
-            if !envelopes.isUnused { try envelopes.writeVerdicts(to: &writer) }
+            if !envelopes.isUnused || !schema.isEmpty { try envelopes.writeVerdicts(to: &writer) }
         }
     }
     /// Every batch before a ``begin(_:)`` has finished, and no later one.
     mutating func batchesFinished(_ envelopes: Envelopes) {
         unfinished -= 1
         guard unfinished == 0 else { return }
-        write { (writer) throws(SnapshotError) in
+        write { [schema] (writer) throws(SnapshotError) in
             guard writer.byteCount > Self.lengthBytes else { return }
             try envelopes.writeReplies(to: &writer)
+            if !schema.isEmpty { try writer.write(schema) }
             writer.replaceFirst(UInt64(writer.byteCount - Self.lengthBytes))
         }
     }
@@ -63,14 +66,15 @@ struct EnvelopeSection: ~Copyable {
     // MARK: In
 
     /// - Parameter isThere: whether the snapshot's cluster version has the section.
-    mutating func beginRestore(_ envelopes: Envelopes, isThere: Bool) throws(SnapshotError) {
-        try envelopes.restore(from: UnsafeRawBufferPointer(start: nil, count: 0))
+    mutating func beginRestore(_ envelopes: Envelopes, schemas: SchemaWarden, isThere: Bool) throws {
+        _ = try envelopes.restore(from: UnsafeRawBufferPointer(start: nil, count: 0))
+        if !isThere { try schemas.restore([]) }
         (gathered, isRestoring) = (isThere ? [] : nil, true)
     }
     /// Returns what the piece has after the section; `nil` while that is not whole.
     mutating func restore(
-        _ piece: UnsafeRawBufferPointer, isLast: Bool, into envelopes: Envelopes
-    ) throws(SnapshotError) -> UnsafeRawBufferPointer? {
+        _ piece: UnsafeRawBufferPointer, isLast: Bool, into envelopes: Envelopes, _ schemas: SchemaWarden
+    ) throws -> UnsafeRawBufferPointer? {
         isRestoring = !isLast
         guard var bytes = gathered.take() else { return piece }
         var rest = piece[...]
@@ -80,13 +84,12 @@ struct EnvelopeSection: ~Copyable {
             rest = rest.dropFirst(part.count)
         }
         guard Self.missing(from: bytes) == 0 else {
-            if isLast { throw .truncated(neededBytes: Self.missing(from: bytes), leftBytes: 0) }
+            if isLast { throw SnapshotError.truncated(neededBytes: Self.missing(from: bytes), leftBytes: 0) }
             gathered = bytes
             return nil
         }
-        try bytes.withUnsafeBufferPointer { (all) throws(SnapshotError) in
-            try envelopes.restore(from: .init(rebasing: UnsafeRawBufferPointer(all)[Self.lengthBytes...]))
-        }
+        try schemas.restore(
+            bytes.withUnsafeBytes { try envelopes.restore(from: .init(rebasing: $0[Self.lengthBytes...])) })
         return UnsafeRawBufferPointer(rebasing: rest)
     }
     private static func missing(from bytes: [UInt8]) -> Int {

@@ -164,14 +164,18 @@ final class Envelopes {
     func writeReplies(to writer: inout SnapshotWriter) throws(SnapshotError) { try kept.write(to: &writer) }
 
     /// Replaces the state by both parts, or by that of no bytes. No batch is between its two passes.
-    func restore(from bytes: UnsafeRawBufferPointer) throws(SnapshotError) {
+    ///
+    /// - Returns: the bytes of the schema, which follow them.
+    func restore(from bytes: UnsafeRawBufferPointer) throws(SnapshotError) -> [UInt8] {
         (table, unfinished, kept) = (SessionTable(), UnfinishedCommands(), KeptReplies())
-        guard !bytes.isEmpty else { return }
+        guard !bytes.isEmpty else { return [] }
         var reader = SnapshotReader(bytes)
         table = try SessionTable(from: &reader)
         unfinished = try UnfinishedCommands(from: &reader)
         kept = try KeptReplies(from: &reader, places: table.places)
         shortBytes = max(shortBytes, kept.limits.replyBytes)
+        let schema = reader.leftBytes == 0 ? [] : try reader.read([UInt8].self)
         guard reader.leftBytes == 0 else { throw .malformed("\(reader.leftBytes) bytes follow its sessions") }
+        return schema
     }
 }

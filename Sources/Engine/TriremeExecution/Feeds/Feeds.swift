@@ -61,7 +61,7 @@ final class Feeds {
         // After the batch's entries ◆.
         defer { board.post(passedTime: job.timestamp) }
         guard job.count > 0 else { return }
-        if commands.isKeeping { return appendCommands(of: job) }
+        if commands.isKeeping { return appendCommands(of: job, writers) }
         commands.pass(through: FeedPlace(slot: job.slot, index: job.origins.index(of: job.count &- 1), number: 0))
     }
 
@@ -122,20 +122,35 @@ final class Feeds {
     }
 
     @inline(never)
-    private func appendCommands(of job: ExecutionJob) {
+    private func appendCommands(of job: ExecutionJob, _ writers: UnsafeMutableBufferPointer<ReplyWriter>) {
+        var substitutes: [UInt32: [UnsafeRawBufferPointer]] = [:]
+        for writer in writers.indices where job.takesSubstitutes {
+            var offset = 0
+            while let (cause, bytes) = writers[writer].substitutes.event(at: &offset), let index = cause.index {
+                substitutes[index, default: []] += bytes.isEmpty ? [] : [bytes]
+            }
+        }
         let batch = job.commands(job.payload, count: job.count, origins: job.origins)
         var all = batch.commands
         for number in 0..<job.count {
-            guard let command = all.next(),
-                let place = commands.nextPlace(slot: job.slot, index: job.origins.index(of: number))
-            else { break }
-            let entry = JournalEntry(
-                place: place, timestamp: job.timestamp,
-                session: job.origins.sessions?[job.origins.number(of: number)] ?? 0, version: job.version,
-                length: command.byteCount)
-            command.withUnsafeBytes { commands.append(entry, $0.baseAddress) }
+            guard let command = all.next() else { break }
+            let index = job.origins.index(of: number)
+            if !substitutes.isEmpty, let executed = substitutes[index] {
+                for command in executed { append(command: command, at: index, session: 0, of: job) }
+                continue
+            }
+            let session = job.origins.sessions?[job.origins.number(of: number)] ?? 0
+            command.withUnsafeBytes { append(command: $0, at: index, session: session, of: job) }
         }
         commands.publish()
+    }
+    @inline(__always)
+    private func append(command: UnsafeRawBufferPointer, at index: UInt32, session: UInt64, of job: ExecutionJob) {
+        guard let place = commands.nextPlace(slot: job.slot, index: index) else { return }
+        commands.append(
+            JournalEntry(
+                place: place, timestamp: job.timestamp, session: session, version: job.version, length: command.count),
+            command.baseAddress)
     }
 
     /// Execution passes over a lost batch. The indexes of the slot's later commands are unknown, so the gap covers them too ◆.

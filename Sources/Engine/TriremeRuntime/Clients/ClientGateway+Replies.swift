@@ -58,12 +58,20 @@ extension ClientGateway {
         guard let replies else { return fail(port, commands, .unknown(.unresolved)) }
         beginOutcomes(port, commands, at: place)
         // They lie as the ring has them, so most go there in one piece.
-        let isCopied = port.overflow.isEmpty && port.replies.push(all: replies)
+        let mayRefuse = refusals?.mayFindAny(in: replies) == true
+        let isCopied = !mayRefuse && port.overflow.isEmpty && port.replies.push(all: replies)
         var (offset, stored) = (0, 0)
         while offset < replies.count {
             let length = UInt32(littleEndian: replies.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
             let footprint = ReplyRing.footprint(length)
-            if !isCopied { deliver(replies.baseAddress! + offset, footprint: footprint, to: port) }
+            if mayRefuse,
+                let refusal = refusals?.refusal(
+                    in: replies.baseAddress! + offset, isAnswer: commands.lowerBound >= ReplyRing.firstReadNumber)
+            {
+                ReplyRing.withFailure(.refused(refusal), count: 1) { deliver($0, footprint: $1, to: port) }
+            } else if !isCopied {
+                deliver(replies.baseAddress! + offset, footprint: footprint, to: port)
+            }
             offset += footprint
             if length != ReplyRing.position { stored += 1 }
         }

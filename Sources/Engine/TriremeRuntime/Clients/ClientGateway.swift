@@ -57,6 +57,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         get { reads.budget }
         set { reads.budget = newValue }
     }
+    /// Of a typed service. Set before the first port is made.
+    @exclusivity(unchecked) package var refusals: RefusalFilter?
     public let reads = ReadQueues()
     public var readQueues: ReadQueues? { reads }
 

@@ -34,6 +34,12 @@ public enum CommandOutcome {
         case noEnvelopes
         /// It was ordered, and every replica has refused it.
         case ruledOut(ReplyFault)
+        /// A typed service has refused its bytes.
+        case byService
+        /// A typed service has locked its key.
+        case locked
+        /// A typed service has given its key's range to another shard.
+        case moved(first: UInt16, last: UInt16, shard: UInt16, epoch: UInt32)
     }
 
     /// Why a command that may have been executed has no reply.

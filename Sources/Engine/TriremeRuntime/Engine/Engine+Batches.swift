@@ -33,6 +33,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         gateway.tell(EnvelopeSupport(core: core, hearsQuorum: hearsQuorum), now: now)
         // The agreed time may have run slower than this host's clock.
         if execution.timers.dueAt <= now { reviewTimers() }
+        if schemas.isTyped, rounds.isNow || schemas.holdsCommands {
+            sealNote()
+            guard failure == nil else { return }
+        }
         // Asking for room costs more than asking the clients.
         if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, gateway.isEmpty(now: now) { return }
         for _ in 0..<sealsPerTurn {
@@ -59,6 +63,22 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         seal(Submission(buffer: buffer, payloadBytes: 0, count: 0, stride: 0))
     }
 
+    /// A note counts as an empty batch, so one is in flight at most.
+    private mutating func sealNote() {
+        let isInTouch = hearsQuorum && !executionWaits
+        schemas.review(core: core, isInTouch: isInTouch, now: now)
+        guard heedSchema(), own.maySealEmpty, pool.freeCount(.own) > 0, hasRoomToSeal,
+            let note = schemas.nextNote(
+                core: core, start: settings.generation, bytesMaximum: settings.batchBytes - Limits.headerBytes, now: now
+            ),
+            let buffer = pool.take(.own)
+        else { return }
+        pool.hold(buffer, .filling)
+        pool.payload(buffer).copyMemory(from: note, byteCount: note.count)
+        gateway.sealedEmptyBatch()
+        seal(Submission(buffer: buffer, payloadBytes: note.count, count: 0, stride: 0, form: .note))
+    }
+
     func sealDueAt(pendingSince since: UInt64) -> UInt64 {
         let wait = snapshots.pace.sealAfter(settings.sealAfterNanoseconds, now: now)
         return own.sealDueAt(waitedAt: since + wait, decisionRoundTrip: core.decisionRoundTrip)
@@ -77,7 +97,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     public var maySeal: Bool { maySealButForPace && snapshots.pace.writes.isOpen }
-    private var maySealButForPace: Bool {
+    private var maySealButForPace: Bool { !schemas.holdsCommands && hasRoomToSeal }
+    private var hasRoomToSeal: Bool {
         core.recalling.isProven && !settings.core.isWitness && !network.isBackedUp
             && own.isWindowOpen(recordsWaiting: log.recordsWaiting, core: core, store: batches.store, now: now)
             && log.canAppend(settings.batchBytes)
@@ -90,7 +111,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Only once compression is in force: the batch then gets a later slot than that entry, which no member without LZ4 executes (PROTOCOL §10 ◆).
     private mutating func compress(_ submission: inout Submission) {
-        guard core.versions.compresses else { return }
+        guard core.versions.compresses, submission.form != .note else { return }
         // Batches fill up when they wait, and a disk that writes all the while is the likely reason.
         var isBottleneck = network.linkBytesPerSecond > 0
         if log.device.isDurable, submission.payloadBytes > settings.batchBytes / 2 {

@@ -96,6 +96,25 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         return true
     }
 
+    /// Returns whether execution may go on under the schema in force (PROTOCOL §21 ◆).
+    mutating func heedSchema() -> Bool {
+        switch schemas.keeper?.takeObjection() {
+        case nil: return true
+        case .misfit(let reason): failure = EngineFailure(reason)
+        case .doubtfulState:
+            guard
+                let donor = core.membership.others.first(where: {
+                    !core.membership.stateless.contains($0) && isHeard($0, within: hearingNanoseconds)
+                })
+            else { return true }
+            note(
+                "schema: this program has additions that the log's first commands did not have, so it takes the state of replica \(donor)"
+            )
+            beginResync(from: donor)
+        }
+        return false
+    }
+
     /// What execution waits for, and how many received batches of each lane wait for it: for traces.
     public var waitingForExecution: String {
         let waits = (0..<core.membership.width).map { "\(batches.waiting[$0])" }.joined(separator: " ")
@@ -133,6 +152,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         var commands = cell.pointee.batch.count
         let isDone: Bool
         if cell.pointee.batch.isEmpty || settings.core.isWitness {
+            if cell.pointee.batch.form == .note {
+                schemas.keeper?.take(
+                    note: .init(start: pool.payload(buffer), count: Int(cell.pointee.batch.payloadBytes)),
+                    of: cell.pointee.batch)
+                rounds.isWanted = true
+                guard heedSchema() else { return false }
+            }
             isDone = application.executeEmpty(
                 cell.pointee.batch, slot: execution.cursor.slot, timestamp: execution.cursor.timestamp)
         } else if cell.pointee.batch.isCompressed {
@@ -143,6 +169,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 cell.pointee.batch, payload: pool.payload(buffer), slot: execution.cursor.slot,
                 timestamp: execution.cursor.timestamp, isOwn: isOwn)
         }
+        guard !schemas.isTyped || heedSchema() else { return false }
         if isDone {
             tally.counters.executedBatches += 1
             tally.counters.executedCommands += UInt64(commands)

@@ -46,6 +46,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             ? .observer : core.election.role == .sequencer ? .sequencer : .follower
         report.way = ring.presentWay
         report.versions = core.versions
+        if schemas.isTyped { report.schema = schemas.keeper?.report ?? SchemaReport() }
         report.epoch = core.epochs.current.epoch
         report.round = core.election.currentBallot.round
         if let sequencer = core.sequencer {

@@ -24,6 +24,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     let reads: Reads
     var progress = ClientProgress()
     var reporting = Reporting()
+    var schemas: SchemaDesk
 
     // Batches.
     var own: OwnLane
@@ -100,6 +101,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         self.gateway = gateway
         turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
         outbox = Outbox()
+        schemas = SchemaDesk(application.schemaKeeper)
         reads = Reads(gateway, refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
         damage = DamageRepair(settings, lost: recovered.damage)
         batches = BatchCache(settings, store: recovered.store, pool: pool)

@@ -6,7 +6,7 @@ extension ReplicaReport {
     private static let own = [
         "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
         "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds", "timeLeadNanoseconds", "areClocksInDoubt",
-        "hasDiverged",
+        "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema",
     ]
     private static func names(ofMember member: Int) -> [String] {
         [
@@ -36,6 +36,12 @@ extension ReplicaReport {
         ("timeLeadNanoseconds", "How far the agreed time is ahead of the members' clocks; 0 while it follows them."),
         ("areClocksInDoubt", "1 while only two members' clocks are known, and they disagree."),
         ("hasDiverged", "1 while this replica's state differs from that of a majority which agrees."),
+        ("schemaEdition", "Of a typed service: rises whenever other types come into force; 0: no schema yet."),
+        ("schemaAwaitedMembers", "One bit for each member that keeps this program's types from coming into force."),
+        (
+            "clientsWithoutSchema",
+            "Of a typed service: remote clients at this replica that have not compared their types."
+        ),
         (
             "member0SilentNanoseconds",
             "How long the member has not been heard; 0 for this replica. Each member has its own set of member counters."
@@ -112,6 +118,9 @@ extension ReplicaReport {
         body(timeLeadNanoseconds)
         body(areClocksInDoubt ? 1 : 0)
         body(members[me].state.differs ? 1 : 0)
+        body(schema.edition)
+        body(schema.awaitedMembers)
+        body(schema.uncheckedClients)
         for member in members {
             body(member.silentNanoseconds)
             body(member.slotsBehind)
@@ -166,6 +175,9 @@ extension ReplicaReport {
         electionNanoseconds = values["electionTimeoutNanoseconds"] ?? 0
         timeLeadNanoseconds = values["timeLeadNanoseconds"] ?? 0
         areClocksInDoubt = values["areClocksInDoubt"] == 1
+        schema.edition = values["schemaEdition"] ?? 0
+        schema.awaitedMembers = values["schemaAwaitedMembers"] ?? 0
+        schema.uncheckedClients = values["clientsWithoutSchema"] ?? 0
         epoch = UInt32(clamping: values["epoch"] ?? 1)
         role = values["isForgetful"] == 1 ? .observer : values["isSequencer"] == 1 ? .sequencer : .follower
         for member in 0..<count {

@@ -141,6 +141,7 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Whether it refuses clients and gives no snapshot for that, whatever else its readiness says.
     public var isRefusing = false
     public var resyncs = Resync.Counts()
+    public var schema = SchemaReport()
     /// The newest roles that this replica knows of.
     public var shape: Shape
     /// The epoch of ``shape``; 0 while the cluster file lists a later one.
@@ -179,7 +180,8 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Whether whoever waits for changes hears of this report after `other`. Slots and times alone are no change.
     public func differs(from other: ReplicaReport) -> Bool {
         guard role == other.role, readiness == other.readiness, sequencer == other.sequencer,
-            versions == other.versions, epoch == other.epoch, shape == other.shape, way == other.way
+            versions == other.versions, epoch == other.epoch, shape == other.shape, way == other.way,
+            schema.edition == other.schema.edition
         else { return true }
         return zip(members, other.members).contains {
             $0.isHeard != $1.isHeard || $0.isByUnicast != $1.isByUnicast || $0.isDiskStill != $1.isDiskStill

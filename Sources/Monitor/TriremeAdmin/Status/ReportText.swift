@@ -17,6 +17,7 @@ package enum ReportText {
         lines.append("  " + report.waySentence)
         lines += (KeyAdvice.lines(report) + troubles(report) + timeouts(report)).map { "  " + $0 }
         lines.append("  " + versions(report))
+        lines += schema(report).map { "  " + $0 }
         if let obstacle = compressionObstacle(report) { lines.append("  compression is not in force: " + obstacle) }
         return lines
     }
@@ -76,6 +77,18 @@ package enum ReportText {
             text += "; level \(newest) follows when \(list(silent)) is heard"
         }
         return text
+    }
+
+    /// Empty unless the service is a typed one.
+    private static func schema(_ report: ReplicaReport) -> [String] {
+        let schema = report.schema
+        let awaited = report.ids.filter { schema.awaitedMembers & 1 << $0 != 0 }.map(String.init).joined(
+            separator: ", ")
+        return [
+            schema.edition == 0 ? nil : "edition \(schema.edition) of the service's schema is in force",
+            awaited.isEmpty ? nil : "this program's types come into force when replica \(awaited) runs with them, too",
+            schema.uncheckedClients == 0 ? nil : "remote clients without a schema: \(schema.uncheckedClients)",
+        ].compactMap(\.self)
     }
 
     /// Why compression is not in force, where a member wants it.

@@ -31,24 +31,30 @@ enum BatchCommands {
     private static let rowBytes = 32
 
     /// Each command with its number and length, and all its bytes: in hexadecimal digits, and beside them as ASCII.
-    static func lines(of record: InspectedRecord, isJSON: Bool) -> [String] {
+    ///
+    /// - Parameter printer: adds the fields of a typed service's commands.
+    static func lines(of record: InspectedRecord, _ printer: CommandPrinter?, isJSON: Bool) -> [String] {
         let content = record.header.content
         guard record.isWhole, content.isConsistent else { return [] }
-        guard content.isCompressed else { return lines(of: content, record.payload, isJSON: isJSON) }
+        guard content.isCompressed else { return lines(of: content, record.payload, printer, isJSON: isJSON) }
         let room = UnsafeMutableRawPointer.allocate(byteCount: CompressedPayload.roomBytes, alignment: 16)
         defer { room.deallocate() }
         guard let payload = record.payload.baseAddress,
             let original = CompressedPayload.expand(content, payload: payload, into: room)
         else { return isJSON ? [] : ["  the batch does not expand, so no replica executes its commands"] }
         return lines(
-            of: original, UnsafeRawBufferPointer(start: room, count: Int(original.payloadBytes)), isJSON: isJSON)
+            of: original, UnsafeRawBufferPointer(start: room, count: Int(original.payloadBytes)), printer,
+            isJSON: isJSON)
     }
     /// The bytes that a compressed batch had before.
     static func uncompressedBytes(of record: InspectedRecord) -> UInt32? {
         guard record.isWhole, let payload = record.payload.baseAddress else { return nil }
         return CompressedPayload.original(of: record.header.content, payload: payload)?.payloadBytes
     }
-    private static func lines(of content: BatchDescriptor, _ whole: UnsafeRawBufferPointer, isJSON: Bool) -> [String] {
+    private static func lines(
+        of content: BatchDescriptor, _ whole: UnsafeRawBufferPointer, _ printer: CommandPrinter?, isJSON: Bool
+    ) -> [String] {
+        guard content.form != .note else { return [] }
         guard content.form != .piece else { return lines(ofPiece: whole, isJSON: isJSON) }
         var (payload, envelopes) = (whole, [Envelope]())
         if content.form == .enveloped {
@@ -73,7 +79,9 @@ enum BatchCommands {
         return all.enumerated().flatMap { number, bytes -> [String] in
             let facts = number < envelopes.count ? facts(of: envelopes[number]) : []
             let title = "command \(number), \(bytes.count) bytes" + facts.map { ", \($0.name) \($0.value)" }.joined()
-            return lines(bytes, title: title, facts: [("command", UInt64(number))] + facts, isJSON: isJSON)
+            let value = number < envelopes.count && envelopes[number].isControl ? nil : printer?.json(bytes)
+            return lines(
+                bytes, title: title, facts: [("command", UInt64(number))] + facts, value: value, isJSON: isJSON)
         }
     }
     private static func facts(of envelope: Envelope) -> [(name: String, value: UInt64)] {
@@ -87,14 +95,18 @@ enum BatchCommands {
             bytes, title: "piece of a large command, \(bytes.count) bytes at offset \(offset) of \(total)",
             facts: [("offset", UInt64(offset)), ("totalBytes", UInt64(total))], isJSON: isJSON)
     }
-    private static func lines(_ bytes: [UInt8], title: String, facts: [(name: String, value: UInt64)], isJSON: Bool)
+    private static func lines(
+        _ bytes: [UInt8], title: String, facts: [(name: String, value: UInt64)], value: JSON? = nil, isJSON: Bool
+    )
         -> [String]
     {
         guard !isJSON else {
-            let members = facts.map { JSON.Member(name: $0.name, value: .unsigned($0.value)) }
+            let members =
+                facts.map { JSON.Member(name: $0.name, value: .unsigned($0.value)) }
+                + (value.map { [JSON.Member(name: "value", value: $0)] } ?? [])
             return [JSON.object(members + [.init(name: "hex", value: .string(hex(bytes[...]).joined()))]).line]
         }
-        return ["  " + title]
+        return ["  " + title] + (value.map { ["    " + $0.line.printable] } ?? [])
             + stride(from: 0, to: bytes.count, by: rowBytes).map { row(bytes[$0...].prefix(rowBytes)) }
     }
 

@@ -1,8 +1,9 @@
 // `trireme log inspect`: superblock, files, and one line for each record.
 import ArgumentParser
+import Trireme
 import TriremeCLISupport
-import TriremeConfiguration
 import TriremeCore
+import TriremeExecution
 import TriremeStorage
 import TriremeTerminal
 
@@ -137,6 +138,9 @@ struct LogInspect: ParsableCommand {
     private func records(_ inspection: inout LogInspection<ReadOnlyDirectory>) throws {
         var shown = 0
         var next: UInt64?
+        let printer =
+            batch == nil
+            ? nil : (try? SchemaFile(in: target.directory).read(of: nil))?.latest.schema.map(CommandPrinter.init)
         let end = try inspection.walk(from: from) { (finding) throws(StorageError) in
             switch finding {
             case .gap(let first, let last):
@@ -152,7 +156,7 @@ struct LogInspect: ParsableCommand {
                 shown += 1
                 say(record)
                 if batch != nil {
-                    for line in BatchCommands.lines(of: record, isJSON: target.json) { Terminal.say(line) }
+                    for line in BatchCommands.lines(of: record, printer, isJSON: target.json) { Terminal.say(line) }
                 }
             }
             return true

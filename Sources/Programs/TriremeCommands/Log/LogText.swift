@@ -90,6 +90,9 @@ enum LogText {
         let batch = record.header.content
         if !record.isWhole { return "DAMAGED payload of \(record.header.summary)" }
         switch record.header.kind {
+        case .batch where batch.form == .note:
+            return
+                "lane \(batch.lane) \(batch.generation):\(batch.sequence), a note on the schema, \(Format.grouped(batch.payloadBytes)) bytes"
         case .batch:
             return "lane \(batch.lane) \(batch.generation):\(batch.sequence), \(Format.grouped(batch.count)) commands, "
                 + "\(Format.grouped(batch.payloadBytes)) bytes"

@@ -14,6 +14,14 @@ package struct RequestTerms: Equatable {
     var queue: RequestQueue { strength.map(RequestQueue.init) ?? .commands }
 }
 
+/// A request that a shard has refused, since its key is now in the shard of `run`.
+package struct MovedRequest {
+    package let tag: UInt64
+    let bytes: [UInt8]
+    package let run: RangePlaces.Run
+    let terms: RequestTerms
+}
+
 /// Outcomes come in the order of the requests, so this is a queue. Requests have numbers that count up from 0.
 final class Backlog {
     /// The requests of one message.
@@ -109,6 +117,16 @@ final class Backlog {
     }
 
     // MARK: Outcomes
+
+    /// A copy of the oldest request, which is in flight. The runs before its own are released.
+    var oldestRequest: (terms: RequestTerms, bytes: [UInt8]) {
+        let run = runs[0]
+        var items = Items(
+            count: run.count, each: run.each, bytes: UnsafeRawBufferPointer(rebasing: bytes.bytes.prefix(run.byteCount))
+        )
+        items.removeFirst(Int(oldest - firstInRuns))
+        return (run.terms, Array(items.first))
+    }
 
     /// Removes the oldest request, which is in flight, and returns its tag. Call ``release()`` after a row of these.
     @inline(__always) func removeOldest() -> UInt64 {

@@ -34,6 +34,9 @@ package final class Conversation {
     /// Rises with the outcomes of commands and reads.
     private(set) var progress: Int = 0
 
+    /// Takes a request whose key has moved, and with it the duty to give its tag an outcome.
+    var onMoved: ((MovedRequest) -> Void)?
+
     package init(_ settings: RemoteSettings) { (capacity, session) = (settings.outstanding, ClientSession(settings)) }
 
     package var outstanding: Int { unanswered + settled.count + subscriptions.count }
@@ -147,6 +150,7 @@ package final class Conversation {
             noteAnswers(in: queue)
             body(tag, outcome, nil)
             return 1
+        case .refusal(let queue, let refusal): return try take(refusal, in: queue, body)
         case .subscribed(let id, let position): subscriptions.begin(id, after: position)
         case .passed(let id, let time): return subscriptions.pass(id, time: time) ? 1 : 0
         case .entry(let id, let entry):
@@ -155,8 +159,24 @@ package final class Conversation {
             return 1
         case .subscriptionEnded(let id, let error):
             if let tag = subscriptions.remove(id) { settled.append((tag, .refused(error))) }
-        case .welcome, .status, .members, .goodbye, .map: throw Malformed("a message came out of turn")
+        case .welcome, .status, .members, .goodbye, .map, .schemas: throw Malformed("a message came out of turn")
         }
+        return 0
+    }
+
+    /// Unlike a failure, a service's refusal is never in doubt: the session has kept that of the first copy.
+    private func take(_ refusal: ServiceRefusal, in queue: RequestQueue, _ body: Outcomes) throws(Malformed) -> Int {
+        guard Self.queues.contains(queue) else { throw Malformed("a service has refused a session") }
+        guard try skip(1, of: queue) == 0 else { return 0 }
+        let backlog = backlogs[queue.index]
+        unanswered -= 1
+        defer { noteAnswers(in: queue) }
+        guard case .notice(.moved(let run)) = refusal, let onMoved else {
+            body(backlog.removeOldest(), .refused(TriremeError(refusal)), nil)
+            return 1
+        }
+        let (terms, bytes) = backlog.oldestRequest
+        onMoved(MovedRequest(tag: backlog.removeOldest(), bytes: bytes, run: run, terms: terms))
         return 0
     }
 

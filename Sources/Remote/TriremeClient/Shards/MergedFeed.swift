@@ -49,7 +49,7 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
     }
     /// The feed of a typed service's commands.
     package func commands<Service>(_ coder: ServiceCoder<Service>) -> MergedFeed<Service.Command> {
-        decoding { entry in entry.value.withUnsafeBytes { coder.command($0, inForce: entry.version) } }
+        decoding { (entry) throws(TriremeError) in try coder.command(entry) }
     }
 
     /// Each iterator subscribes to the shards with its first `next`, until it is dropped.

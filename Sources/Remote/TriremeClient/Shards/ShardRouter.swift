@@ -3,6 +3,7 @@ import Synchronization
 
 package final class ShardRouter: Sendable {
     package let atlas: ShardAtlas
+    let floors: ReadFloors = ReadFloors()
     private let makeLink: @Sendable (ShardMap.Entry) throws(TriremeError) -> any ShardLink
     /// By shard; `nil` once the router is closed.
     private let links: Mutex<[(any ShardLink)?]?> = Mutex([])
@@ -14,11 +15,6 @@ package final class ShardRouter: Sendable {
     }
 
     package var map: ShardMap { atlas.map }
-
-    /// The link to the shard that owns a key.
-    package func link(for key: ShardKey) throws(TriremeError) -> any ShardLink {
-        try link(to: atlas.owner(ofRange: key.range))
-    }
 
     package func link(to shard: Int) throws(TriremeError) -> any ShardLink {
         try links.withLock { (links) throws(TriremeError) in

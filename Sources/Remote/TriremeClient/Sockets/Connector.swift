@@ -31,6 +31,8 @@ final class Connector {
     private var unserved: UInt64 = 0
     private(set) var cluster: ClusterID?
     private let purpose: Purpose
+    /// Of a typed client.
+    let schemas: SchemaCheck?
     /// The answer to the purpose `map`. The connection ends with it.
     private(set) var map: ShardMap?
     /// Why every address has refused the client. It tries again for the next request.
@@ -42,6 +44,7 @@ final class Connector {
     init(_ settings: RemoteSettings, _ conversation: Conversation, wantsMap: Bool) throws(TriremeError) {
         route = Route(seeds: try settings.checkedAddresses(), guides: settings.guides, salt: .random(in: .min ... .max))
         purpose = wantsMap ? .map : settings.cluster.map(Purpose.cluster) ?? .anyCluster
+        schemas = settings.schema.map { SchemaCheck(own: $0) }
         (makeTLS, bell) = (try settings.tlsSessions(), try Bell())
         (self.settings, self.conversation, cluster) = (settings, conversation, settings.cluster)
     }
@@ -184,6 +187,7 @@ final class Connector {
             }
         case .members(let members) where link.cluster == nil: route.learn(hints: members)
         case .members(let members): route.learn(members)
+        case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error): throw error
         case .entry:
             unserved = 0
@@ -258,6 +262,7 @@ final class Connector {
             endedLinks.append(link)
         }
         (failure, awaited) = (nil, nil)
+        schemas?.forget()
         conversation.disconnect(at: monotonicNanoseconds())
     }
 

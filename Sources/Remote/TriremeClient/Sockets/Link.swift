@@ -7,6 +7,7 @@ final class Link {
     let endpoint: Endpoint
     let stream: SocketStream
     private let hello: (user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, purpose: Purpose)
+    private let isTyped: Bool
     private var isGreeted: Bool = false
     /// Set by the welcome.
     var cluster: ClusterID?
@@ -20,7 +21,7 @@ final class Link {
     init(to endpoint: Endpoint, at address: UInt32, tls: TLSSession?, _ settings: RemoteSettings, _ purpose: Purpose)
         throws(TriremeError)
     {
-        self.endpoint = endpoint
+        (self.endpoint, isTyped) = (endpoint, settings.schema != nil)
         stream = SocketStream(descriptor: try makeSocket(), tls: tls)
         // A secret that was read from a file may end with its line.
         var secret = settings.renewedSecret?() ?? settings.secret ?? ""
@@ -61,7 +62,8 @@ final class Link {
             isGreeted = true
             ClientMessage.hello(
                 user: hello.user, secret: hello.secret, statusMilliseconds: hello.statusMilliseconds,
-                version == ClientProtocol.firstVersion ? .anyCluster : hello.purpose
+                version == ClientProtocol.firstVersion ? .anyCluster : hello.purpose,
+                wantsSchema: isTyped && version >= ClientProtocol.schemaVersion
             ).write(to: stream.output)
         }
         guard let frame = Frame(stream.input.bytes), let body = frame.body else { return nil }

@@ -143,6 +143,7 @@ final class ClientThread: @unchecked Sendable {
                     if let strength = call.strength {
                         try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
                     } else {
+                        try client.commandCheck?.admit(bytes)
                         try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)
                     }
                     (calls[nextTag], nextTag) = (call, nextTag + 1)

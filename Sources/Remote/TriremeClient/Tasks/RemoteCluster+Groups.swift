@@ -38,6 +38,6 @@ extension RemoteService {
     ) async -> CommandOutcomes<Service.Reply> {
         let list = coder.encode(commands)
         return coder.decode(
-            await raw.outcomes(of: list, deadline: deadline, timeout: timeout), of: list, explain: coder.remoteReply)
+            await raw.outcomes(of: list, deadline: deadline, timeout: timeout), of: list)
     }
 }

@@ -5,12 +5,16 @@ final class RemoteSubscription: ShardSource {
     private let buffer: FeedBuffer = FeedBuffer()
     private let cluster: RemoteCluster
     private let kind: FeedKind
+    private let thread: ClientThread
 
     init(to kind: FeedKind, from start: FeedStart, of cluster: RemoteCluster) {
-        (self.kind, self.cluster) = (kind, cluster)
-        cluster.thread.post(.subscribe(kind, start, buffer))
+        (self.kind, self.cluster, thread) = (kind, cluster, cluster.feedThreads.take())
+        thread.post(.subscribe(kind, start, buffer))
     }
-    deinit { cluster.thread.post(.unsubscribe(buffer)) }
+    deinit {
+        thread.post(.unsubscribe(buffer))
+        cluster.feedThreads.giveBack(thread)
+    }
 
     func next() async throws(TriremeError) -> (entries: [FeedBuffer.Entry], passed: UInt64) {
         try await next(isolation: nil)
@@ -20,7 +24,7 @@ final class RemoteSubscription: ShardSource {
     {
         switch await buffer.next(isolation: isolation) {
         case .entries(let entries, let start, let passed):
-            if let start { cluster.thread.post(.subscribe(kind, start, buffer)) }
+            if let start { thread.post(.subscribe(kind, start, buffer)) }
             return (entries, passed)
         case .failure(let error): throw error
         case .cancelled: return ([], 0)
@@ -31,6 +35,6 @@ final class RemoteSubscription: ShardSource {
 
     func want(beyond time: UInt64) {
         buffer.wanted = time
-        cluster.thread.post(.ask(buffer))
+        thread.post(.ask(buffer))
     }
 }

@@ -105,7 +105,12 @@ package struct TransactionRounds: Sendable {
         async throws(TriremeError) -> TransactionStanding
     {
         try await router.atlas.find(shard)
-        let reply = try await router.link(to: shard).submit(encoder.encode(step), deadline: nil, timeout: timeout).reply
+        let reply: [UInt8]
+        do {
+            reply = try await router.link(to: shard).submit(encoder.encode(step), deadline: nil, timeout: timeout).reply
+        } catch {
+            throw error.refusal == .unfit ? .takesNoTransactions(shard) : error
+        }
         guard let standing = try? TransactionCoding.standings.decode(reply) else { throw .takesNoTransactions(shard) }
         return standing
     }
@@ -116,7 +121,13 @@ package struct TransactionRounds: Sendable {
         async throws(TriremeError) -> [UInt8]
     {
         try await router.atlas.find(shard)
-        return try await router.link(to: shard).read(encoder.encode(inquiry), strength, timeout: timeout).reply
+        do {
+            return try await router.link(to: shard).read(encoder.encode(inquiry), strength, timeout: timeout).reply
+        } catch {
+            // A typed shard's empty answer comes as a refusal.
+            guard error.refusal == .unfit else { throw error }
+            return []
+        }
     }
 }
 

@@ -1,8 +1,12 @@
 // Why a shard has refused a transaction or a move, in a sentence for the caller.
+import TriremeConfiguration
+import TriremeTyped
 
 extension TransactionRefusal {
     /// - Returns: the error, and whether another attempt may succeed.
-    func explanation(of subject: String, at shard: Int, commands: Int = 1) -> (TriremeError, mayPass: Bool) {
+    package func explanation(of subject: String, at shard: Int, commands: Int = 1) -> (
+        error: TriremeError, mayPass: Bool
+    ) {
         let (code, reason, mayPass): (TriremeError.Code, String, Bool) =
             switch self {
             case .locked:

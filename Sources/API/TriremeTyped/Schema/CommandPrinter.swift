@@ -1,0 +1,86 @@
+// Shows a typed command by its fields, from the schema alone: for `trireme log inspect`.
+import TriremeConfiguration
+import TriremeWire
+
+package struct CommandPrinter {
+    private let layout: TypeLayout
+    private let grammar: Grammar
+
+    package init(_ schema: ServiceSchema) {
+        (layout, grammar) = (schema[.command], Grammar(schema[.command], keepsRetired: true))
+    }
+
+    /// Returns `nil` for bytes that are no command, and none of a transaction.
+    package func json(_ bytes: [UInt8]) -> JSON? {
+        if let inPlace = bytes.withUnsafeBytes(grammar.inPlace) {
+            var reader = ValueReader(layout: layout, rest: inPlace[...])
+            return reader.item(layout.root)
+        }
+        guard case .prepare(_, _, let parts) = bytes.withUnsafeBytes(TransactionCoding.step) else { return nil }
+        return .members([
+            "transaction": .array(
+                parts.map { part in part.bytes.withUnsafeBytes(grammar.allows) ? json(part.bytes) ?? .null : .null })
+        ])
+    }
+}
+
+/// Reads bytes that the grammar has allowed.
+private struct ValueReader {
+    let layout: TypeLayout
+    var rest: ArraySlice<UInt8>
+
+    /// A whole value, an element or a key takes at least one byte.
+    mutating func item(_ type: Int) -> JSON {
+        let before = rest.count
+        defer { if rest.count == before { rest = rest.dropFirst() } }
+        return value(type)
+    }
+
+    private mutating func value(_ type: Int) -> JSON {
+        let node = layout.nodes[type]
+        let inner = node.members.map { Int($0.type) }
+        switch layout.kind(of: type) {
+        case .unsigned, .signed, .duration:
+            return integer(bytes: Int(node.size), isSigned: layout.kind(of: type) != .unsigned)
+        case .float:
+            let bits = word(Int(node.size))
+            let number =
+                node.size == 4 ? Double("\(Float(bitPattern: UInt32(bits)))") ?? .nan : Double(bitPattern: UInt64(bits))
+            return number.isFinite ? .number(number) : .string("\(number)")
+        case .bool: return .bool(word(1) == 1)
+        case .string, .character: return .string(String(decoding: take(Int(word(4))), as: UTF8.self))
+        case .optional: return word(1) == 0 ? .null : value(inner[0])
+        case .array where layout.kind(of: inner[0]) == .unsigned && layout.nodes[inner[0]].size == 1:
+            return hex(take(Int(word(4))))
+        case .array, .set: return .array((0..<word(4)).map { _ in item(inner[0]) })
+        case .dictionary: return .array((0..<word(4)).map { _ in .array([item(inner[0]), value(inner[1])]) })
+        case .inlineArray: return .array((0..<node.size).map { _ in value(inner[0]) })
+        case .enumeration:
+            let code = word(4)
+            guard let member = node.members.first(where: { $0.code == code }) else { return .null }
+            let payload = value(Int(member.type))
+            return payload == .object([]) ? .string(member.name) : .object([.init(name: member.name, value: payload)])
+        case .structure, .represented:
+            let start = rest
+            let fields = node.members.map { JSON.Member(name: $0.name, value: value(Int($0.type))) }
+            if node.name == "UUID", start.count - rest.count == 16 { return hex(start.prefix(16)) }
+            guard node.name == "Decimal", fields.count == 3 else { return .object(fields) }
+            let digits = fields[0].value.line.filter(\.isNumber)
+            return .string((fields[2].value == .bool(true) ? "-" : "") + "\(digits)e\(fields[1].value.line)")
+        }
+    }
+
+    private mutating func integer(bytes: Int, isSigned: Bool) -> JSON {
+        let (bits, spare) = (word(bytes), 128 - 8 * bytes)
+        let text = isSigned ? "\((Int128(truncatingIfNeeded: bits) << spare) >> spare)" : "\(bits)"
+        return Int(text).map(JSON.integer) ?? .string(text)
+    }
+    private func hex(_ bytes: ArraySlice<UInt8>) -> JSON {
+        .string(bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())
+    }
+    private mutating func word(_ bytes: Int) -> UInt128 { take(bytes).reversed().reduce(0) { $0 << 8 | UInt128($1) } }
+    private mutating func take(_ count: Int) -> ArraySlice<UInt8> {
+        defer { rest = rest.dropFirst(count) }
+        return rest.prefix(count)
+    }
+}

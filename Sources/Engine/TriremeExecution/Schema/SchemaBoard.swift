@@ -1,0 +1,24 @@
+// Where a typed replica's clients and listeners find the schema in force. The reactor writes it, and any thread reads it.
+import Synchronization
+import TriremeTyped
+
+package final class SchemaBoard: Sendable {
+    package let types: ServiceTypes
+    package let check: CommandCheck = CommandCheck()
+    private let inForce: Mutex<SchemaEdition?> = Mutex(nil)
+    private let unchecked: Atomic<Int> = Atomic(0)
+
+    package init(_ types: ServiceTypes) { self.types = types }
+
+    /// The newest one that this replica knows of, also while it replays older ones.
+    package var edition: SchemaEdition? { inForce.withLock { $0 } }
+
+    func post(_ edition: SchemaEdition) {
+        inForce.withLock { $0 = edition }
+        check.follow(edition.schema, own: types.schema)
+    }
+
+    var uncheckedClients: Int { unchecked.load(ordering: .relaxed) }
+    /// Listeners count the clients that have not compared their types.
+    package func count(uncheckedClients change: Int) { unchecked.add(change, ordering: .relaxed) }
+}

@@ -1,0 +1,34 @@
+// Which of the members' offers comes into force next (PROTOCOL §21). Pure.
+import TriremeTyped
+
+package enum SchemaChoice {
+    /// Returns the index of the largest offer that all members know; `nil` where nothing would change, or no offer will do.
+    ///
+    /// - Parameters:
+    ///   - offers: one of each member that executes.
+    ///   - inForce: with the version that it allows.
+    package static func next(among offers: [ServiceSchema], inForce: (schema: ServiceSchema, version: Int)?) -> Int? {
+        let lowest = offers.map(\.stored.version).min() ?? 1
+        let present = offers.firstIndex { $0.stored == inForce?.schema.stored }
+        var best = present
+        for (index, offer) in offers.enumerated() where !offers[..<index].contains(where: { $0.stored == offer.stored })
+        {
+            guard index != present, isCommon(offer, to: offers, isFirst: inForce == nil),
+                inForce.flatMap({ offer.misfit(in: $0.schema, version: $0.version, isLatest: true) }) == nil
+            else { continue }
+            let isLarger = best.map {
+                !offer.additions(to: offers[$0]).isEmpty && offers[$0].additions(to: offer).isEmpty
+            }
+            if isLarger != false { best = index }
+        }
+        return best == present && lowest <= inForce?.version ?? 0 ? nil : best
+    }
+
+    /// Nothing has refused a member before the first schema. One that misreads the majority's commands ends with that schema.
+    private static func isCommon(_ offer: ServiceSchema, to all: [ServiceSchema], isFirst: Bool) -> Bool {
+        let others = all.filter { !$0.knows(allOf: offer) }
+        return others.isEmpty
+            || isFirst && 2 * others.count < all.count
+                && others.allSatisfy { $0.difference(from: offer, in: .command).conflict != nil }
+    }
+}

@@ -1,0 +1,100 @@
+// The schema in force, and what each member offers (PROTOCOL §21). Replicated state, which notes change. Pure.
+import TriremeCore
+import TriremeTyped
+import TriremeWire
+
+/// A schema that has come into force.
+package struct SchemaEdition: Equatable, Sendable {
+    /// From 1 on.
+    package let number: Int
+    package let stored: ServiceSchema.Stored
+    /// The service's version never exceeds this one, so a version and its types begin at the same command ◆.
+    package let version: Int
+    /// `nil` where the members have begun with different states, as they may after a restore.
+    let initialDigest: UInt64?
+
+    package var schema: ServiceSchema? { ServiceSchema(stored) }
+}
+
+package struct SchemaOffer: Equatable {
+    let schema: ServiceSchema.Stored
+    let initialDigest: UInt64
+
+    package init(schema: ServiceSchema.Stored, initialDigest: UInt64) {
+        (self.schema, self.initialDigest) = (schema, initialDigest)
+    }
+}
+
+/// Logs keep notes, so this type follows the rules for commands in docs/coding/changes.md.
+package enum SchemaNote {
+    /// Some bytes of the sender's encoded ``SchemaOffer``.
+    case part(offset: UInt32, total: UInt32, bytes: [UInt8])
+    /// Brings the offer of `source` into force, unless one of these starts has been replaced.
+    case adopt(edition: Int, source: UInt8, starts: [UInt8: UInt64])
+
+    /// What a part takes beside its bytes.
+    static var partHeaderBytes: Int { 16 }
+    static let wire: Wire<SchemaNote> = TransactionCoding.wire()
+}
+
+package struct SchemaTable {
+    private struct Seat {
+        var generation: UInt64
+        var offer: SchemaOffer?
+        var parts: [UInt8] = []
+    }
+    private struct Stored {
+        var edition: SchemaEdition?
+        var seats: [UInt8: Seat] = [:]
+    }
+    static var offerBytesMaximum: Int { 4 << 20 }
+    package static let offers: Wire<SchemaOffer> = TransactionCoding.wire()
+    private static let wire: Wire<Stored> = TransactionCoding.wire()
+
+    private var stored: Stored = Stored()
+
+    package init() {}
+    /// Returns `nil` for bytes that no table has given.
+    package init?(_ bytes: [UInt8]) {
+        guard let stored = bytes.isEmpty ? Stored() : try? Self.wire.decode(bytes) else { return nil }
+        self.stored = stored
+    }
+    /// None until the first note.
+    package var bytes: [UInt8] { stored.seats.isEmpty ? [] : Self.wire.encode(stored) }
+
+    package var edition: SchemaEdition? { stored.edition }
+
+    func offer(of member: ReplicaID, start: Generation?) -> SchemaOffer? {
+        stored.seats[UInt8(member.index)].flatMap { $0.generation == start?.rawValue ? $0.offer : nil }
+    }
+
+    /// It compares no types, so that releases with other rules agree: the note names the result ◆.
+    ///
+    /// - Parameter version: of the service, in force at the note.
+    package mutating func take(_ note: SchemaNote, from member: ReplicaID, start: Generation, version: Int) {
+        switch note {
+        case .part(let offset, let total, let bytes):
+            var seat = Seat(generation: start.rawValue)
+            if offset > 0, let known = stored.seats[UInt8(member.index)], known.generation == start.rawValue {
+                seat = known
+            }
+            guard offset == seat.parts.count, total <= Self.offerBytesMaximum, Int(offset) + bytes.count <= total else {
+                return
+            }
+            seat.parts += bytes
+            if seat.parts.count == total { (seat.offer, seat.parts) = (try? Self.offers.decode(seat.parts), []) }
+            stored.seats[UInt8(member.index)] = seat
+        case .adopt(let number, let source, let starts):
+            let seats = stored.seats.filter { starts[$0.key] == $0.value.generation }
+            let offers = seats.values.compactMap(\.offer)
+            guard number == (stored.edition?.number ?? 0) + 1, offers.count == starts.count,
+                let chosen = seats[source]?.offer
+            else { return }
+            stored.edition = SchemaEdition(
+                number: number, stored: chosen.schema, version: max(version, offers.map(\.schema.version).min() ?? 1),
+                initialDigest: stored.edition.map(\.initialDigest)
+                    ?? (offers.allSatisfy { $0.initialDigest == chosen.initialDigest } ? chosen.initialDigest : nil))
+            stored.seats = seats
+        }
+    }
+}

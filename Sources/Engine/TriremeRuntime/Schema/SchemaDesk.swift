@@ -1,0 +1,63 @@
+// When a replica of a typed service may order notes, and when its clients' commands (PROTOCOL §21). The reactor's thread.
+import TriremeCore
+
+struct SchemaDesk {
+    /// How long the first commands wait for a first schema that is about to come.
+    private static var adoptionNanoseconds: UInt64 { 500_000_000 }
+
+    let keeper: (any SchemaKeeper)?
+    let isTyped: Bool
+    /// A replica that knows no schema may have types that the others would misread. It finds that out when it catches up ◆.
+    private(set) var holdsCommands: Bool
+    /// What was decided when this replica first heard a quorum, and when it had executed that.
+    private var target: UInt64?
+    private var caughtUpAt: UInt64?
+
+    init(_ keeper: (any SchemaKeeper)?) {
+        (self.keeper, isTyped) = (keeper, keeper?.isTyped == true)
+        holdsCommands = isTyped && keeper?.report.edition == 0
+    }
+
+    /// - Parameter isInTouch: whether a quorum is heard, and execution waits for no snapshot.
+    mutating func review(core: borrowing ReplicaCore, isInTouch: @autoclosure () -> Bool, now: UInt64) {
+        if caughtUpAt == nil, core.recalling.isProven, core.membership.isLatest, isInTouch() {
+            var decided = core.learner.commitIndex
+            for member in core.membership.others where core.heardAt(member) > 0 {
+                decided = max(decided, core.status(of: member).pointee.commitIndex)
+            }
+            target = target ?? decided
+            guard core.executor.slot >= target ?? 0 else { return }
+            caughtUpAt = now
+            keeper?.noteCaughtUp()
+        }
+        guard holdsCommands, let caughtUpAt else { return }
+        holdsCommands = keeper?.report.edition == 0 && now - caughtUpAt < Self.adoptionNanoseconds && mayAdopt(core)
+    }
+
+    /// Until a higher level is in force, a status cannot tell one.
+    private func mayAdopt(_ core: borrowing ReplicaCore) -> Bool {
+        guard core.configuration.offers.level >= Versions.schemaLevel else { return false }
+        for member in core.membership.others {
+            let level = core.status(of: member).pointee.knows.level
+            guard core.heardAt(member) > 0, level >= Versions.schemaLevel || level == Versions.shortLevelMaximum else {
+                return false
+            }
+        }
+        return true
+    }
+
+    func nextNote(core: borrowing ReplicaCore, start: Generation, bytesMaximum: Int, now: UInt64) -> [UInt8]? {
+        guard caughtUpAt != nil, core.versions.level >= Versions.schemaLevel else { return nil }
+        let me = core.configuration.me
+        var starts = MemberStarts(me: me, members: core.membership.all.subtracting(core.membership.stateless))
+        for member in core.membership.others {
+            // One that is silent or ends may come back with an older program ◆.
+            guard core.heardAt(member) > 0, now - core.heardAt(member) < ReplicaReport.Member.silenceNanoseconds,
+                !core.status(of: member).pointee.isLast
+            else { continue }
+            starts[member] = core.status(of: member).pointee.number.generation
+        }
+        starts[me] = start
+        return keeper?.nextNote(starts, bytesMaximum: bytesMaximum)
+    }
+}

@@ -1,0 +1,53 @@
+// What the engine needs of the part of an application that keeps the cluster's schema (PROTOCOL §21). The reactor's thread.
+import TriremeCore
+
+/// Members agree on the schema by *notes*: batches without commands, whose bytes only the keeper reads.
+public protocol SchemaKeeper: AnyObject {
+    /// Whether the state machine has types to offer.
+    var isTyped: Bool { get }
+    var report: SchemaReport { get }
+    /// Takes a note at its place in the order.
+    func take(note: UnsafeRawBufferPointer, of batch: BatchDescriptor)
+    /// Why execution must not go on after the last call into the application. Each one is told once.
+    func takeObjection() -> SchemaObjection?
+    /// This replica has executed what was decided before its start.
+    func noteCaughtUp()
+    /// The note that this replica has to order next. All its earlier ones are executed.
+    func nextNote(_ starts: MemberStarts, bytesMaximum: Int) -> [UInt8]?
+}
+
+/// What the schema demands of a replica that cannot execute under it.
+public enum SchemaObjection: Equatable, Sendable {
+    /// The replica ends, for this reason.
+    case misfit(String)
+    /// It has replayed commands from before the first schema with later types, so it needs another member's state.
+    case doubtfulState
+}
+
+/// The members that execute, and the start of each that is heard now.
+public struct MemberStarts: Equatable, Sendable {
+    public let me: ReplicaID
+    public let members: MemberSet
+    private var generations: SIMD16<UInt64> = SIMD16()
+
+    public init(me: ReplicaID, members: MemberSet) { (self.me, self.members) = (me, members) }
+
+    public subscript(member: ReplicaID) -> Generation? {
+        get { generations[member.index] == 0 ? nil : Generation(rawValue: generations[member.index]) }
+        set { generations[member.index] = newValue?.rawValue ?? 0 }
+    }
+}
+
+/// What a replica shows of the schema.
+public struct SchemaReport: Equatable, Sendable {
+    /// Counts the schemas that have been in force, as far as this replica knows; 0 for none.
+    public var edition: UInt64 = 0
+    /// The version of the service that it allows at most.
+    public var version: UInt64 = 0
+    /// One bit for each member that keeps this program's types from coming into force.
+    public var awaitedMembers: UInt64 = 0
+    /// Remote clients of a typed service that have not compared their types.
+    public var uncheckedClients: UInt64 = 0
+
+    public init() {}
+}

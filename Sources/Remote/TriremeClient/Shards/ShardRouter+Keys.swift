@@ -1,0 +1,66 @@
+// Sends a command or a read to the shard of its key, and again while the key is locked or when it has moved.
+
+extension ShardRouter {
+    /// Finds a notice that a replica with version 2 of the client protocol has sent as a reply. Only a typed caller can.
+    package typealias NoticeReader = ([UInt8]) -> ShardNotice?
+
+    /// The link repeats a command at its own shard until that one answers. Only a notice sends it to another one ◆.
+    package func submit(
+        _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, notice: NoticeReader = { _ in nil }
+    ) async throws(TriremeError) -> ShardLink.Reply {
+        try await following(timeout: timeout, notice) { (timeLeft) throws(TriremeError) in
+            try await link(to: atlas.move(ofRange: range)?.shard, of: range).submit(
+                command, deadline: deadline, timeout: timeLeft)
+        }
+    }
+
+    /// - Parameter mayHaveMoved: whether a position of another shard may be that of a command for this key, after a move that this process
+    ///   has not heard of.
+    package func read(
+        _ query: [UInt8], range: Int, _ strength: ReadStrength, timeout: Duration?, mayHaveMoved: Bool = false,
+        notice: NoticeReader = { _ in nil }
+    ) async throws(TriremeError) -> ShardLink.Reply {
+        try await following(timeout: timeout, notice) { (timeLeft) throws(TriremeError) in
+            guard let move = atlas.move(ofRange: range) else {
+                let shard = atlas.founder(ofRange: range)
+                let isForeign = mayHaveMoved && strength.position.map { $0.cluster != atlas[shard]?.cluster } == true
+                return try await link(to: shard).read(query, isForeign ? .linearizable : strength, timeout: timeLeft)
+            }
+            let needed = floors.strength(strength, at: move.shard, revision: move.revision)
+            let answer = try await link(to: move.shard, of: range).read(query, needed, timeout: timeLeft)
+            if needed == .linearizable, strength != .linearizable {
+                floors.note(answer.position, at: move.shard, revision: move.revision)
+            }
+            return answer
+        }
+    }
+
+    private func following(
+        timeout: Duration?, _ readNotice: NoticeReader,
+        attempt: (Duration?) async throws(TriremeError) -> ShardLink.Reply
+    ) async throws(TriremeError) -> ShardLink.Reply {
+        var retries = Retries(timeout: timeout)
+        while true {
+            let notice: ShardNotice
+            do {
+                let outcome = try await attempt(retries.timeLeft)
+                guard let found = readNotice(outcome.reply) else { return outcome }
+                notice = found
+            } catch {
+                guard case .notice(let found) = error.refusal else { throw error }
+                notice = found
+            }
+            if case .moved(let run) = notice, atlas.learn([run]), !Task.isCancelled {
+                retries.beginAttempt()
+            } else if await !retries.pause() {
+                throw TriremeError(.notice(notice))
+            }
+        }
+    }
+
+    private func link(to moved: Int?, of range: Int) async throws(TriremeError) -> any ShardLink {
+        guard let moved else { return try link(to: atlas.founder(ofRange: range)) }
+        try await atlas.find(moved)
+        return try link(to: moved)
+    }
+}

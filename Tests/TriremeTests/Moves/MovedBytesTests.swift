@@ -1,0 +1,119 @@
+// Clients of bytes, in Swift and in C, after a typed service has moved their keys.
+import CTriremeAPI
+import Testing
+import TriremeCAPI
+import TriremeClientProtocol
+import TriremeShards
+
+extension ShardHostTests {
+    @Suite struct MovedBytes {
+        private typealias Bank = TransactionExamples.Bank
+        private let account = (0...).first { ShardKey($0).range < KeyRange.count / 2 }!
+
+        private func deposit(_ amount: Int) throws -> [UInt8] {
+            try Wire<Bank.Command>().encode(.init(account: account, amount: amount))
+        }
+
+        @Test func everyRouterFollowsAMoveAndNoNoticeLooksLikeAReply() async throws {
+            let cluster = try Hosts(1, shards: [[0], [0]])
+            let host = try await cluster.start(0, format: true, service: Bank())
+            let (key, settings) = (ShardKey(account), RemoteSettings(addresses: cluster.configuration.guideAddresses))
+            let (writer, reader) = (try await RemoteShards(settings), try await RemoteShards(settings))
+            let source = try await RemoteCluster(settings.ofShard(writer.map.shards[0]))
+            try await host.submit(.init(account: account, amount: 100), timeout: .seconds(60))
+            try await host.move(ranges: [key.range], to: 1)
+
+            #expect(try await Wire<Int>().decode(writer.submit(deposit(1), key: key)) == 101)
+            #expect(try await Wire<Int>().decode(host.raw.submit(deposit(1), key: key)) == 102)
+            #expect(try await Wire<Int>().decode(host.raw.session().submit(deposit(1), key: key)) == 103)
+            #expect(try await Wire<Int>().decode(reader.read(Wire().encode(account), key: key, .local)) == 103)
+            #expect(await thrown { try await source.submit(deposit(1)) }?.code == .conflict)
+            #expect(await thrown { try await host.raw.replicas[0]!.submit(deposit(1)) }?.code == .conflict)
+
+            // The release's typed client follows a move by the notice.
+            let old = try BareConnection(port: Int(cluster.configuration.members[0].clientPort!) + 1, version: nil)
+            ClientProtocol.greet(old.stream.output, version: 2)
+            ClientMessage.hello(user: [], secret: [], statusMilliseconds: 0, .cluster(writer.map.shards[0].cluster))
+                .write(to: old.stream.output)
+            old.read(try Wire().encode(account))
+            var notice: ShardNotice?
+            let wire = try Wire<Int>()
+            _ = try await old.exchange { message in
+                guard case .replies(_, _, _, let items) = message else { return false }
+                notice = wire.notice(in: Array(items.first))
+                return true
+            }
+            #expect(notice == .moved(.init(key.range...key.range, shard: 1, epoch: 1)))
+        }
+
+        @Test func theRoutingClientOfCFollowsToAnAddedShardInOrder() async throws {
+            let cluster = try Hosts(1, shards: [[0], [0]])
+            let host = try await cluster.start(0, format: true, service: Bank())
+            let client = try RoutingClient(cluster.configuration.guideAddresses[0])
+            try await host.raw.reload(cluster.configuration.addingShard(on: [0]), founding: 2)
+            try await host.move(ranges: [ShardKey(account).range], to: 2)
+            let (command, account) = (try deposit(1), account)
+            let replies = try await onThread { client.pipeline(command, key: "\(account)", count: 300) }
+            #expect(try replies.map(Wire<Int>().decode) == Array(1...300))
+        }
+
+        @Test func theFeedOfCommandsHasCommittedTransactionsAndNoRefusals() async throws {
+            let cluster = try Hosts(1, shards: [[0], [0]])
+            cluster.configuration.feeds.commandBytes = 1 << 20
+            let host = try await cluster.start(0, format: true, service: Bank())
+            let other = (0...).first { ShardKey($0).range >= KeyRange.count / 2 }!
+            try await host.submit(.init(account: account, amount: 100), timeout: .seconds(60))
+            _ = try await host.transact([.init(account: account, amount: -500), .init(account: other, amount: 500)])
+            _ = try await host.transact([.init(account: account, amount: -5), .init(account: other, amount: 5)])
+            try await host.move(ranges: [ShardKey(account).range], to: 1)
+            let source = host.replicas[0]!
+            #expect(await thrown { try await source.submit(.init(account: account, amount: 1)) }?.code == .conflict)
+            let staying = (0...).first { ShardKey($0).range < KeyRange.count / 2 && $0 != account }!
+            try await host.submit(.init(account: staying, amount: 7))
+            #expect(try await source.commands(after: nil).take(3).map(\.value.amount) == [100, -5, 7])
+        }
+    }
+}
+
+private final class RoutingClient: @unchecked Sendable {
+    private var client: UnsafeMutableRawPointer?
+
+    init(_ address: String) throws {
+        let code = address.withCString { address in
+            var options = trireme_connect_options()
+            (options.size, options.addresses, options.flags) = (
+                UInt32(MemoryLayout.size(ofValue: options)), address, UInt32(TRIREME_BY_KEY)
+            )
+            return connectClient(&options, 60_000, &client, nil)
+        }
+        try #require(code == 0)
+    }
+    deinit { freeClient(client) }
+
+    /// Submits three commands between two polls, and returns the replies by their tags.
+    func pipeline(_ bytes: [UInt8], key: String, count: Int) -> [[UInt8]] {
+        var (replies, sent, answered) = ([[UInt8]](repeating: [], count: count), 0, 0)
+        while answered < count {
+            for _ in 0..<3 where sent < count && submit(bytes, key: Array(key.utf8), tag: sent) { sent += 1 }
+            var (completion, polled) = (trireme_completion(), 0)
+            completion.size = UInt32(MemoryLayout.size(ofValue: completion))
+            _ = pollClient(client, &completion, 1, 100, &polled, nil)
+            guard polled == 1 else { continue }
+            replies[Int(completion.tag)] = Array(
+                UnsafeRawBufferPointer(start: completion.data, count: completion.length))
+            answered += 1
+        }
+        return replies
+    }
+
+    private func submit(_ bytes: [UInt8], key: [UInt8], tag: Int) -> Bool {
+        bytes.withUnsafeBytes { bytes in
+            key.withUnsafeBytes { key in
+                var (command, key) = (trireme_command(), trireme_bytes(data: key.baseAddress, length: key.count))
+                command.size = UInt32(MemoryLayout.size(ofValue: command))
+                (command.data, command.length, command.tag) = (bytes.baseAddress, bytes.count, UInt64(tag))
+                return submitByKey(client, &command, &key, 1, nil, nil) == 0
+            }
+        }
+    }
+}

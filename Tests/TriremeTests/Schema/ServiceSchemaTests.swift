@@ -1,0 +1,89 @@
+// Schemas without a cluster: as JSON, against a saved one, and which one the members adopt.
+import Foundation
+import Testing
+import Trireme
+import TriremeExecution
+
+@Suite struct ServiceSchemaTests {
+    private typealias Holding<Command: Sendable> = Tills.Shaped<Command, Tills.Receipt>
+    private indirect enum Everything {
+        struct Payment { var id: UUID, amount: Decimal, blob: Data, when: Duration }
+        case pay(Payment, urgent: Bool)
+        case many([String: Set<Int8>], InlineArray<2, Float>)
+        case nested(Everything?)
+        case nothing
+    }
+
+    private func complaint(_ new: (some ReplicatedService).Type, after old: (some ReplicatedService).Type) throws
+        -> String?
+    {
+        let saved = try ServiceSchema(json: ServiceSchema(old).json)
+        do { try ServiceSchema(new).check(after: saved) } catch { return error.message }
+        return nil
+    }
+
+    @Test func aSchemaSurvivesItsJSON() throws {
+        for schema in try [
+            ServiceSchema(Holding<Everything>.self), ServiceSchema(Tills.Grown.self), ServiceSchema(Vault.self),
+            ServiceSchema(Holding<Tills.Removed>.self),
+        ] {
+            let saved = try ServiceSchema(json: "\u{FEFF}" + schema.json.replacing("\n", with: "\r\n"))
+            #expect(saved.json == schema.json && schema.additions(to: saved) == [])
+            try schema.check(after: saved)
+            #expect(throws: Never.self) { try JSONSerialization.jsonObject(with: Data(schema.json.utf8)) }
+        }
+    }
+
+    @Test(arguments: [
+        ("", "it is empty"), ("{", "line 1"), ("{}", "trireme-schema/1"), ("Int64", "\"types\" lacks Integer"),
+        ("cases", "needs one of"),
+    ])
+    func aDamagedTextIsRefused(change: String, reason: String) throws {
+        let whole = try ServiceSchema(Tills.First.self).json
+        let text = change.count < 3 ? change : whole.replacing(change, with: "Integer")
+        #expect(#expect(throws: TriremeError.self) { try ServiceSchema(json: text) }?.message.contains(reason) == true)
+    }
+
+    @Test func aSavedSchemaFindsTheSlip() throws {
+        enum Replaced {
+            case book(account: Int, euros: Int, Tills.First.Currency)
+            case reset
+        }
+        #expect(try complaint(Tills.Grown.self, after: Tills.First.self) == nil)
+        #expect(try complaint(Tills.First.self, after: Tills.Grown.self)?.contains("is missing") == true)
+        #expect(try complaint(Holding<Tills.Swapped>.self, after: Tills.First.self)?.contains("has moved") == true)
+        #expect(try complaint(Holding<Replaced>.self, after: Tills.First.self)?.contains("Command.book.euros") == true)
+        #expect(try complaint(Tills.Renamed.self, after: Tills.First.self)?.contains("State.balances is gone") == true)
+        #expect(try complaint(Holding<Tills.Removed>.self, after: Tills.First.self)?.contains("still in force") == true)
+        #expect(try complaint(Holding<Tills.Removed>.self, after: Holding<Tills.Retiring>.self) == nil)
+    }
+
+    @Test func theLargestOfferThatAllKnowComesIntoForce() throws {
+        let (first, grown) = (try ServiceSchema(Tills.First.self), try ServiceSchema(Tills.Grown.self))
+        let (swapped, retiring) = (
+            try ServiceSchema(Holding<Tills.Swapped>.self), try ServiceSchema(Holding<Tills.Retiring>.self)
+        )
+        #expect(SchemaChoice.next(among: [grown, first, grown], inForce: nil) == 1)
+        #expect(SchemaChoice.next(among: [grown, first, grown], inForce: (first, 1)) == nil)
+        #expect(SchemaChoice.next(among: [grown, grown, grown], inForce: (first, 1)) == 0)
+        #expect(SchemaChoice.next(among: [retiring, first, retiring], inForce: (first, 1)) == nil)
+        #expect(SchemaChoice.next(among: [retiring, retiring], inForce: (retiring, 1)) == nil)
+        #expect(SchemaChoice.next(among: [swapped, first, first], inForce: nil) == 1)
+        #expect(SchemaChoice.next(among: [swapped, first], inForce: nil) == nil)
+    }
+
+    @Test func aCommandIsShownByItsFields() throws {
+        let printer = CommandPrinter(try ServiceSchema(Holding<Everything>.self))
+        let payment = Everything.Payment(
+            id: UUID(uuidString: "00000000-0000-0000-0000-0000000000FF")!, amount: -12.5, blob: Data([1, 171]),
+            when: .zero)
+        let shown = try [Everything.pay(payment, urgent: true), .nested(.many(["é\n": [-1]], [0.1, .nan])), .nothing]
+            .map { printer.json(try Wire().encode($0))?.line }
+        #expect(
+            shown == [
+                #"{"pay": {"0": {"id": "000000000000000000000000000000ff", "amount": "-125e-1", "blob": "01ab", "when": 0}, "urgent": true}}"#,
+                #"{"nested": {"many": {"0": [["é\n", [-1]]], "1": [0.1, "nan"]}}}"#, #""nothing""#,
+            ])
+        #expect(printer.json([1, 2, 3]) == nil)
+    }
+}
