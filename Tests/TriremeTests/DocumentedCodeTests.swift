@@ -18,7 +18,8 @@ import Testing
     @Test(arguments: [
         ("README.md", "EmbeddingExamples"), ("docs/start.md", "EmbeddingExamples"),
         ("docs/coding/services.md", "EmbeddingExamples SessionExamples"),
-        ("docs/coding/replica.md", "EmbeddingExamples"), ("docs/coding/changes.md", "EmbeddingExamples"),
+        ("docs/coding/replica.md", "EmbeddingExamples"),
+        ("docs/coding/changes.md", "EmbeddingExamples Schema/ChangeExamples"),
         ("docs/coding/clients.md", "EmbeddingExamples Remote/RemoteExamples"),
         ("docs/coding/raw-layer.md", "RawLayerExamples ReadingExamples SessionExamples"),
         ("docs/coding/reads.md", "ReadingExamples"), ("docs/coding/sessions.md", "SessionExamples"),
@@ -49,7 +50,9 @@ import Testing
     @Test func theTestKitsPageShowsItsTests() throws {
         let tests = try Self.text("Tests/TriremeTestingTests/ServiceKitTests.swift")
         let source =
-            try Self.text("Tests/TriremeTestingTests/Bank.swift") + tests.replacingOccurrences(of: "\n    ", with: "\n")
+            try Self.text("Tests/TriremeTestingTests/Bank.swift")
+            + Self.text("Tests/TriremeTestingTests/ChangeKitTests.swift")
+            + tests.replacingOccurrences(of: "\n    ", with: "\n")
         for block in try Self.blocks("docs/coding/test-kit.md") {
             #expect(source.contains(block), "no source has this:\n\(block)")
         }

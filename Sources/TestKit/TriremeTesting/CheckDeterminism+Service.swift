@@ -32,8 +32,10 @@ public func checkDeterminism<Service: ReplicatedService>(
     _ make: @escaping () -> Service, steps: [DeterminismStep<Service.Command>], versions: ClosedRange<Int>? = nil,
     inSecondProcess: Bool = true, function: String = #function, file: String = #fileID, line: Int = #line
 ) throws {
-    try DeterminismCheck(Blueprint(service: make), steps: encode(steps), versions: versions)
-        .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
+    try DefaultedHooks.reporting { _ in
+        try DeterminismCheck(Blueprint(service: make), steps: encode(steps), versions: versions)
+            .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
+    }
 }
 
 /// Checks a partitioned service as one without partitions. `make` gets the place of each partition.
@@ -53,8 +55,10 @@ public func checkDeterminism<Service: PartitionedService>(
     versions: ClosedRange<Int>? = nil, inSecondProcess: Bool = true, function: String = #function,
     file: String = #fileID, line: Int = #line
 ) throws {
-    try DeterminismCheck(Blueprint(partitions: partitions, service: make), steps: encode(steps), versions: versions)
-        .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
+    try DefaultedHooks.reporting { _ in
+        try DeterminismCheck(Blueprint(partitions: partitions, service: make), steps: encode(steps), versions: versions)
+            .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
+    }
 }
 
 private func encode<Command>(_ steps: [DeterminismStep<Command>]) throws -> [Step] {

@@ -27,7 +27,7 @@ public func simulate<Service: ReplicatedService>(
     faults: SimulatedFaults = .all, _ body: (SimulatedCluster<Service>) throws -> Void
 ) throws {
     try Simulation(Blueprint(service: make), members: members, seeds: seeds, seed: seed, faults: faults)
-        .run(reveal: { try $1(Partitions<ServiceMachine<Service>>([$0])[0].service) }, body)
+        .run { try body(SimulatedCluster(service: $0[0])) }
 }
 
 /// Runs a partitioned service in a simulated cluster, as `simulate` runs one without partitions.
@@ -39,7 +39,7 @@ public func simulate<Service: PartitionedService>(
 ) throws {
     let blueprint = try Blueprint(partitions: partitions, service: make)
     try Simulation(blueprint, members: members, seeds: seeds, seed: seed, faults: faults)
-        .run(reveal: { try $1(Partitions<ServiceMachine<Service>>([$0])[0].service) }, body)
+        .run { try body(SimulatedCluster(service: $0[0])) }
 }
 
 /// The same for partitions that all begin in the same state, so that `make` can be an initializer.
@@ -69,6 +69,14 @@ extension SimulatedSession where State: ReplicatedService {
 }
 
 extension SimulatedCluster where State: ReplicatedService {
+    convenience init(service run: Run) {
+        self.init(run) { machine, body in
+            if machine.schemaLink is ServiceRuntime<State> {
+                try body(Partitions<ServiceMachine<State>>([machine])[0].service)
+            }
+        }
+    }
+
     /// Submits a command in a session that the cluster keeps for you, and lets time pass until it has its reply.
     @discardableResult public func submit(_ command: State.Command, deadline: Duration? = nil) throws -> State.Reply {
         try session().submit(command, deadline: deadline)
@@ -94,7 +102,7 @@ extension SimulatedCluster where State: ReplicatedService {
         let wire = ServiceCoder<State>.checked.wires.event
         return run.agreement.events.compactMap { bytes in
             do {
-                return try wire.decode(bytes)
+                return try wire.decodeKnownFields(of: bytes)
             } catch {
                 run.log.fail("an event does not decode: \(error)")
                 return nil
@@ -105,7 +113,7 @@ extension SimulatedCluster where State: ReplicatedService {
 
 extension ServiceCoder {
     /// `simulate` has thrown before its body where a type has no encoding.
-    fileprivate static var checked: Self {
+    static var checked: Self {
         guard let coder = try? Self() else { preconditionFailure("a service's types have lost their encoding") }
         return coder
     }

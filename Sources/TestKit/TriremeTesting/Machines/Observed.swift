@@ -30,6 +30,7 @@ struct Observed<Machine: StateMachine & ~Copyable>: StateMachine {
     }
     var nextTimer: UInt64? { machine.nextTimer }
     var newestVersion: Int { machine.newestVersion }
+    var schemaLink: AnyObject? { machine.schemaLink }
     var digest: UInt64 { machine.digest }
 
     func snapshot(to writer: inout SnapshotWriter) { preconditionFailure("the host writes a snapshot in pieces") }

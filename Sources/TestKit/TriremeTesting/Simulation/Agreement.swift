@@ -27,6 +27,8 @@ final class Agreement {
     private let wording: Wording
     private var executions: [Name: Execution] = [:]
     var invariants: [Invariant] = []
+    /// The part of a reply that all members must have.
+    var commonReply: ([UInt8]) -> [UInt8] = { $0 }
     /// Of all batches that any member has executed. No member executes a batch before all earlier ones were executed somewhere.
     private(set) var events: [[UInt8]] = []
     private(set) var highestSlot: UInt64 = 0
@@ -84,7 +86,7 @@ final class Agreement {
         let (a, b) = (first.effects, other.effects)
         for (one, two) in zip(a.commands, b.commands) where a != b {
             let command = "the command \(wording.command(one.bytes)) of slot \(slot)"
-            if let x = one.reply, let y = two.reply, x != y {
+            if let x = one.reply, let y = two.reply, x != y, commonReply(x) != commonReply(y) {
                 return contrast("the reply to \(command)", wording.reply(x), wording.reply(y))
             }
             let (x, y) = (a.events(of: one), b.events(of: two))

@@ -15,7 +15,10 @@ final class CheckedHost: Application {
     private let host: StateMachineHost
     private var restoredSlot: UInt64 = 0
 
-    init(_ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, log: RunLog) {
+    init(
+        _ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, log: RunLog,
+        schemas: SchemaSettings
+    ) {
         self.member = member
         self.agreement = agreement
         state = blueprint.make()
@@ -23,6 +26,7 @@ final class CheckedHost: Application {
         // There is no other thread.
         nonisolated(unsafe) let log = log
         settings.replies = ReplyRules(isStrict: true) { log.fail($0.text) }
+        settings.schemas = schemas
         host = StateMachineHost(blueprint.observe(state, recorder), sink: sink, execution: settings)
     }
 
@@ -68,6 +72,7 @@ final class CheckedHost: Application {
     // The host's `beginDigest` measures real time, which would change the run. The protocol's default does not.
     var stateDigest: UInt64 { host.stateDigest }
     var sessionDigest: UInt64 { host.sessionDigest }
+    var schemaKeeper: (any SchemaKeeper)? { host.schemaKeeper }
     var nextTimer: UInt64 { host.nextTimer }
     func use(version: UInt16) { host.use(version: version) }
     func use(level: UInt8) { host.use(level: level) }

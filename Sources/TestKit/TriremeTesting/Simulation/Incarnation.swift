@@ -82,8 +82,11 @@ final class Incarnation {
     var failure: String? { engine.failure?.description ?? host.snapshotFailure }
     var isSequencer: Bool { engine.core.election.role == .sequencer }
     var ballot: Ballot { engine.core.election.currentBallot }
-    /// Whether it executes with the newest versions.
-    var isUpToDate: Bool { engine.core.executor.cut.versions == engine.settings.core.knows }
+    /// Whether it executes with the newest versions, and a typed service under a schema.
+    var isUpToDate: Bool {
+        engine.core.executor.cut.versions == engine.settings.core.knows
+            && host.schemaKeeper.map { !$0.isTyped || $0.report.edition > 0 } != false
+    }
     /// The slot after which it has exactly its state, if it has executed all that it knows as decided.
     var settledSlot: UInt64? { engine.restoredSlot == engine.core.learner.commitIndex ? engine.restoredSlot : nil }
     var snapshotSlot: UInt64 { engine.core.snapshot.slot }

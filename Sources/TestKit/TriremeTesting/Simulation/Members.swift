@@ -1,6 +1,7 @@
 // The members of a simulated cluster, their disks and the links between them. It starts, crashes and runs them.
 import Trireme
 import TriremeCore
+import TriremeExecution
 import TriremeSimulator
 
 final class Members {
@@ -16,7 +17,11 @@ final class Members {
         var pausedUntil: UInt64 = 0
         var wasSequencer = false
         var installedSnapshots: UInt64 = 0
-        init(image: DiskImage) { self.image = image }
+        /// What its next start runs.
+        var program: Blueprint
+        /// Stands for its file `schema`.
+        var schemas: SchemaMemory?
+        init(image: DiskImage, program: Blueprint) { (self.image, self.program) = (image, program) }
     }
     private static let batchBytes = 4_096
     /// A query has to fit into a batch. A command need not.
@@ -24,7 +29,6 @@ final class Members {
     /// A member's monotonic clock does not begin at 0.
     private static let uptimeNanoseconds: UInt64 = 1_000_000_000
 
-    private let blueprint: Blueprint
     private let scenario: Scenario
     private let log: RunLog
     private let queue: EventQueue
@@ -44,7 +48,6 @@ final class Members {
     }
 
     init(_ blueprint: Blueprint, quorums: Quorums, log: RunLog, agreement: Agreement, random: inout CoreRandom) {
-        self.blueprint = blueprint
         self.log = log
         self.agreement = agreement
         queue = log.queue
@@ -62,7 +65,7 @@ final class Members {
             Member(
                 image: DiskImage(
                     replica: ReplicaID($0), queue: log.queue, random: random.fork(), referee: log.referee,
-                    segments: scenario.segments, segmentBytes: scenario.segmentBytes))
+                    segments: scenario.segments, segmentBytes: scenario.segmentBytes), program: blueprint)
         }
         self.random = random.fork()
     }
@@ -88,6 +91,17 @@ final class Members {
         }
     }
 
+    /// The member runs this program from its next start on.
+    func install(_ program: Blueprint, at id: Int) {
+        members[id].program = program
+        guard let reason = members[id].schemas?.misfit(of: program.observe(program.make(), Recorder())) else { return }
+        log.fail("member \(id) does not start: the service does not fit the cluster's schema, since \(reason)")
+    }
+    func hasInForce(_ schema: ServiceSchema, at id: Int) -> Bool {
+        members[id].schemas.map { $0.latest.stored == schema.stored && $0.latest.version >= schema.stored.version }
+            ?? false
+    }
+
     // MARK: Faults
 
     /// Does nothing to a member that runs, or that the test has killed.
@@ -97,9 +111,11 @@ final class Members {
         member.starts += 1
         member.image.start(incarnation: member.starts)
         let endpoint = Endpoint(wire: wire, replica: ReplicaID(id), incarnation: member.starts)
+        var schemas = SchemaSettings()
+        (schemas.memory, schemas.remember) = (member.schemas, { [unowned member] in member.schemas = $0 })
         do {
             let running = try Incarnation(scenario, image: member.image, endpoint: endpoint, seed: random.next()) {
-                CheckedHost(blueprint, member: id, sink: $0, agreement: agreement, log: log)
+                CheckedHost(member.program, member: id, sink: $0, agreement: agreement, log: log, schemas: schemas)
             }
             (member.running, member.generation) = (running, running.generation)
             let slot = running.snapshotSlot

@@ -15,13 +15,19 @@ final class Run {
     let members: Members
     let callers: Callers
     let wording: Wording
+    let hooks: DefaultedHooks
     private let queue: EventQueue
     private let faults: FaultSchedule
     var random: CoreRandom
 
     /// Founds the cluster, and returns when it takes commands.
-    init(_ blueprint: Blueprint, quorums: Quorums, faults: SimulatedFaults, seed: UInt64) throws {
-        random = CoreRandom(seed: seed)
+    ///
+    /// - Parameter shard: gives each cluster of one seed its own faults.
+    init(
+        _ blueprint: Blueprint, quorums: Quorums, faults: SimulatedFaults, seed: UInt64, shard: Int,
+        hooks: DefaultedHooks
+    ) throws {
+        (random, self.hooks) = (CoreRandom(seed: seed &+ UInt64(shard) << 48), hooks)
         wording = blueprint.wording
         log = RunLog(seed: seed)
         queue = log.queue
@@ -34,6 +40,28 @@ final class Run {
         log.begin()
     }
     var cluster: ClusterID { ClusterID(high: log.referee.seed, low: 0x5349_4D55) }
+
+    // MARK: Requests
+
+    func openSession<State: ~Copyable>(idle: Duration?) throws -> SimulatedSession<State> {
+        var control = try SessionControl.open(idle: idle ?? .seconds(1), Configuration.Sessions())
+        if idle == nil, case .open(_, let limits) = control { control = .open(idleMicroseconds: 1 << 60, limits) }
+        let request = Request(.control(control))
+        callers.add(request, to: Caller())
+        let id = try outcome(of: request).reply.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
+        return SimulatedSession(self, caller: Caller(session: id))
+    }
+
+    func answer(_ query: [UInt8], _ strength: ReadStrength, at member: Int?) throws -> [UInt8] {
+        guard query.count <= Members.queryBytes else {
+            throw TriremeError(
+                .commandTooLarge,
+                "a query has \(query.count) bytes; a simulated cluster takes at most \(Members.queryBytes)")
+        }
+        let request = Request(.query(query, try strength.mode(in: cluster)))
+        callers.add(request, to: Caller(only: member))
+        return try outcome(of: request).reply
+    }
 
     // MARK: Time
 
@@ -92,9 +120,9 @@ final class Run {
     }
 
     /// An idle cluster only sends heartbeats. So once it is at rest, the wall clocks jump to the next timer.
-    func advance(microseconds: UInt64) throws {
+    func advance(microseconds: UInt64, isNoted: Bool = true) throws {
         let end = log.wallClock + microseconds
-        log.note("\(Duration.microseconds(microseconds)) begin to pass")
+        if isNoted { log.note("\(Duration.microseconds(microseconds)) begin to pass") }
         // How long work in flight is awaited. Without a quorum it may never finish, and time has to pass all the same.
         let rest: UInt64 = members.hasQuorum ? Self.boundSeconds * 1_000_000 : 200_000
         var isStalled = false
@@ -116,7 +144,7 @@ final class Run {
     /// It is when a session may expire, too. `nil` while no member has executed everything.
     private var nextTimer: UInt64? { members.all.first(where: isCurrent).flatMap { members[$0]?.host.nextTimer } }
     /// Whether a member has executed everything that any member has.
-    private func isCurrent(_ member: Int) -> Bool { members[member]?.settledSlot ?? 0 >= agreement.highestSlot }
+    func isCurrent(_ member: Int) -> Bool { members[member]?.settledSlot ?? 0 >= agreement.highestSlot }
     private var hasWork: Bool { !callers.isIdle || nextTimer ?? 0 <= log.wallClock }
     private var isAtRest: Bool { !hasWork && members.sequencer != nil && members.reachable.allSatisfy(isCurrent) }
 

@@ -1,7 +1,6 @@
 // What a test holds while its state machine runs in the simulator.
 import Trireme
 import TriremeCore
-import TriremeRuntime
 import TriremeSimulator
 
 /// A cluster in virtual time, which `simulate` hands to its body. `State` is your state machine or your service.
@@ -9,7 +8,7 @@ import TriremeSimulator
 /// Time passes only within the calls that can throw. Such a call throws a ``SimulationFailure`` when an invariant breaks, when members differ, or
 /// when it has not finished after 10 s of virtual time.
 public final class SimulatedCluster<State: ~Copyable> {
-    /// Shows the state in one partition's box.
+    /// Shows the state in one partition's box, unless that is of another release.
     typealias Reveal = (AnyStateMachine, (borrowing State) throws -> Void) throws -> Void
 
     let run: Run
@@ -34,18 +33,16 @@ public final class SimulatedCluster<State: ~Copyable> {
     /// The faults and the elections so far, each with its virtual time.
     public var history: [String] { run.log.lines }
 
+    /// The signatures of the hooks that were due so far and that the service does not have, such as a mistyped `sessionEnded`.
+    public var defaultedHooks: [String] { run.hooks.all }
+
     // MARK: Sessions
 
     /// Opens a session. It sends nothing by itself, so it expires when you leave it idle.
     ///
     /// - Parameter idle: 10 ms to 30 days. `nil`: it never expires.
     public func openSession(idle: Duration? = nil) throws -> SimulatedSession<State> {
-        var control = try SessionControl.open(idle: idle ?? .seconds(1), Configuration.Sessions())
-        if idle == nil, case .open(_, let limits) = control { control = .open(idleMicroseconds: 1 << 60, limits) }
-        let request = Request(.control(control))
-        run.callers.add(request, to: Caller())
-        let id = try run.outcome(of: request).reply.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
-        return SimulatedSession(run, caller: Caller(session: id))
+        try run.openSession(idle: idle)
     }
     /// The session of the cluster's own `submit` and `send`.
     func session() throws -> SimulatedSession<State> {
@@ -55,14 +52,7 @@ public final class SimulatedCluster<State: ~Copyable> {
     }
 
     func answer(_ query: [UInt8], _ strength: ReadStrength, at member: SimulatedMember?) throws -> [UInt8] {
-        guard query.count <= Members.queryBytes else {
-            throw TriremeError(
-                .commandTooLarge,
-                "a query has \(query.count) bytes; a simulated cluster takes at most \(Members.queryBytes)")
-        }
-        let request = Request(.query(query, try strength.mode(in: run.cluster)))
-        run.callers.add(request, to: Caller(only: try member.map(find)))
-        return try run.outcome(of: request).reply
+        try run.answer(query, strength, at: try member.map(find))
     }
 
     // MARK: Time
@@ -180,7 +170,7 @@ public final class SimulatedCluster<State: ~Copyable> {
             Agreement.Invariant(name: name, slot: run.agreement.highestSlot) { partitions in
                 var values: [Value] = []
                 for partition in partitions { try reveal(partition) { values.append(try value($0)) } }
-                return try holds(values)
+                return try values.isEmpty || holds(values)
             })
     }
 
@@ -197,7 +187,11 @@ public final class SimulatedCluster<State: ~Copyable> {
         }
         var values: [Value] = []
         try reveal(state[partition]) { values.append(try body($0)) }
-        return values[0]
+        guard let value = values.first else {
+            throw TriremeError(
+                .invalidArgument, "member \(id) runs the other release: inspect it with that one's types")
+        }
+        return value
     }
 }
 

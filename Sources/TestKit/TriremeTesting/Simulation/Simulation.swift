@@ -4,7 +4,7 @@ import Trireme
 import TriremeCore
 
 struct Simulation {
-    private let blueprint: Blueprint
+    let blueprint: Blueprint
     private let quorums: Quorums
     private let seeds: ClosedRange<UInt64>
     private let faults: SimulatedFaults
@@ -39,21 +39,35 @@ struct Simulation {
     func run<State: ~Copyable>(
         reveal: @escaping SimulatedCluster<State>.Reveal, _ body: (SimulatedCluster<State>) throws -> Void
     ) throws {
-        for seed in seeds {
-            let run = try Run(blueprint, quorums: quorums, faults: faults, seed: seed)
-            // An invariant may hold the cluster.
-            defer { run.agreement.invariants = [] }
-            do {
-                try body(SimulatedCluster(run, reveal: reveal))
-            } catch let failure as SimulationFailure {
-                throw failure
-            } catch {
-                try run.log.check()
-                // Swift Testing has reported that one already, and its description fills a page.
-                let isReported = "\(type(of: error))" == "ExpectationFailedError"
-                throw run.log.failure(isReported ? "a #require has failed" : "\(error)", cause: error)
+        try run { try body(SimulatedCluster($0[0], reveal: reveal)) }
+    }
+
+    /// - Parameter clusters: how many each seed gets.
+    func run(clusters: Int = 1, _ body: ([Run]) throws -> Void) throws {
+        try DefaultedHooks.reporting { hooks in
+            for seed in seeds {
+                try finish(
+                    (0..<clusters).map {
+                        try Run(blueprint, quorums: quorums, faults: faults, seed: seed, shard: $0, hooks: hooks)
+                    },
+                    after: body)
             }
-            try run.settle()
         }
+    }
+
+    private func finish(_ runs: [Run], after body: ([Run]) throws -> Void) throws {
+        // An invariant may hold the cluster.
+        defer { for run in runs { run.agreement.invariants = [] } }
+        do {
+            try body(runs)
+        } catch let failure as SimulationFailure {
+            throw failure
+        } catch {
+            for run in runs { try run.log.check() }
+            // Swift Testing has reported that one already, and its description fills a page.
+            let isReported = "\(type(of: error))" == "ExpectationFailedError"
+            throw runs[0].log.failure(isReported ? "a #require has failed" : "\(error)", cause: error)
+        }
+        for run in runs { try run.settle() }
     }
 }
