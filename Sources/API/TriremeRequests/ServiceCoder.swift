@@ -177,7 +177,7 @@ import TriremeWire
         guard !bytes.isEmpty, TransactionCoding.step(from: bytes) == nil else { return nil }
         throw TriremeError(
             .unsupportedVersion,
-            "the command at \(position) is no \(Service.Command.self) of this program: give it the service's newer types, "
+            "the command at \(position) is no \(Service.Command.self) of this program: give it types that have that command, "
                 + "or read that entry from `raw` and go on after it")
     }
 }

@@ -34,7 +34,7 @@ extension TransactionRefusal {
             case .unknownCommand(let index):
                 (
                     .unsupportedVersion,
-                    "shard \(shard) does not know its command \(index): give every member a program with that command's version",
+                    "shard \(shard) does not know its command \(index): give every member a program that has it and its version, unless the service has retired it",
                     false
                 )
             case .unfitReply(let index):
@@ -66,7 +66,7 @@ extension TransactionRefusal {
             case .unfitContents:
                 (
                     .invalidArgument,
-                    "shard \(shard) cannot decode the contents, or has a timer with one of their numbers: check the service's Contents and timers",
+                    "shard \(shard) cannot decode the contents, or has a timer with one of their numbers: finish an upgrade that adds to Contents, or check the service's Contents and timers",
                     false
                 )
             case .early(let microseconds):

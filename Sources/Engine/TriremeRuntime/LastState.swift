@@ -153,15 +153,9 @@ public struct LastState: ~Copyable {
     }
 
     private func heedSchema(of application: any Application) throws(StorageError) {
-        switch application.schemaKeeper?.takeObjection() {
-        case nil: break
-        case .misfit(let reason): throw StorageError(.stateMachine, reason)
-        case .doubtfulState:
-            throw StorageError(
-                .stateMachine,
-                "the directory has no file schema, and this program has additions that its first commands did not have: use the program that has founded the cluster"
-            )
-        }
+        if let reason = application.schemaKeeper?.takeObjection() { throw StorageError(.stateMachine, reason) }
+        guard application.schemaKeeper?.doubtsState == true else { return }
+        throw StorageError(.stateMachine, SchemaDesk.doubt + ": use the program that had the first schema's types")
     }
 
     /// Writes a state machine's state to a new file, after ``execute(in:)``.

@@ -37,9 +37,8 @@ final class FeedSender: Sendable {
                 "a connection has \(ClientProtocol.subscriptionsMaximum) subscriptions at most, each with an id of its own"
             )
         }
-        let additions = kind == .events ? older?.events : nil
-        let (feed, origin) = replica.feed(kind, from: start) { bytes, _, _ in
-            InPlace(bytes: additions?.withoutAdditions(bytes) ?? bytes)
+        let (feed, origin) = replica.feed(kind, from: start) { (bytes, position, _) throws(TriremeError) in
+            InPlace(bytes: try older?.entry(bytes, of: kind, at: position) ?? bytes)
         }
         let request = TimeRequest(to: replica)
         let task = Task { await self.follow(feed, id: id, request) }

@@ -13,6 +13,13 @@ final class NearestLink: ShardLink {
 
     var isConnected: Bool { (try? local.replica(of: shard.id)) != nil || remote.withLock { $0 }?.isConnected == true }
 
+    func admit(_ command: [UInt8]) throws(TriremeError) {
+        guard let replica = try local.replica(of: shard.id) else {
+            return try remote.withLock { $0 }?.admit(command) ?? ()
+        }
+        try replica.host.schemas?.check.admit(command)
+    }
+
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
         if let replica = try local.replica(of: shard.id) {
             do { return try await replica.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {

@@ -28,8 +28,10 @@ private struct Empty<Item>: MovableService {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         func start<Item>(_: Item.Type) throws {
             let logger = Logger(label: "test")
-            try ServiceHistory(directory: directory, ServiceWires<Empty<Item>>(), initialDigest: 0, logger: logger)
-                .noteStart(logger: logger)
+            try ServiceHistory(
+                directory: directory, ServiceWires<Empty<Item>>(), initialDigest: 0, role: nil, logger: logger
+            )
+            .noteStart(logger: logger)
         }
         try start(First.self)
         let error = #expect(throws: TriremeError.self) { try start(Changed.self) }

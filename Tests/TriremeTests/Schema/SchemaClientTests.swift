@@ -21,7 +21,7 @@ import TriremeClientProtocol
         try await cluster.restart(0, as: Grown())
         let client = try await RemoteService<Grown>(cluster.settings(at: 0))
         let novelty = Grown.Command.book(account: 7, cents: 1, .chf, memo: "m")
-        #expect(await thrown { try await client.submit(novelty) }?.message.contains("Command.book.memo") == true)
+        #expect(await thrown { try await client.submit(novelty) }?.message.contains(".chf, which") == true)
         let outcomes = await client.submit(contentsOf: [novelty, .book(account: 7, cents: 5, .eur)])
         #expect(await thrown { try outcomes[0].get() }?.code == .unsupportedVersion)
         #expect(try outcomes[1].get().balance == 5)
@@ -69,6 +69,23 @@ import TriremeClientProtocol
         old = nil
         try await eventually { replica.raw.status.clientsWithoutSchema == 0 }
         await typed.close()
+    }
+
+    @Test func anAuditorOfTheReleaseStopsAtAnAddedField() async throws {
+        let cluster = TestCluster(members: 1, durability: .memory)
+        cluster.configuration.feeds.commandBytes = 1 << 20
+        let replica = try await cluster.found(Grown())[0]
+        for memo in [nil, "m", nil] { try await replica.submit(.book(account: 7, cents: 1, .eur, memo: memo)) }
+        _ = try cluster.settings(at: 0)
+        let old = try BareConnection(port: cluster.listeners[0]!.port, version: 2)
+        ClientMessage.subscribe(id: 1, .commands, .oldestKept).write(to: old.stream.output)
+        var (entries, end) = (0, TriremeError?.none)
+        _ = try await old.exchange { message in
+            if case .entry = message { entries += 1 }
+            if case .subscriptionEnded(_, let error) = message { end = error }
+            return end != nil || entries == 3
+        }
+        #expect(entries == 1 && end?.message.contains("added field") == true)
     }
 
     @Test func aRetryOfARefusedCommandIsRefusedAndNotInDoubt() async throws {

@@ -22,7 +22,11 @@ import TriremeClient
         let session = try await new.openSession()
         for command in additions {
             let atOrigin = await thrown { try await new.submit(command) }
-            #expect(atOrigin?.code == .unsupportedVersion && atOrigin?.message.contains("Command.book.memo") == true)
+            #expect(
+                atOrigin?.code == .unsupportedVersion
+                    && atOrigin?.message.contains(command == additions[0] ? "chf, " : "uses Command.book.memo, ")
+                        == true
+            )
             // These two are ordered, and members of both releases refuse them.
             #expect(await thrown { try await session.submit(command) }?.code == .unsupportedVersion)
             #expect(await thrown { try await old[0].raw.submit(Wire().encode(command)) }?.code == .invalidArgument)
@@ -126,7 +130,7 @@ import TriremeClient
             await thrown { try await cluster.restart(0, as: Without()) }?.message.contains("still in force") == true)
         let retiring = try await cluster.restart(0, as: Tills.Shaped<Tills.Retiring, Tills.Receipt>())
         try await cluster.awaitEdition(2)
-        #expect(await thrown { try await retiring.submit(.reset) }?.code == .unsupportedVersion)
+        #expect(await thrown { try await retiring.submit(.reset) }?.message.contains("has retired") == true)
         #expect(
             await thrown { try await retiring.raw.submit(Wire().encode(Tills.Retiring.reset)) }?.code
                 == .invalidArgument)
@@ -135,10 +139,99 @@ import TriremeClient
         let early = try await cluster.restart(0, as: Without())
         try await eventually { early.raw.failure != nil }
         #expect(early.raw.failure?.contains("valid command with Command.reset") == true)
+        let forgetful = await thrown {
+            try await cluster.restart(0, as: Tills.Shaped<Tills.Forgotten, Tills.Receipt>())
+        }
+        #expect(forgetful?.message.contains("Command.reset is no longer declared") == true)
         let again = try await cluster.restart(0, as: Tills.Shaped<Tills.Retiring, Tills.Receipt>())
         _ = try await again.query(7)
         _ = try await again.raw.snapshot()
-        try await cluster.restart(0, as: Without()).submit(.book(account: 7, cents: 1, .eur))
+        try await cluster.restart(0, as: Without())
+        try await cluster.awaitEdition(3)
+        let old = try await RemoteService<Tills.First>(cluster.settings(at: 0))
+        try await old.submit(.book(account: 7, cents: 1, .eur))
+        #expect(await thrown { try await old.submit(.reset) }?.message.contains("has retired") == true)
+        #expect(
+            await thrown { try await cluster.restart(0, as: Tills.First()) }?.message.contains("retired and removed")
+                == true)
+    }
+
+    @Test func aCaseThatTheFirstSchemaRetiresWasValidBeforeIt() async throws {
+        let cluster = TestCluster(members: 1)
+        cluster.configuration.level = 12
+        try await cluster.start(0, format: true, service: Tills.Counting<Tills.First.Command>()).submit(.reset)
+        cluster.configuration.level = nil
+        for _ in 0..<2 {
+            #expect(try await cluster.restart(0, as: Tills.Counting<Tills.Retiring>()).query(0) == 1)
+            try await cluster.awaitEdition(1)
+        }
+    }
+
+    @Test func aFieldThatWasAlwaysThereIsNotTakenAsAddedBeforeTheFirstSchema() async throws {
+        struct Plain { var memo: String? }
+        struct Declared: Evolving {
+            var memo: String?
+            static var edits: [TypeEdit] { [.added("memo")] }
+        }
+        let cluster = TestCluster(members: 1)
+        cluster.configuration.level = 12
+        try await cluster.start(0, format: true, service: Tills.Counting<Plain>()).submit(Plain(memo: "m"))
+        let error = await thrown { try await cluster.restart(0, as: Tills.Counting<Declared>()) }
+        #expect(error?.message.contains("was always there") == true)
+    }
+
+    @Test func aReplicaThatHasGuessedWaitsForAnotherMembersState() async throws {
+        let cluster = TestCluster()
+        cluster.configuration.level = 12
+        for id in 0..<3 { try await cluster.start(id, format: true, service: Tills.First()) }
+        _ = await thrown { try await cluster.replicas[2]!.submit(Wire().encode(additions[0])) }
+        cluster.configuration.level = nil
+        for id in 0..<3 { try await cluster.restart(id, as: Tills.First()) }
+        try await cluster.awaitEdition(1)
+        // The log says what was decided once a later batch is durable.
+        _ = try await cluster.replicas[2]!.submit(Wire().encode(Tills.First.Command.reset))
+        for id in 0..<3 { cluster.stop(id) }
+        for file in ["schema", "service"] { unlink("\(cluster.directory)/2/\(file)") }
+        let doubtful = try await cluster.start(2, service: Grown())
+        for id in 0..<2 { try await cluster.start(id, service: Tills.First()) }
+        try await eventually { doubtful.raw.status.isReady && doubtful.raw.status.schemaEdition == 1 }
+        #expect(try await doubtful.query(7) == 0)
+    }
+
+    @Test func aWitnessTakesAdditions() async throws {
+        let cluster = TestCluster()
+        let founder = try await cluster.found(Tills.First())[0].raw
+        try await eventually { (try? await founder.addMember(address: "127.0.0.1", role: .witness)) == 3 }
+        try await eventually { founder.configurationInForce.members.count == 4 }
+        cluster.configuration = founder.configurationInForce
+        cluster.replicas[3] = try await ServiceReplica(
+            cluster.configuration, id: 3, dataDirectory: cluster.directory + "/3", joins: true, service: Tills.First()
+        ).raw
+        #expect(try await cluster.restart(3, as: Grown()).raw.failure == nil)
+    }
+
+    @Test func aProgramThatWasRefusedDoesNotKeepTheRightOneOut() async throws {
+        let cluster = TestCluster()
+        try await cluster.found(Grown())[0].submit(additions[1])
+        cluster.stop(2)
+        try FileManager.default.removeItem(atPath: cluster.directory + "/2")
+        let stale = try await ServiceReplica(
+            cluster.configuration, id: 2, dataDirectory: cluster.directory + "/2", joins: true,
+            service: Tills.First(balances: [7: 1]))
+        try await eventually { stale.raw.failure != nil }
+        stale.raw.stop()
+        #expect(try await cluster.start(2, service: Grown()).query(7) == 50)
+    }
+
+    @Test func aClusterFromABackupAdoptsItsOwnProgramsTypes() async throws {
+        let cluster = TestCluster(members: 1)
+        let (old, file) = (try await cluster.found(Tills.First())[0], cluster.directory + "/backup")
+        let new = TestCluster(members: 1, clusterID: try await old.raw.backup(to: file).newClusterID)
+        try FileManager.default.createDirectory(atPath: new.directory, withIntermediateDirectories: true)
+        try await Replica.restore(new.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
+        let restored = try await new.start(0, service: Grown())
+        try await new.awaitEdition(2)
+        #expect(try await restored.submit(additions[0]).balance == 50)
     }
 
     @Test func aNewVersionMayChangeItsRepliesAndThenRefusesOlderClients() async throws {

@@ -13,7 +13,8 @@ import TriremeExecution
         table = SchemaTable(table.bytes)!
     }
     private func parts(of service: (some ReplicatedService).Type) throws -> [SchemaNote] {
-        let bytes = SchemaTable.offers.encode(SchemaOffer(schema: try ServiceSchema(service).stored, initialDigest: 0))
+        let bytes = SchemaTable.offers.encode(
+            SchemaOffer(schema: try ServiceSchema(service).stored, initialDigest: 0, cluster: 0))
         return [0..<100, 100..<bytes.count].map {
             .part(offset: UInt32($0.lowerBound), total: UInt32(bytes.count), bytes: Array(bytes[$0]))
         }

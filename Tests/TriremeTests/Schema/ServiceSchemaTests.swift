@@ -49,6 +49,19 @@ import TriremeExecution
             case book(account: Int, euros: Int, Tills.First.Currency)
             case reset
         }
+        enum Grouped {
+            struct Entry { var cents: Int, account: Int }
+            case book(entry: Entry, Tills.First.Currency)
+            case reset
+        }
+        struct Stateless: ReplicatedService {
+            mutating func execute(_ command: Tills.First.Command, in context: inout Context) -> Tills.Receipt { .zero }
+            func answer(_ account: Int) -> Int { 0 }
+        }
+        #expect(
+            try ServiceSchema(Holding<Grouped>.self).conflict(with: ServiceSchema(Tills.First.self))?.contains(
+                "has moved") == true)
+        #expect(try complaint(Stateless.self, after: Tills.First.self)?.contains("State.balances is gone") == true)
         #expect(try complaint(Tills.Grown.self, after: Tills.First.self) == nil)
         #expect(try complaint(Tills.First.self, after: Tills.Grown.self)?.contains("is missing") == true)
         #expect(try complaint(Holding<Tills.Swapped>.self, after: Tills.First.self)?.contains("has moved") == true)
@@ -70,6 +83,7 @@ import TriremeExecution
         #expect(SchemaChoice.next(among: [retiring, retiring], inForce: (retiring, 1)) == nil)
         #expect(SchemaChoice.next(among: [swapped, first, first], inForce: nil) == 1)
         #expect(SchemaChoice.next(among: [swapped, first], inForce: nil) == nil)
+        #expect(SchemaChoice.next(among: [swapped, swapped, first], learners: [0, 1], inForce: nil) == 2)
     }
 
     @Test func aCommandIsShownByItsFields() throws {
@@ -81,7 +95,7 @@ import TriremeExecution
             .map { printer.json(try Wire().encode($0))?.line }
         #expect(
             shown == [
-                #"{"pay": {"0": {"id": "000000000000000000000000000000ff", "amount": "-125e-1", "blob": "01ab", "when": 0}, "urgent": true}}"#,
+                #"{"pay": {"0": {"id": "000000000000000000000000000000ff", "amount": "-12.5", "blob": "01ab", "when": 0}, "urgent": true}}"#,
                 #"{"nested": {"many": {"0": [["é\n", [-1]]], "1": [0.1, "nan"]}}}"#, #""nothing""#,
             ])
         #expect(printer.json([1, 2, 3]) == nil)

@@ -69,6 +69,12 @@ enum Tills {
         case book(account: Int, cents: Int, First.Currency)
         static var edits: [TypeEdit] { [.retired("reset")] }
     }
+    enum Forgotten { case book(account: Int, cents: Int, First.Currency) }
+    struct Counting<Command: Sendable>: ReplicatedService, Sendable {
+        var count = 0
+        mutating func execute(_ command: Command, in context: inout Context) { count += 1 }
+        func answer(_ query: Int) -> Int { count }
+    }
     struct Renamed: ReplicatedService, Sendable {
         var accounts: [Int: Int] = [:]
         mutating func execute(_ command: First.Command, in context: inout Context) -> Receipt { .zero }

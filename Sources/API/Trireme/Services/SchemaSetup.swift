@@ -19,7 +19,7 @@ extension SchemaSettings {
     }
 
     mutating func keep(in directory: String, of cluster: ClusterID, tell: @escaping @Sendable (LogLine) -> Void) {
-        self.tell = tell
+        (self.tell, self.cluster) = (tell, cluster.high ^ cluster.low)
         remember = { memory in
             let file = SchemaFile(in: directory)
             guard !file.write(memory, of: cluster) else { return }

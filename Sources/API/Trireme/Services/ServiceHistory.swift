@@ -21,9 +21,13 @@ package struct ServiceHistory {
     private let features: [FeatureRecord]
     private let contents: ContentsHistory
 
-    /// - Parameter initialDigest: of the state that the service begins with.
+    /// - Parameters:
+    ///   - initialDigest: of the state that the service begins with.
+    ///   - role: a witness executes nothing, and learns of no schema.
     /// - Throws: where the service does not fit an earlier program's.
-    package init<Service>(directory: String, _ wires: ServiceWires<Service>, initialDigest: UInt64, logger: Logger)
+    package init<Service>(
+        directory: String, _ wires: ServiceWires<Service>, initialDigest: UInt64, role: MemberRole?, logger: Logger
+    )
         throws(TriremeError)
     {
         file = SmallFile(path: absolute(directory) + "/service")
@@ -31,8 +35,9 @@ package struct ServiceHistory {
             version: Service.newestVersion, initialDigest: initialDigest, command: wires.command.layout,
             event: wires.event.layout)
         features = try FeatureRecord.all(of: Service.self, directory: directory)
-        let hasSchema = try SchemaFile(in: absolute(directory)).read(of: nil) != nil
-        contents = try ContentsHistory(of: Service.self, directory: directory, comparesTypes: !hasSchema)
+        let schema = try SchemaFile(in: absolute(directory)).read(of: nil)?.latest
+        let comparesTypes = schema == nil && role != .witness
+        contents = try ContentsHistory(of: Service.self, directory: directory, comparesTypes: comparesTypes)
         var change: String?
         let bytes = try file.read()
         do {
@@ -40,10 +45,10 @@ package struct ServiceHistory {
             // The engine refuses this program if a later version has been in force.
             for entry in content.entries where entry.version <= own.version && change == nil {
                 for (name, now, before) in [("Command", own.command, entry.command), ("Event", own.event, entry.event)]
-                where !hasSchema && change == nil {
+                where comparesTypes && change == nil {
                     change = try Self.change(of: name, from: before, to: now, isNewVersion: entry.version < own.version)
                 }
-                if change == nil, entry.initialDigest != initialDigest {
+                if change == nil, entry.initialDigest != initialDigest, schema?.initialDigest != initialDigest {
                     change =
                         "its initial state is another one: keep that, begin new fields with zero, and set them by a command"
                 }
@@ -72,8 +77,10 @@ package struct ServiceHistory {
         let difference = TypeDifference(
             of: try TypeLayout(stored: now), from: try TypeLayout(stored: before), name: name)
         let new =
-            isNewVersion
-            ? nil : difference.extra.first.map { "\($0) is new: raise newestVersion, and guard it by that version" }
+            difference.newFields.first.map { "the field \($0) is new: add a new case instead" }
+            ?? (isNewVersion
+                ? nil
+                : difference.extra.first.map { "\($0) is new: raise newestVersion, and guard it by that version" })
         return (difference.conflict ?? difference.lacking.first.map { "\($0) is missing: keep it" } ?? new).map {
             "\($0); the cluster has adopted no schema yet, so additions also have to wait until all members have run this release of Trireme with the former types"
         }

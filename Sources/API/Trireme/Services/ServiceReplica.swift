@@ -35,7 +35,8 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
                     + "PartitionedService, or leave partitions out")
         }
         let history = try ServiceHistory(
-            directory: dataDirectory, coder.wires, initialDigest: coder.wires.state.digest(of: service), logger: logger)
+            directory: dataDirectory, coder.wires, initialDigest: coder.wires.state.digest(of: service),
+            role: configuration.member(id)?.role, logger: logger)
         raw = try await Replica(
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
             stateMachine: ServiceMachine(service, wires: coder.wires), logger: logger, onFailure: onFailure)
@@ -56,7 +57,9 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         try configuration.validate()
         let services = (0..<configuration.partitions).map { Sent(service: partition($0)) }
         let digest = services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1.service) }
-        let history = try ServiceHistory(directory: dataDirectory, coder.wires, initialDigest: digest, logger: logger)
+        let history = try ServiceHistory(
+            directory: dataDirectory, coder.wires, initialDigest: digest, role: configuration.member(id)?.role,
+            logger: logger)
         raw = try await Replica(
             configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
             partition: { ServiceMachine(services[$0].service, wires: coder.wires) }, logger: logger,

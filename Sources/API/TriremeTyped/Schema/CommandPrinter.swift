@@ -65,8 +65,14 @@ private struct ValueReader {
             let fields = node.members.map { JSON.Member(name: $0.name, value: value(Int($0.type))) }
             if node.name == "UUID", start.count - rest.count == 16 { return hex(start.prefix(16)) }
             guard node.name == "Decimal", fields.count == 3 else { return .object(fields) }
-            let digits = fields[0].value.line.filter(\.isNumber)
-            return .string((fields[2].value == .bool(true) ? "-" : "") + "\(digits)e\(fields[1].value.line)")
+            var digits = fields[0].value.line.filter(\.isNumber)
+            let (exponent, isNegative) = (Int(fields[1].value.line) ?? 0, fields[2].value == .bool(true))
+            guard digits != "0" else { return .string(isNegative ? "nan" : "0") }
+            digits =
+                String(repeating: "0", count: max(0, 1 - exponent - digits.count)) + digits
+                + String(repeating: "0", count: max(0, exponent))
+            if exponent < 0 { digits.insert(".", at: digits.index(digits.endIndex, offsetBy: exponent)) }
+            return .string((isNegative ? "-" : "") + digits)
         }
     }
 

@@ -9,28 +9,47 @@ import TriremeWire
     let replies: Grammar?
     @usableFromInline let events: Grammar?
     let moves: Grammar?
-    /// Set where the program has dropped a command that is valid.
-    private let dropped: (inForce: Grammar, own: Grammar, paths: [String])?
+    private let losses: [ServiceSchema.Role: Loss]
     /// Whether the program would execute some bytes in another way.
-    package var changesExecution: Bool { commands != nil || events != nil || moves != nil || dropped != nil }
-    package var lacksCommands: Bool { dropped != nil }
+    package var changesExecution: Bool {
+        commands != nil || replies != nil || events != nil || moves != nil || lacksCases
+    }
+    package var lacksCases: Bool { !losses.isEmpty }
 
-    package init(of own: ServiceSchema, under inForce: ServiceSchema) {
-        func limit(_ role: ServiceSchema.Role) -> Grammar? {
-            own.difference(from: inForce, in: role).acceptsMore ? Grammar(inForce[role]) : nil
+    /// The program has removed cases that are valid.
+    private struct Loss {
+        let inForce: Grammar
+        let own: Grammar
+        let paths: String
+
+        func path(in values: [[UInt8]]) -> String? {
+            values.contains { $0.withUnsafeBytes { inForce.allows($0) && !own.allows($0) } } ? paths : nil
         }
-        (commands, replies, events, moves) = (limit(.command), limit(.reply), limit(.event), limit(.move))
-        let paths = own.difference(from: inForce, in: .command).dropped
-        dropped = paths.isEmpty ? nil : (Grammar(inForce[.command]), Grammar(own[.command], keepsRetired: true), paths)
     }
 
-    /// What the program lacks, if the command is valid and the program cannot decode it.
+    package init(of own: ServiceSchema, under inForce: ServiceSchema) {
+        var (limits, losses) = ([ServiceSchema.Role: Grammar](), [ServiceSchema.Role: Loss]())
+        for role in inForce.keptRoles {
+            let difference = own.difference(from: inForce, in: role)
+            if difference.acceptsMore { limits[role] = Grammar(inForce[role]) }
+            guard difference.acceptsLess, role != .event else { continue }
+            losses[role] = Loss(
+                inForce: Grammar(inForce[role]), own: Grammar(own[role], keepsRetired: true),
+                paths: (difference.dropped + difference.lacking).joined(separator: " or "))
+        }
+        (commands, replies, events, moves) = (limits[.command], limits[.reply], limits[.event], limits[.move])
+        self.losses = losses
+    }
+
+    /// What the program lacks, if the command or the step is valid and the program cannot execute it as the others did.
     package func obstacle(to command: UnsafeRawBufferPointer) -> String? {
-        guard let dropped else { return nil }
-        var commands = [Array(command)]
-        if case .prepare(_, _, let parts) = TransactionCoding.step(from: command) { commands += parts.map(\.bytes) }
-        let isLost = commands.contains { $0.withUnsafeBytes { dropped.inForce.allows($0) && !dropped.own.allows($0) } }
-        return isLost ? dropped.paths.joined(separator: " or ") : nil
+        switch TransactionCoding.step(from: command) {
+        case .prepare(_, _, let parts): losses[.command]?.path(in: parts.map(\.bytes))
+        case .commit(_, let replies): losses[.reply]?.path(in: replies)
+        // Their contents are in the state, so they may have any case.
+        case .handOver, .move(.freeze): losses[.move]?.paths
+        default: losses[.command]?.path(in: [Array(command)])
+        }
     }
 }
 
@@ -54,7 +73,7 @@ package struct ServiceTypes: Sendable {
 /// Refuses a command before it is sent, where the schema in force does not have it. Every replica would do the same.
 @usableFromInline package final class CommandCheck: Sendable {
     @usableFromInline let isNeeded: Atomic<Bool> = Atomic(false)
-    private let limit: Mutex<(grammar: Grammar, paths: [String])?> = Mutex(nil)
+    private let limit: Mutex<(grammar: Grammar, difference: TypeDifference)?> = Mutex(nil)
 
     package init() {}
 
@@ -62,7 +81,7 @@ package struct ServiceTypes: Sendable {
     package func follow(_ inForce: ServiceSchema?, own: ServiceSchema) {
         let next = inForce.flatMap { inForce in
             let difference = own.difference(from: inForce, in: .command)
-            return difference.acceptsMore ? (Grammar(inForce[.command]), difference.extra + difference.retired) : nil
+            return difference.acceptsMore ? (Grammar(inForce[.command]), difference) : nil
         }
         limit.withLock { $0 = next }
         isNeeded.store(next != nil, ordering: .relaxed)
@@ -77,13 +96,27 @@ package struct ServiceTypes: Sendable {
     }
 
     @usableFromInline func check(_ command: UnsafeRawBufferPointer) throws(TriremeError) {
-        guard let (grammar, paths) = limit.withLock({ $0 }), !command.isEmpty, !grammar.allows(command),
+        guard let (grammar, difference) = limit.withLock({ $0 }), !command.isEmpty, !grammar.allows(command),
             TransactionCoding.step(from: command) == nil
         else { return }
+        let start = "the command was not executed, since it uses "
+        if let path = (difference.retired + difference.revived).first(where: { Self.hasCase($0, in: command) }) {
+            throw TriremeError(
+                .unsupportedVersion, start + "\(path), which the service has retired: send another command")
+        }
+        let cases = difference.extra.filter { Self.hasCase($0, in: command) }
+        let paths = grammar.trimmed(command) != nil ? difference.newFields : cases.isEmpty ? difference.extra : cases
         let named = paths.prefix(4).joined(separator: " or ") + (paths.count > 4 ? " or another addition" : "")
         throw TriremeError(
             .unsupportedVersion,
-            "the command was not executed, since it uses \(named), which the schema in force does not have: "
-                + "give every member a program that has it, and try again")
+            start
+                + "\(named), which the schema in force does not have: give every member a program that has it, and try again"
+        )
+    }
+
+    /// Good enough for a message: other bytes may look like the case's hash.
+    private static func hasCase(_ path: String, in command: UnsafeRawBufferPointer) -> Bool {
+        let code = TypeLayout.Member(name: String(path.split(separator: ".").last ?? ""), type: 0).code
+        return withUnsafeBytes(of: code) { command.firstRange(of: $0) != nil }
     }
 }

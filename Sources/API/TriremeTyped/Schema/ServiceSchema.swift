@@ -16,8 +16,6 @@ public struct ServiceSchema: Sendable {
         case command, reply, query, answer, event, move, state
 
         package var name: String { ["Command", "Reply", "Query", "Answer", "Event", "Move", "State"][rawValue] }
-        /// Whether logs or feeds keep its values, so that every member has to decode all of them.
-        var isKept: Bool { self == .command || self == .event || self == .move }
         static var messages: [Role] { allCases.filter { $0 != .state } }
     }
     /// As members and clients exchange it.
@@ -56,6 +54,16 @@ public struct ServiceSchema: Sendable {
         (self.stored, self.types) = (stored, types)
     }
 
+    /// Logs or feeds keep their values, so every member has to decode all of them. The commit of a transaction carries replies.
+    var keptRoles: [Role] { [.command, .event, .move] + (stored.transactionsVersion == nil ? [] : [.reply]) }
+
+    /// What the same types accept before any schema is in force.
+    package var withRetiredCases: ServiceSchema {
+        var stored = stored
+        for index in stored.nodes.indices { stored.nodes[index].retired = [] }
+        return ServiceSchema(stored) ?? self
+    }
+
     package subscript(role: Role) -> TypeLayout { types[role.rawValue] }
     package func difference(from other: ServiceSchema, in role: Role) -> TypeDifference {
         TypeDifference(of: self[role], from: other[role], name: role.name)
@@ -63,7 +71,8 @@ public struct ServiceSchema: Sendable {
 
     /// Checks that this program can follow an earlier one in a running cluster, and serve its clients.
     ///
-    /// It is stricter than a cluster: every rename has to be declared, and every case that is gone.
+    /// It is stricter than a cluster: every rename has to be declared, and every case or field that is gone. A new version excuses no
+    /// change that older clients would notice.
     ///
     /// - Throws: `stateMachine`, with the type, the field and the remedy.
     public func check(after earlier: ServiceSchema) throws(TriremeError) {
@@ -77,7 +86,7 @@ public struct ServiceSchema: Sendable {
             stored.version < earlier.stored.version
             ? "its newestVersion is \(stored.version), and was \(earlier.stored.version): never lower it"
             : conflict(with: earlier) ?? misfit(in: earlier, version: earlier.stored.version, isLatest: true)
-                ?? doubts.first
+                ?? doubts.first ?? self[.state].undeclaredLoss(from: earlier[.state], name: Role.state.name)
         guard let reason else { return }
         throw TriremeError(.stateMachine, "the service does not fit the earlier schema, since \(reason)")
     }
@@ -89,6 +98,11 @@ public struct ServiceSchema: Sendable {
         Role.messages.lazy.compactMap { difference(from: other, in: $0).conflict }.first
     }
 
+    /// Why a member with these types would misread what was logged under an earlier schema.
+    package func conflict(replaying earlier: ServiceSchema) -> String? {
+        earlier.keptRoles.lazy.compactMap { difference(from: earlier, in: $0).conflict }.first
+    }
+
     /// Why a member with these types cannot execute under a schema, and the remedy.
     ///
     /// - Parameters:
@@ -96,12 +110,19 @@ public struct ServiceSchema: Sendable {
     ///   - isLatest: false while the member replays the log, where cases are in force that were retired later.
     package func misfit(in inForce: ServiceSchema, version: Int, isLatest: Bool) -> String? {
         if let conflict = stateConflict(with: inForce) { return conflict }
-        // A new version may shut older clients out. But members exchange the replies of transactions.
-        let mayDropClients = stored.version > inForce.stored.version && inForce.stored.transactionsVersion == nil
-        for role in Role.messages where role.isKept || !mayDropClients {
+        // A new version may shut older clients out.
+        for role in stored.version > inForce.stored.version ? inForce.keptRoles : Role.messages {
             let difference = difference(from: inForce, in: role)
             if let conflict = difference.conflict { return conflict }
-            guard role.isKept else { continue }
+            if let path = difference.revived.first {
+                return
+                    "the case \(path) was retired and removed: run the release without it, or give a new case another name"
+            }
+            if let path = difference.forgotten.first {
+                return
+                    "\(path) is no longer declared as .retired: keep that for good, since old clients and feeds may still have the case"
+            }
+            guard inForce.keptRoles.contains(role) else { continue }
             if let path = difference.lacking.first { return Self.advice(lacking: path) }
             if isLatest, let path = difference.dropped.first {
                 return
@@ -136,7 +157,7 @@ public struct ServiceSchema: Sendable {
     package func knows(allOf other: ServiceSchema) -> Bool {
         stateConflict(with: other) == nil
             && Role.messages.map { difference(from: other, in: $0) }.allSatisfy {
-                $0.conflict == nil && !$0.acceptsLess
+                $0.conflict == nil && !$0.acceptsLess && $0.revived.isEmpty && $0.forgotten.isEmpty
             }
     }
     /// The cases and fields that only these types have.

@@ -124,7 +124,10 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
         guard let bytes = movable?.export(ranges, timers: timers, of: service, in: context(version: version)) else {
             throw .immovable
         }
-        return bytes
+        // ◆ Members with an older program freeze the same bytes.
+        guard let grammar = runtime.rules?.moves else { return bytes }
+        guard let known = bytes.withUnsafeBytes(grammar.trimmed) else { throw .unfitContents }
+        return known
     }
 
     func accepts(_ contents: [UInt8]) -> Bool {

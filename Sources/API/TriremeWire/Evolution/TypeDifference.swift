@@ -10,8 +10,14 @@ package struct TypeDifference: Sendable {
     package var dropped: [String] = []
     /// Only the program's type accepts these.
     package var extra: [String] = []
+    /// Those of `extra` that are fields.
+    package var newFields: [String] = []
     /// The program still decodes these cases, which both have given up.
     package var retired: [String] = []
+    /// The other type has retired and removed these cases, and the program's type has them.
+    package var revived: [String] = []
+    /// The other type has retired these cases, and the program's type has neither them nor that declaration.
+    package var forgotten: [String] = []
     /// These fields have another label. That is a rename, or one field has taken the place of another.
     package var relabeled: [String] = []
 
@@ -41,13 +47,17 @@ package struct TypeDifference: Sendable {
         let (own, other) = (walk.own.leaves(of: ownType), walk.other.leaves(of: otherType))
         let (now, before) = (own.filter { !$0.isAdded }, other.filter { !$0.isAdded })
         guard now.count == before.count else { return Self.countConflict(own, other, at: path, walk.own) }
+        let renamed = zip(now, before).filter { !$0.labelsContain($1) && !$1.labelsContain($0) }
+        for (new, old) in renamed where new.label != old.label && renamed.contains(where: { $0.0.label == old.label }) {
+            return "\(path)\(old.path) has moved among its fields: keep the fields in their order"
+        }
+        relabeled += renamed.map { path + $0.0.path }
         for (new, old) in zip(now, before) {
             // A field may get another name, but not that of its neighbor.
             for (moved, neighbors) in new.labels == old.labels ? [] : [(old, own), (new, other)] {
                 guard !moved.labels.isEmpty, neighbors.contains(where: { $0.labels == moved.labels }) else { continue }
                 return "\(path)\(moved.path) has moved among its fields: keep the fields in their order"
             }
-            if !new.labelsContain(old), !old.labelsContain(new) { relabeled.append(path + new.path) }
             if let conflict = compare(new.type, old.type, at: path + new.path, &walk) { return conflict }
         }
         return compareAdditions(own, other, at: path, &walk)
@@ -98,9 +108,9 @@ package struct TypeDifference: Sendable {
         }
         if let gone = unmatched.first, let name = new.first {
             return
-                "the field \(path)\(gone.leaf.path) is gone, and \(name) is new: keep the first, or declare the second as .renamed"
+                "the field \(path)\(gone.leaf.path) is gone, and \(name) is new: keep the first with all labels of its path, or declare each label that has changed as .renamed"
         }
-        (extra, lacking) = (extra + new, lacking + unmatched.map { path + $0.leaf.path })
+        (extra, newFields, lacking) = (extra + new, newFields + new, lacking + unmatched.map { path + $0.leaf.path })
         return nil
     }
 
@@ -117,7 +127,10 @@ package struct TypeDifference: Sendable {
             walk.addElements(of: ownType, otherType, at: path)
             return nil
         }
-        for old in was.members where !was.retired.contains(old.name) && node[old.name] == nil {
+        let names = Set(node.members.map(\.name))
+        let former = Dictionary(was.members.map { ($0.code, $0) }) { first, _ in first }
+        forgotten += was.retired.filter { !names.contains($0) && !node.retired.contains($0) }.map { "\(path).\($0)" }
+        for old in was.members where !was.retired.contains(old.name) && !names.contains(old.name) {
             if node.retired.contains(old.name) {
                 dropped.append("\(path).\(old.name)")
             } else {
@@ -125,17 +138,16 @@ package struct TypeDifference: Sendable {
             }
         }
         for new in node.members {
-            let (inner, old) = ("\(path).\(new.name)", was[new.name])
-            if let twin = was.members.first(where: { $0.code == new.code && $0.name != new.name }) {
+            let (inner, old) = ("\(path).\(new.name)", former[new.code])
+            if let twin = old, twin.name != new.name {
                 return "the case \(inner) has the hash of the case \(twin.name): give it another name"
             }
             if let old { walk.add(Int(new.type), Int(old.type), at: inner) }
             guard old == nil || was.retired.contains(new.name) else { continue }
             if node.retired.contains(new.name) {
                 retired.append(inner)
-            } else if old == nil, was.retired.contains(new.name) {
-                return "the case \(inner) was retired, and feeds may still have it: give the new case another name"
             } else {
+                if old == nil, was.retired.contains(new.name) { revived.append(inner) }
                 extra.append(inner)
             }
         }

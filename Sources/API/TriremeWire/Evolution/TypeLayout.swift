@@ -52,6 +52,8 @@ package struct TypeLayout: Equatable, Sendable {
 
         /// The path without the positions of unlabeled fields, which change when a field is added.
         var labels: String { path.split(separator: ".").filter { !$0.allSatisfy(\.isNumber) }.joined(separator: ".") }
+        /// Its own label, without those of the structs around it.
+        var label: Substring? { labels.split(separator: ".").last }
         /// As after a field was put into a struct.
         func labelsContain(_ other: Leaf) -> Bool {
             var own = labels.split(separator: ".")[...]
@@ -149,15 +151,19 @@ extension Wire {
     package var typeLayout: TypeLayout { TypeLayout(of: plan) }
 
     /// The type as the files `service` and `contents` describe it.
-    package var layout: [UInt8] { (try? Wire<[Schema.Node]>())?.encode(Schema.nodes(of: plan)) ?? [] }
+    package var layout: [UInt8] { (try? Wire<[Schema.Node]>())?.encode(Schema.nodes(of: plan, marksAdded: true)) ?? [] }
 }
 
 extension TypeLayout {
-    /// Reads what `Wire.layout` gave. It has no edits.
+    /// Reads what `Wire.layout` gave. It has no retired cases.
     package init(stored bytes: [UInt8]) throws(WireError) {
         let nodes = try Wire<[Schema.Node]>().decode(bytes).map { node in
-            var read = Node(
-                .structure, size: node.size, members: node.members.map { .init(name: $0.name, type: Int($0.type)) })
+            let members = node.members.map { member in
+                let isAdded = member.name.first == Schema.addedMark
+                return Member(
+                    name: String(member.name.dropFirst(isAdded ? 1 : 0)), type: Int(member.type), isAdded: isAdded)
+            }
+            var read = Node(.structure, size: node.size, members: members)
             read.kind = node.kind
             return read
         }

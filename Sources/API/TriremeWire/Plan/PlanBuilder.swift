@@ -144,6 +144,11 @@ struct PlanBuilder {
         var names: [UInt32: String] = [:]
         for (name, member) in zip(plan.pointee.names, plan.pointee.members) {
             guard let other = names.updateValue(name, forKey: member.code) else { continue }
+            guard other != name else {
+                throw WireError(
+                    "\(path) cannot be encoded: two of its cases are stored as \(name), since one was renamed from it; give the newer one another name"
+                )
+            }
             throw WireError(
                 "\(path) cannot be encoded: the names of its cases \(other) and \(name) have the same hash; "
                     + "rename the newer one")

@@ -26,7 +26,10 @@ struct Schema {
     let nodes: [Node]
     private(set) var facts: [Facts?]
 
-    static func nodes(of root: PlanPointer) -> [Node] {
+    /// Stands before the name of an added field, where its bytes count.
+    static var addedMark: Character { "+" }
+
+    static func nodes(of root: PlanPointer, marksAdded: Bool = false) -> [Node] {
         var plans = [root.resolved]
         var indexes = [root.resolved: 0]
         var nodes: [Node] = []
@@ -39,7 +42,8 @@ struct Schema {
                     indexes[inner] = plans.count
                     plans.append(inner)
                 }
-                return Member(name: hasNames ? name : "", type: UInt32(indexes[inner]!))
+                let marked = marksAdded && member.isAdded ? "\(addedMark)\(name)" : name
+                return Member(name: hasNames ? marked : "", type: UInt32(indexes[inner]!))
             }
             let isNumber = [.unsigned, .signed, .float, .duration].contains(plan.kind)
             nodes.append(

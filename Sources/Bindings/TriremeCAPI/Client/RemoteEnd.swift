@@ -56,9 +56,17 @@ final class RemoteEnd: ShardEnd {
         return try client.submit(rest, each: first.length, deadline: deadline, tag: first.tag &+ UInt64(skipped))
     }
     func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError) {
+        try read(queries, taken: &taken) { _ in false }
+    }
+    /// - Parameter isLinearizable: whether the query with this index is, whatever it asks for.
+    @inline(__always)
+    func read(_ queries: SizedArray<trireme_query>, taken: inout Int, isLinearizable: (Int) -> Bool)
+        throws(TriremeError)
+    {
         while taken < queries.count {
             let query = try queries.load(taken)
-            try client.submitRead(bytes(query.data, query.length, of: "a query"), ReadStrength(query), tag: query.tag)
+            let strength = try isLinearizable(taken) ? .linearizable : ReadStrength(query)
+            try client.submitRead(bytes(query.data, query.length, of: "a query"), strength, tag: query.tag)
             taken += 1
         }
     }

@@ -17,6 +17,8 @@ final class MovedRequests {
 
     var count: Int { waiting.count }
     var isIdle: Bool { draining.isEmpty }
+    var knowsMoves: Bool { !places.runs.isEmpty }
+    func hasMoved(range: Int) -> Bool { places[range] != nil }
     func holdsBack(_ shard: Int) -> Bool { draining.contains(shard) }
 
     func add(_ request: MovedRequest, from shard: Int) {

@@ -43,9 +43,7 @@ public func readByKey(
 ) -> Int32 {
     taking(pointer, taken, error) { (end, taken) throws(TriremeError) in
         let queries = try SizedArray<trireme_query>(queries, count: count, "queries")
-        try end.routed.route(keys(start, count: count), taken: &taken) { (end, until, taken) throws(TriremeError) in
-            try end.read(queries.prefix(until), taken: &taken)
-        }
+        try end.routed.read(queries, keys: keys(start, count: count), taken: &taken)
     }
 }
 

@@ -104,6 +104,20 @@ final class RoutedEnd: ClientEnd {
         }
     }
 
+    /// A read of a moved key is linearizable, since a replica that lags may not have the key yet ◆.
+    func read(_ queries: SizedArray<trireme_query>, keys: UnsafeBufferPointer<trireme_bytes>, taken: inout Int)
+        throws(TriremeError)
+    {
+        try route(keys, taken: &taken) { (end, until, taken) throws(TriremeError) in
+            guard let moved, moved.knowsMoves, let end = end as? RemoteEnd else {
+                return try end.read(queries.prefix(until), taken: &taken)
+            }
+            try end.read(queries.prefix(until), taken: &taken) {
+                moved.hasMoved(range: KeyRange.of(UnsafeRawBufferPointer(start: keys[$0].data, count: keys[$0].length)))
+            }
+        }
+    }
+
     @inline(__always)
     private func end(at place: Int, of ends: ShardEnds) throws(TriremeError) -> any ShardEnd {
         if let moved, !moved.isIdle, moved.holdsBack(ends.map.shards[place].id) {

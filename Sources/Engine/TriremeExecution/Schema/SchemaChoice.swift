@@ -6,14 +6,17 @@ package enum SchemaChoice {
     ///
     /// - Parameters:
     ///   - offers: one of each member that executes.
+    ///   - learners: the indexes of those that have no vote.
     ///   - inForce: with the version that it allows.
-    package static func next(among offers: [ServiceSchema], inForce: (schema: ServiceSchema, version: Int)?) -> Int? {
+    package static func next(
+        among offers: [ServiceSchema], learners: [Int] = [], inForce: (schema: ServiceSchema, version: Int)?
+    ) -> Int? {
         let lowest = offers.map(\.stored.version).min() ?? 1
         let present = offers.firstIndex { $0.stored == inForce?.schema.stored }
         var best = present
         for (index, offer) in offers.enumerated() where !offers[..<index].contains(where: { $0.stored == offer.stored })
         {
-            guard index != present, isCommon(offer, to: offers, isFirst: inForce == nil),
+            guard index != present, isCommon(offer, to: offers, learners: learners, isFirst: inForce == nil),
                 inForce.flatMap({ offer.misfit(in: $0.schema, version: $0.version, isLatest: true) }) == nil
             else { continue }
             let isLarger = best.map {
@@ -24,11 +27,13 @@ package enum SchemaChoice {
         return best == present && lowest <= inForce?.version ?? 0 ? nil : best
     }
 
-    /// Nothing has refused a member before the first schema. One that misreads the majority's commands ends with that schema.
-    private static func isCommon(_ offer: ServiceSchema, to all: [ServiceSchema], isFirst: Bool) -> Bool {
-        let others = all.filter { !$0.knows(allOf: offer) }
+    /// Nothing has refused a member before the first schema. One that misreads the commands of most voters ends with that schema.
+    private static func isCommon(_ offer: ServiceSchema, to all: [ServiceSchema], learners: [Int], isFirst: Bool)
+        -> Bool
+    {
+        let others = all.indices.filter { !all[$0].knows(allOf: offer) }
         return others.isEmpty
-            || isFirst && 2 * others.count < all.count
-                && others.allSatisfy { $0.difference(from: offer, in: .command).conflict != nil }
+            || isFirst && 2 * others.count { !learners.contains($0) } < all.count - learners.count
+                && others.allSatisfy { all[$0].difference(from: offer, in: .command).conflict != nil }
     }
 }

@@ -8,6 +8,7 @@ struct SchemaProposer {
     /// One bit for each member that keeps this program's types from coming into force.
     private(set) var awaitedMembers: UInt64 = 0
     private let own: ServiceSchema
+    private let cluster: UInt64
     private let tell: (LogLine) -> Void
     private let offer: [UInt8]
     private var sentBytes: Int = 0
@@ -15,32 +16,35 @@ struct SchemaProposer {
     private var settled: MemberStarts?
     private var told: String?
 
-    init(_ own: ServiceSchema, initialDigest: UInt64, tell: @escaping (LogLine) -> Void) {
-        (self.own, self.initialDigest, self.tell) = (own, initialDigest, tell)
-        offer = SchemaTable.offers.encode(SchemaOffer(schema: own.stored, initialDigest: initialDigest))
+    init(_ own: ServiceSchema, initialDigest: UInt64, cluster: UInt64, tell: @escaping (LogLine) -> Void) {
+        (self.own, self.initialDigest, self.cluster, self.tell) = (own, initialDigest, cluster, tell)
+        offer = SchemaTable.offers.encode(
+            SchemaOffer(schema: own.stored, initialDigest: initialDigest, cluster: cluster))
     }
 
     mutating func noteChange() { settled = nil }
 
     mutating func next(_ table: SchemaTable, _ starts: MemberStarts, bytesMaximum: Int) -> SchemaNote? {
         guard starts != settled, offer.count <= SchemaTable.offerBytesMaximum else { return nil }
-        guard table.offer(of: starts.me, start: starts[starts.me]) != nil else {
+        func offered(by member: ReplicaID) -> ServiceSchema.Stored? {
+            table.offer(of: member, start: starts[member]).flatMap { $0.cluster == cluster ? $0.schema : nil }
+        }
+        guard offered(by: starts.me) != nil else {
             // A part may have been lost with its batch.
             let start = sentBytes == offer.count ? 0 : sentBytes
             sentBytes = min(offer.count, start + bytesMaximum - SchemaNote.partHeaderBytes)
             return .part(offset: UInt32(start), total: UInt32(offer.count), bytes: Array(offer[start..<sentBytes]))
         }
         let members = starts.members.members.map { ReplicaID($0) }
-        let offers = members.map { member in
-            table.offer(of: member, start: starts[member]).flatMap {
-                $0.schema == own.stored ? own : ServiceSchema($0.schema)
-            }
+        let offers = members.map { member in offered(by: member).flatMap { $0 == own.stored ? own : ServiceSchema($0) }
         }
         let inForce = table.edition.flatMap { edition in
             (edition.stored == own.stored ? own : edition.schema).map { (schema: $0, version: edition.version) }
         }
         guard !offers.contains(where: { $0 == nil }),
-            let source = SchemaChoice.next(among: offers.compactMap(\.self), inForce: inForce)
+            let source = SchemaChoice.next(
+                among: offers.compactMap(\.self),
+                learners: members.indices.filter { starts.learners.contains(members[$0]) }, inForce: inForce)
         else {
             settled = starts
             explain(Array(zip(members, offers)), inForce: inForce?.schema)
@@ -59,7 +63,7 @@ struct SchemaProposer {
         let awaited = offers.filter { $0.schema?.knows(allOf: own) != true }
         awaitedMembers = awaited.reduce(0) { $0 | 1 << UInt64($1.member.index) }
         for (member, schema) in awaited {
-            guard let conflict = schema.flatMap(own.conflict) else { continue }
+            guard let conflict = schema.flatMap(own.conflict(with:)) else { continue }
             return say(
                 .warning(
                     "schema: these types cannot come into force beside those of replica \(member), since \(conflict)"))

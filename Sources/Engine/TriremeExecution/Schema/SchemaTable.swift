@@ -11,7 +11,7 @@ package struct SchemaEdition: Equatable, Sendable {
     /// The service's version never exceeds this one, so a version and its types begin at the same command ◆.
     package let version: Int
     /// `nil` where the members have begun with different states, as they may after a restore.
-    let initialDigest: UInt64?
+    package let initialDigest: UInt64?
 
     package var schema: ServiceSchema? { ServiceSchema(stored) }
 }
@@ -19,9 +19,11 @@ package struct SchemaEdition: Equatable, Sendable {
 package struct SchemaOffer: Equatable {
     let schema: ServiceSchema.Stored
     let initialDigest: UInt64
+    /// A backup brings the offers of another cluster, whose starts had the same generations.
+    let cluster: UInt64
 
-    package init(schema: ServiceSchema.Stored, initialDigest: UInt64) {
-        (self.schema, self.initialDigest) = (schema, initialDigest)
+    package init(schema: ServiceSchema.Stored, initialDigest: UInt64, cluster: UInt64) {
+        (self.schema, self.initialDigest, self.cluster) = (schema, initialDigest, cluster)
     }
 }
 

@@ -7,6 +7,7 @@ import TriremeTyped
 /// How a host keeps the schema beyond its own life, and shares it.
 package struct SchemaSettings {
     package var memory: SchemaMemory?
+    package var cluster: UInt64 = 0
     /// `nil`: the host makes one.
     package var board: SchemaBoard?
     /// Stores the memory before anything is executed under a new schema.
@@ -27,7 +28,8 @@ final class SchemaWarden: SchemaKeeper {
     private var proposer: SchemaProposer?
     private var table: SchemaTable = SchemaTable()
     private var memory: SchemaMemory?
-    private var objection: SchemaObjection?
+    private var objection: String?
+    private(set) var doubtsState: Bool = false
     private var (hasCaughtUp, hasRestored): (Bool, Bool) = (false, false)
     /// It has executed commands while it knew no schema.
     @exclusivity(unchecked) private var hasGuessed: Bool = false
@@ -45,9 +47,11 @@ final class SchemaWarden: SchemaKeeper {
         board = settings.board ?? state.types.map(SchemaBoard.init)
         isUnruled = memory?.first == nil
         let digest = followers.reduce(0) { $0 &+ $1.initialDigest }
-        proposer = board.map { SchemaProposer($0.types.schema, initialDigest: digest, tell: settings.tell) }
+        proposer = board.map {
+            SchemaProposer($0.types.schema, initialDigest: digest, cluster: settings.cluster, tell: settings.tell)
+        }
         if let memory { board?.post(memory.latest) }
-        obey(memory?.first)
+        obey(nil)
     }
 
     /// The version that is executed.
@@ -73,15 +77,15 @@ final class SchemaWarden: SchemaKeeper {
         var commands = batch.commands
         while let command = commands.next() {
             guard let path = command.withUnsafeBytes({ watched?.obstacle(to: $0) }) else { continue }
-            objection = .misfit(
+            objection =
                 "slot \(job.slot) has a valid command with \(path), which this program has removed: start the program that has it, "
-                    + "and remove it when every member has a later snapshot")
+                + "and remove it when every member has a later snapshot"
             return false
         }
         return true
     }
 
-    func takeObjection() -> SchemaObjection? { objection.take() }
+    func takeObjection() -> String? { objection.take() }
 
     func take(note bytes: UnsafeRawBufferPointer, of batch: BatchDescriptor) {
         guard let note = SchemaNote.wire.value(from: bytes) else { return }
@@ -89,28 +93,43 @@ final class SchemaWarden: SchemaKeeper {
         table.take(note, from: batch.lane, start: batch.generation, version: version)
         proposer?.noteChange()
         guard let edition = table.edition, edition.number != before else { return }
-        if let reason = misfit(in: edition) {
-            objection = .misfit(reason)
+        if let reason = refusal(under: edition) {
+            objection = reason
             return
         }
         drain()
-        let rules = obey(edition)
-        if edition.number == 1, hasGuessed, !hasCaughtUp, rules?.changesExecution == true { objection = .doubtfulState }
+        obey(edition)
+        if edition.number == 1, hasGuessed, !hasCaughtUp, rules(beforeFirst: edition)?.changesExecution == true {
+            // A later start must not trust this state either.
+            doubtsState = true
+            return
+        }
         remember(edition, first: edition.number == 1 ? edition : memory?.first)
     }
 
     func noteCaughtUp() {
         hasCaughtUp = true
-        if let reason = table.edition.flatMap(misfit) { objection = .misfit(reason) }
+        if let reason = table.edition.flatMap(misfit) { objection = reason }
     }
 
     func nextNote(_ starts: MemberStarts, bytesMaximum: Int) -> [UInt8]? {
         proposer?.next(table, starts, bytesMaximum: bytesMaximum).map(SchemaNote.wire.encode)
     }
 
+    /// The next start then compares its program with the schema, and not with this program.
+    private func refusal(under edition: SchemaEdition) -> String? {
+        guard let reason = misfit(in: edition) else { return nil }
+        if memory == nil { settings.remember(SchemaMemory(first: nil, latest: edition)) }
+        return reason
+    }
+
     private func misfit(in edition: SchemaEdition) -> String? {
         // The start has compared the program with a later one.
-        guard edition.number >= memory?.latest.number ?? 0 else { return nil }
+        guard edition.number >= memory?.latest.number ?? 0 else {
+            return edition.schema.flatMap { board?.types.schema.conflict(replaying: $0) }.map {
+                "the log has commands of earlier types, and \($0); or start the former program, and take a snapshot first"
+            }
+        }
         var reason: String? = Self.untyped
         if let own = board?.types.schema {
             reason =
@@ -124,13 +143,20 @@ final class SchemaWarden: SchemaKeeper {
         return reason.map { "the service does not fit the cluster's schema, since \($0)" }
     }
 
-    @discardableResult private func obey(_ edition: SchemaEdition?) -> SchemaRules? {
-        let rules = edition?.schema.flatMap { inForce in board.map { SchemaRules(of: $0.types.schema, under: inForce) }
-        }
+    private func rules(under schema: ServiceSchema?) -> SchemaRules? {
+        schema.flatMap { inForce in board.map { SchemaRules(of: $0.types.schema, under: inForce) } }
+    }
+    /// No case was retired then ◆.
+    private func rules(beforeFirst first: SchemaEdition?) -> SchemaRules? {
+        rules(under: first?.schema?.withRetiredCases)
+    }
+
+    /// - Parameter edition: `nil` before the first one.
+    private func obey(_ edition: SchemaEdition?) {
+        let rules = edition == nil ? rules(beforeFirst: memory?.first) : rules(under: edition?.schema)
         for follower in followers { follower.obey(rules) }
-        (watched, isUnruled) = (rules?.lacksCommands == true ? rules : nil, edition == nil)
-        versionLimit = table.edition?.version ?? .max
-        return rules
+        (watched, isUnruled) = (rules?.lacksCases == true ? rules : nil, edition ?? memory?.first == nil)
+        versionLimit = edition?.version ?? .max
     }
 
     private func remember(_ edition: SchemaEdition, first: SchemaEdition?) {
@@ -152,8 +178,10 @@ final class SchemaWarden: SchemaKeeper {
         guard let restored = SchemaTable(bytes) else { throw SnapshotError.malformed("its schema is not whole") }
         (table, hasRestored) = (restored, true)
         proposer?.noteChange()
-        if let reason = table.edition.flatMap(misfit) { throw Misfit(description: reason) }
-        obey(table.edition ?? memory?.first)
+        if let reason = table.edition.flatMap(refusal) { throw Misfit(description: reason) }
+        obey(table.edition)
+        // This program may have written the snapshot, after a guess.
+        (hasGuessed, doubtsState) = (isUnruled, false)
         if let edition = table.edition { remember(edition, first: memory?.first) }
     }
 }

@@ -123,10 +123,10 @@ package struct StateWatch {
     // MARK: Taking another member's state
 
     /// Returns the members whose snapshots will do: `donor`, or else the majority that has outvoted this replica.
-    mutating func beginResync(from donor: ReplicaID?, stateBytes: UInt64, now: UInt64, core: inout ReplicaCore)
+    mutating func beginResync(among named: MemberSet?, stateBytes: UInt64, now: UInt64, core: inout ReplicaCore)
         -> MemberSet
     {
-        let donors = donor.map { MemberSet([$0.index]) } ?? comparison.majority
+        let donors = named ?? comparison.majority
         resync.begin(donors: donors, stateBytes: stateBytes, now: now, core: &core)
         return donors
     }

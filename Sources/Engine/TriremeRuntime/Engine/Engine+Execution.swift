@@ -98,21 +98,27 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Returns whether execution may go on under the schema in force (PROTOCOL §21 ◆).
     mutating func heedSchema() -> Bool {
-        switch schemas.keeper?.takeObjection() {
-        case nil: return true
-        case .misfit(let reason): failure = EngineFailure(reason)
-        case .doubtfulState:
-            guard
-                let donor = core.membership.others.first(where: {
-                    !core.membership.stateless.contains($0) && isHeard($0, within: hearingNanoseconds)
-                })
-            else { return true }
-            note(
-                "schema: this program has additions that the log's first commands did not have, so it takes the state of replica \(donor)"
-            )
-            beginResync(from: donor)
-        }
+        guard let reason = schemas.keeper?.takeObjection() else { return true }
+        failure = EngineFailure(reason)
         return false
+    }
+
+    /// Execution stays at the first schema's note, so it comes here again after an attempt that failed ◆.
+    private mutating func replaceDoubtfulState() {
+        let others = core.membership.others.subtracting(core.membership.stateless)
+        guard
+            let donor = others.first(where: { isHeard($0, within: hearingNanoseconds) })
+                ?? others.first(where: { _ in true })
+        else {
+            failure = EngineFailure(SchemaDesk.doubt + ": start the program that had the first schema's types once")
+            return
+        }
+        note(
+            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, start the former program once"
+        )
+        _ = states.beginResync(
+            among: others, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)
+        step(.handOver(to: donor))
     }
 
     /// What execution waits for, and how many received batches of each lane wait for it: for traces.
@@ -158,6 +164,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                     of: cell.pointee.batch)
                 rounds.isWanted = true
                 guard heedSchema() else { return false }
+                guard schemas.keeper?.doubtsState != true else {
+                    replaceDoubtfulState()
+                    return false
+                }
             }
             isDone = application.executeEmpty(
                 cell.pointee.batch, slot: execution.cursor.slot, timestamp: execution.cursor.timestamp)

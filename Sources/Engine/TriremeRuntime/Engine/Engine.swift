@@ -164,7 +164,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     /// The operator's word that this replica takes the state of `donor`; without one, that of the majority which has outvoted it.
     public mutating func beginResync(from donor: ReplicaID?) {
         let donors = states.beginResync(
-            from: donor, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)
+            among: donor.map { MemberSet([$0.index]) }, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now,
+            core: &core)
         // A sequencer that executes nothing would soon order nothing.
         if let successor = donors.members.first { step(.handOver(to: ReplicaID(successor))) }
     }

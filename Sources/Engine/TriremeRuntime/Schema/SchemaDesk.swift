@@ -4,6 +4,9 @@ import TriremeCore
 struct SchemaDesk {
     /// How long the first commands wait for a first schema that is about to come.
     private static var adoptionNanoseconds: UInt64 { 500_000_000 }
+    static var doubt: String {
+        "this program has other types than the log's first commands had, and no file schema says which"
+    }
 
     let keeper: (any SchemaKeeper)?
     let isTyped: Bool
@@ -49,7 +52,9 @@ struct SchemaDesk {
     func nextNote(core: borrowing ReplicaCore, start: Generation, bytesMaximum: Int, now: UInt64) -> [UInt8]? {
         guard caughtUpAt != nil, core.versions.level >= Versions.schemaLevel else { return nil }
         let me = core.configuration.me
-        var starts = MemberStarts(me: me, members: core.membership.all.subtracting(core.membership.stateless))
+        var starts = MemberStarts(
+            me: me, members: core.membership.all.subtracting(core.membership.stateless),
+            learners: core.membership.all.subtracting(core.membership.acceptors))
         for member in core.membership.others {
             // One that is silent or ends may come back with an older program ◆.
             guard core.heardAt(member) > 0, now - core.heardAt(member) < ReplicaReport.Member.silenceNanoseconds,

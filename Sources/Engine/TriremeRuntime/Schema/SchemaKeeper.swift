@@ -8,29 +8,26 @@ public protocol SchemaKeeper: AnyObject {
     var report: SchemaReport { get }
     /// Takes a note at its place in the order.
     func take(note: UnsafeRawBufferPointer, of batch: BatchDescriptor)
-    /// Why execution must not go on after the last call into the application. Each one is told once.
-    func takeObjection() -> SchemaObjection?
+    /// Why the replica must end after the last call into the application. Each reason is told once.
+    func takeObjection() -> String?
+    /// It has replayed commands from before the first schema with later types. That holds until a snapshot replaces the state.
+    var doubtsState: Bool { get }
     /// This replica has executed what was decided before its start.
     func noteCaughtUp()
     /// The note that this replica has to order next. All its earlier ones are executed.
     func nextNote(_ starts: MemberStarts, bytesMaximum: Int) -> [UInt8]?
 }
 
-/// What the schema demands of a replica that cannot execute under it.
-public enum SchemaObjection: Equatable, Sendable {
-    /// The replica ends, for this reason.
-    case misfit(String)
-    /// It has replayed commands from before the first schema with later types, so it needs another member's state.
-    case doubtfulState
-}
-
 /// The members that execute, and the start of each that is heard now.
 public struct MemberStarts: Equatable, Sendable {
     public let me: ReplicaID
     public let members: MemberSet
+    public let learners: MemberSet
     private var generations: SIMD16<UInt64> = SIMD16()
 
-    public init(me: ReplicaID, members: MemberSet) { (self.me, self.members) = (me, members) }
+    public init(me: ReplicaID, members: MemberSet, learners: MemberSet) {
+        (self.me, self.members, self.learners) = (me, members, learners)
+    }
 
     public subscript(member: ReplicaID) -> Generation? {
         get { generations[member.index] == 0 ? nil : Generation(rawValue: generations[member.index]) }

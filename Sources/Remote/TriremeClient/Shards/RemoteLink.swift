@@ -56,6 +56,7 @@ private struct RemoteLink: ShardLink {
     let cluster: RemoteCluster
     var isConnected: Bool { cluster.isConnected }
 
+    func admit(_ command: [UInt8]) throws(TriremeError) { try cluster.thread.commandCheck?.admit(command) }
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
         do { return try await cluster.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {
             throw named(error)

@@ -7,11 +7,17 @@ package protocol ShardLink: Sendable {
     /// Whether a replica serves the link at present. Only a hint.
     var isConnected: Bool { get }
 
+    /// Throws for a typed command that the shard's schema in force lacks, as far as the link knows that schema.
+    func admit(_ command: [UInt8]) throws(TriremeError)
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply
     func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply
     /// The subscription ends when nobody refers to its source.
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource
     func close(timeout: Duration) async
+}
+
+extension ShardLink {
+    package func admit(_ command: [UInt8]) throws(TriremeError) {}
 }
 
 /// One shard's feed, for a merge.

@@ -26,6 +26,8 @@ final class ClientThread: @unchecked Sendable {
     private let isAbandoned: Atomic<Bool> = Atomic(false)
 
     private let client: RemoteClient
+    /// Of a typed client. Any thread may use it.
+    let commandCheck: CommandCheck?
     private var nextTag: UInt64 = 0
     /// Calls that the client had no room for.
     private var queue: Fifo<Call> = Fifo()
@@ -38,6 +40,7 @@ final class ClientThread: @unchecked Sendable {
     /// Returns at once. Requests wait for the connection.
     init(unconnected settings: RemoteSettings) throws(TriremeError) {
         client = try RemoteClient(settings)
+        commandCheck = client.commandCheck
         try detachThread(named: "trireme-client") { [self] in run() }
     }
 
@@ -46,6 +49,7 @@ final class ClientThread: @unchecked Sendable {
     /// - Parameter wantsMap: the thread ends then, and ``facts`` has the map.
     init(_ settings: RemoteSettings, wantsMap: Bool = false) async throws(TriremeError) {
         client = try RemoteClient(settings, wantsMap: wantsMap)
+        commandCheck = client.commandCheck
         let failure: TriremeError? = await withTaskCancellationHandler {
             await withCheckedContinuation { waiter in
                 do throws(TriremeError) {
@@ -143,7 +147,7 @@ final class ClientThread: @unchecked Sendable {
                     if let strength = call.strength {
                         try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
                     } else {
-                        try client.commandCheck?.admit(bytes)
+                        try commandCheck?.admit(bytes)
                         try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)
                     }
                     (calls[nextTag], nextTag) = (call, nextTag + 1)

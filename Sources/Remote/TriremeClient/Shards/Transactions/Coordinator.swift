@@ -37,6 +37,7 @@ package final class Coordinator: Sendable {
         while true {
             let shares = try shares(of: commands)
             for share in shares { try await awaitShard(share.shard, &retries) }
+            if shares.count > 1 { try admit(commands, at: shares.map(\.shard)) }
             let header = header(for: shares.map(\.shard), commandCount: commands.count)
             let prepares = shares.enumerated().map {
                 TransactionStep.prepare(header, member: $0, commands: $1.commands)
@@ -94,6 +95,15 @@ package final class Coordinator: Sendable {
         } catch { throw Self.withoutEffect(error) }
         proven.withLock { _ = $0.insert(shard) }
         retries.beginAttempt()
+    }
+    /// Every shard gets all replies with the commit. One that lacks a new command may lack its reply, and would keep its locks.
+    private func admit(_ commands: [Command], at shards: [Int]) throws(TriremeError) {
+        do throws(TriremeError) {
+            for shard in shards {
+                let link = try rounds.router.link(to: shard)
+                for command in commands { try link.admit(command.bytes) }
+            }
+        } catch { throw Self.withoutEffect(error) }
     }
     private static func withoutEffect(_ error: TriremeError) -> TriremeError {
         let reason = error.message.replacing(": the read had no effect", with: "")

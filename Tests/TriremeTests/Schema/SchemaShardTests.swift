@@ -1,0 +1,119 @@
+// Transactions and moves while the types of their replies and contents change.
+import Testing
+import TriremeShards
+
+private protocol Release: Sendable {
+    associatedtype Command: Sendable
+    associatedtype Reply: Sendable
+    associatedtype Contents
+    static func account(of command: Command) -> Int
+    static func reply(to command: Command) -> Reply
+    static func contents(_ counts: [Int: Int]) -> Contents
+    static func counts(in contents: Contents) -> [Int: Int]
+}
+
+private struct Visits<R: Release>: MovableService, Sendable {
+    var counts: [Int: Int] = [:]
+
+    static func key(of command: R.Command) -> ShardKey { ShardKey(R.account(of: command)) }
+    static func key(ofQuery account: Int) -> ShardKey { ShardKey(account) }
+    func prepare(_ command: R.Command, in context: borrowing Context) -> Vote { .yes(R.reply(to: command)) }
+    mutating func commit(_ command: R.Command, replies: [R.Reply], in context: inout Context) {
+        _ = execute(command, in: &context)
+    }
+    mutating func execute(_ command: R.Command, in context: inout Context) -> R.Reply {
+        counts[R.account(of: command), default: 0] += 1
+        return R.reply(to: command)
+    }
+    func answer(_ account: Int) -> Int { counts[account] ?? 0 }
+    func contents(of ranges: KeyRanges, in context: borrowing Context) -> R.Contents {
+        R.contents(counts.filter { ranges.contains(ShardKey($0.key)) })
+    }
+    mutating func remove(_ ranges: KeyRanges) { counts = counts.filter { !ranges.contains(ShardKey($0.key)) } }
+    mutating func insert(_ contents: R.Contents) { counts.merge(R.counts(in: contents)) { $1 } }
+}
+
+private enum Old: Release {
+    enum Command { case visit(Int) }
+    enum Reply { case seen }
+    struct Contents { var counts: [Int: Int] }
+    static func account(of command: Command) -> Int {
+        switch command {
+        case .visit(let account): account
+        }
+    }
+    static func reply(to command: Command) -> Reply { .seen }
+    static func contents(_ counts: [Int: Int]) -> Contents { Contents(counts: counts) }
+    static func counts(in contents: Contents) -> [Int: Int] { contents.counts }
+}
+
+private enum New: Release {
+    enum Command {
+        case visit(Int)
+        case greet(Int)
+    }
+    enum Reply { case seen, greeted }
+    struct Contents: Evolving {
+        var counts: [Int: Int]
+        var names: [Int: String]? = [:]
+        static var edits: [TypeEdit] { [.added("names")] }
+    }
+    static func account(of command: Command) -> Int {
+        switch command {
+        case .visit(let account), .greet(let account): account
+        }
+    }
+    static func reply(to command: Command) -> Reply { if case .greet = command { .greeted } else { .seen } }
+    static func contents(_ counts: [Int: Int]) -> Contents { Contents(counts: counts) }
+    static func counts(in contents: Contents) -> [Int: Int] { contents.counts }
+}
+
+/// Has the new commands and contents, and the old replies.
+private enum Curt: Release {
+    static func account(of command: New.Command) -> Int { New.account(of: command) }
+    static func reply(to command: New.Command) -> Old.Reply { .seen }
+    static func contents(_ counts: [Int: Int]) -> New.Contents { New.contents(counts) }
+    static func counts(in contents: New.Contents) -> [Int: Int] { contents.counts }
+}
+
+extension ShardHostTests {
+    @Suite struct ChangedTypes {
+        private let low = (0...).first { ShardKey($0).range < KeyRange.count / 2 }!
+        private let high = (0...).first { ShardKey($0).range >= KeyRange.count / 2 }!
+
+        /// Host 0 has the new program, and alone has shard 0. Host 1 keeps shard 1 at the old types.
+        private func halfUpgraded() async throws -> (Hosts, ServiceHost<Visits<New>>) {
+            let cluster = try Hosts(2, shards: [[0], [0, 1]], durability: .disk)
+            for id in 0..<2 { _ = try await cluster.start(id, format: true, service: Visits<Old>()) }
+            try await eventually { cluster.running[0]!.replicas.values.allSatisfy { $0.status.schemaEdition == 1 } }
+            let host = try await cluster.start(0, service: Visits<New>())
+            try await eventually { host.raw.replicas[0]?.status.schemaEdition == 2 }
+            try await host.submit(.visit(high), timeout: .seconds(60))
+            return (cluster, host)
+        }
+
+        @Test func aTransactionWaitsUntilAllItsShardsKnowItsCommands() async throws {
+            let (cluster, host) = try await halfUpgraded()
+            #expect(await thrown { try await host.transact([.greet(low), .visit(high)]) }?.code == .unsupportedVersion)
+            #expect(try await host.transact([.visit(low), .visit(high)]) == .committed([.seen, .seen]))
+            #expect(try await [host.query(low), host.query(high)] == [1, 2])
+            withExtendedLifetime(cluster) {}
+        }
+
+        @Test func membersOfBothReleasesFreezeTheSameContents() async throws {
+            let (cluster, host) = try await halfUpgraded()
+            try await host.move(ranges: [ShardKey(high).range], to: 0)
+            #expect(try await host.query(high) == 1)
+            let (old, query) = (cluster.running[1]!.replicas[1]!, try Wire().encode(high))
+            #expect(await thrown { try await old.read(query) }?.message.contains("moved") == true)
+        }
+
+        @Test func aMemberNeedsEveryReplyThatACommitMayCarry() throws {
+            let (new, curt) = (try ServiceSchema(Visits<New>.self), try ServiceSchema(Visits<Curt>.self))
+            #expect(curt.misfit(in: new, version: 1, isLatest: true)?.contains("Reply.greeted is missing") == true)
+            let commit = try ServiceWires<Visits<New>>().steps.encode(
+                .commit(.random(), replies: [Wire<New.Reply>().encode(.greeted)]))
+            #expect(commit.withUnsafeBytes(SchemaRules(of: curt, under: new).obstacle) == "Reply.greeted")
+        }
+    }
+}
