@@ -10,7 +10,7 @@
 #   make micro-bench-check          the same against Benchmarks/Thresholds
 #   make bench-recovery [ARGS="…"]  a log of a gigabyte recovered, beside its disk
 #   make bench-block-requests       block requests of one durable command, on ext4 and on a raw device (root)
-#   make bench-snapshot [SIZE=MiB]  latencies beside snapshots of a large state, and without
+#   make bench-snapshot [SIZE=MiB] [ENTRIES="N …"]  latencies beside snapshots of a large store and of a typed ledger, and without
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
 #   make bench-shards [PARTS=links,cores,idle,lag,transactions]   throughput by the number of shards (links: root), an idle shard, a merged feed
@@ -71,6 +71,7 @@ bench-recovery: build
 
 bench-snapshot: build
 	$(BINARY) bench-snapshot $(if $(SIZE),--size $(SIZE)) $(ARGS)
+	for entries in $(or $(ENTRIES),1000000 10000000); do $(BINARY) bench-snapshot --entries $$entries --rate 50000 $(ARGS) || exit; done
 
 bench-catch-up: build
 	$(BINARY) bench-catch-up $(if $(SIZE),--size $(SIZE)) $(ARGS)

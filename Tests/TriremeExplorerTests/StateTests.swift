@@ -43,7 +43,9 @@ import TriremeExplorer
             "ReplicaCore.lastSlot", "FastProposals.alternatives", "Candidacy.window", "Candidacy.reported",
             "Candidacy.stamps",
             "LaneTrack.isLive", "Candidacy.memberCapacity", "Executor.step",
-            "EntryHistory.laneCapacity", "EntryHistory.prefaults",
+            "EntryHistory.laneCapacity", "EntryHistory.prefaults", "EntryHistory.capacityMaximum",
+            // Only an engine with a large state sets it.
+            "EntryHistory.reach",
             // Memory of rings: their cells are walked by who owns them.
             "Lanes.rings", "EntryHistory.positions", "EntryHistory.members",
             // Inside of what is left out as a whole.

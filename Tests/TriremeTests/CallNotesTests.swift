@@ -63,6 +63,22 @@ import TriremeRuntime
         #expect(start().former.isEmpty && FileManager.default.fileExists(atPath: other))
     }
 
+    @Test func aShorterPauseIsToldOnceItIsOver() {
+        let notes = CallNotes()
+        var watch = CallWatch(notes)
+        var now: UInt64 = 0
+        func lines(looks: Int, apart milliseconds: UInt64) -> [String] {
+            notes.record(ofThread: 0).enter(call)
+            return (0...looks).compactMap { look in
+                if look == looks { notes.record(ofThread: 0).leave() }
+                now += milliseconds * 1_000_000
+                return watch.review(now: now, isReady: true)?.text
+            }
+        }
+        #expect(lines(looks: 2, apart: 100) + lines(looks: 2, apart: 5_000) == [])
+        #expect(lines(looks: 4, apart: 100).map { $0.contains("paused for at least 0.3 s") } == [true])
+    }
+
     @Test func neitherManyCallsNorAPauseOfTheProcessAreStuck() {
         let notes = CallNotes()
         var watch = CallWatch(notes)

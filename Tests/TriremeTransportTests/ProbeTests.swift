@@ -136,6 +136,18 @@ struct ProbePair {
         #expect(pair.reach(0) == .unicast, "nothing came for too long")
     }
 
+    @Test func aMemberThatHasPausedBlamesNoSwitch() {
+        var pair = ProbePair()
+        pair.run(milliseconds: 1_000)
+        pair.now += 8_000_000_000
+        pair.ways[0] = [false, false, true]
+        pair.states[0].hurry(now: pair.now)
+        pair.run(milliseconds: 500)
+        #expect(pair.reach(0) == .multicast)
+        pair.run(milliseconds: 5_000)
+        #expect(pair.reach(0) == .unicast)
+    }
+
     @Test func repliesToAnEarlierRunOrFromNowhereAreIgnored() {
         var state = ProbeState(me: ReplicaID(0), members: 0b11, boot: 5, now: 0)
         for _ in 0..<4 { _ = state.probeDue(now: state.deadline) }

@@ -130,7 +130,7 @@ package final class ReplicaHost: Sendable {
                     execution.threadPrefix = options.threadPrefix
                     execution.idle = ExecutionIdle(options.placement.idle)
                     execution.wake = { waker.wake() }
-                    execution.calls = calls
+                    (execution.calls, execution.worksBeside) = (calls, true)
                     execution.schemas = schemas
                     execution.feeds = feeds.settings(relay: relay, tell: log.tell)
                     let budget = ReplyBudget(bytes: configuration.replyBudgetMebibytes << 20)

@@ -29,6 +29,7 @@ package class AnyStateMachine {
     package var digest: UInt64 { fatalError("abstract") }
     package var newestVersion: Int { fatalError("abstract") }
     package var schemaLink: AnyObject? { fatalError("abstract") }
+    package func frozenCopy() -> (any FrozenState)? { fatalError("abstract") }
 }
 
 final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine {
@@ -68,4 +69,5 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
     override var digest: UInt64 { machine.digest }
     override var newestVersion: Int { machine.newestVersion }
     override var schemaLink: AnyObject? { machine.schemaLink }
+    override func frozenCopy() -> (any FrozenState)? { machine.frozenCopy() as? any FrozenState }
 }

@@ -148,6 +148,10 @@ public protocol StateMachine: ~Copyable {
 
     /// What binds a typed service to the cluster's schema. Leave it to the default, or pass on that of a `ServiceMachine` which you wrap.
     var schemaLink: AnyObject? { get }
+
+    /// How a typed service lets other threads write and digest its state. Leave it to the default.
+    @_documentation(visibility: internal)
+    func frozenCopy() -> AnyObject?
 }
 
 /// Whether a snapshot has more to write.
@@ -198,4 +202,7 @@ extension StateMachine where Self: ~Copyable {
     public mutating func endRestore() throws {}
     /// By default, the state machine has no types that a cluster could compare.
     public var schemaLink: AnyObject? { nil }
+    /// By default, only the thread that executes reads the state.
+    @_documentation(visibility: internal)
+    public func frozenCopy() -> AnyObject? { nil }
 }

@@ -55,7 +55,7 @@ public protocol ReplicatedService: SendableMetatype {
 
     /// A number that replicas compare to see that their states agree.
     ///
-    /// The default goes through the whole state, and execution waits meanwhile. A large state can keep a digest of its own up to date instead.
+    /// The default goes through the whole state. If that takes long, another thread calls it on a copy.
     var digest: UInt64 { get }
 
     /// A raw state machine spells its version so. In a service that would be part of the state, so a replica refuses it.

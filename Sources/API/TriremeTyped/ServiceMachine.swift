@@ -12,6 +12,13 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     /// The state as it is now.
     public internal(set) var service: Service
     let runtime: ServiceRuntime<Service>
+    private let isPureValue: Bool
+    private let hasDefaultDigest: Bool
+    private let size: StateSize = StateSize()
+    /// Set while a restore waits for more of the service's bytes.
+    private var loader: StateLoader<Service>?
+    /// Set while a restore has the service, and waits for its timers and transactions.
+    private var hasLoaded: Bool = false
 
     /// Takes a service in its initial state.
     ///
@@ -20,6 +27,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
 
     package init(_ service: Service, wires: ServiceWires<Service>, signal: ShardSignal? = nil) {
         runtime = ServiceRuntime(wires, initialDigest: wires.state.digest(of: service), signal: signal)
+        (isPureValue, hasDefaultDigest) = (wires.state.isPureValue, service.digest == runtime.initialDigest)
         self.service = service
     }
 
@@ -54,11 +62,31 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public func snapshot(to writer: inout SnapshotWriter) throws {
         try runtime.wires.state.write(service, to: &writer)
         try runtime.timers.write(to: &writer)
-        try runtime.participant.write(to: &writer)
+        try TypedParticipant.write(runtime.participant.stored, to: &writer)
     }
     /// Replaces the whole state.
     public mutating func restore(from reader: inout SnapshotReader) throws {
         service = try runtime.wires.state.read(from: &reader)
+        try restoreRest(from: &reader)
+    }
+    /// Frees a large state, so that the old one and the new one are never in memory together.
+    public mutating func beginRestore() {
+        (loader, hasLoaded) = (StateLoader(runtime.wires.state), false)
+        if FrozenService(service, runtime, size: size, hasDefaultDigest: false).isLarge {
+            runtime.wires.state.empty(&service)
+        }
+    }
+    /// Decodes the service's collections entry by entry, as their bytes come.
+    public mutating func continueRestore(from reader: inout SnapshotReader) throws {
+        if let loader {
+            guard let loaded = try loader.take(from: &reader, isLast: reader.isLast) else { return }
+            (service, self.loader) = (loaded, nil)
+            hasLoaded = true
+        }
+        guard reader.isLast else { return }
+        try exchange(&hasLoaded, with: false) ? restoreRest(from: &reader) : restore(from: &reader)
+    }
+    private mutating func restoreRest(from reader: inout SnapshotReader) throws {
         runtime.timers = try Timers(from: &reader)
         try runtime.participant.restore(from: &reader)
     }
@@ -68,5 +96,12 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     /// Lets the cluster's schema decide which commands are valid.
     public var schemaLink: AnyObject? { runtime }
     /// Covers the service, its timers and its transactions.
-    public var digest: UInt64 { service.digest &+ runtime.timers.digest &+ runtime.participant.digest }
+    public var digest: UInt64 {
+        service.digest &+ runtime.timers.digest &+ TypedParticipant.digest(of: runtime.participant.stored)
+    }
+    /// `nil` where the state has a class, which a copy would share.
+    @_documentation(visibility: internal)
+    public func frozenCopy() -> AnyObject? {
+        isPureValue ? FrozenService(service, runtime, size: size, hasDefaultDigest: hasDefaultDigest) : nil
+    }
 }

@@ -23,6 +23,10 @@ public enum Fact {
     case rejectsState(Bool)
     /// Whether the state machine is taking an installed snapshot. Nothing is executed meanwhile.
     case restoresSnapshot(Bool)
+    /// Whether this replica writes a snapshot of a large state. The others then wait with theirs.
+    case writesLargeSnapshot(Bool)
+    /// So many decided slots may follow the snapshot, where that is more than the entry history has room for.
+    case historyReach(slots: UInt64)
     /// Whether a replica that may have forgotten a vote may ask to be readmitted.
     case mayAskForReadmission(Bool)
 

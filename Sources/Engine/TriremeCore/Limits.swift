@@ -44,6 +44,8 @@ public enum Limits {
     /// meanwhile waits. Others are held too: those above the last snapshot, since a start reads and executes them again, and those that
     /// other members hold.
     public static let generationsPerLane = 16
+    /// The indexes of slots and of batches grow with a large state, to so many times their first size at most.
+    public static var indexGrowthMaximum: Int { 32 }
     /// So many places a lane may get because other members report generations: more than anybody starts without a decision.
     static let reportedGenerationsPerLane = 1_024
     /// A replica that has gone through so many generations since its last snapshot takes a new one.

@@ -96,6 +96,7 @@ extension ReplicaCore {
         case .decided(let first, let last):
             recalling.gaps.notedThrough = max(recalling.gaps.notedThrough, last)
             for slot in first...max(first, last) where slot > learner.commitIndex {
+                learner.history.makeRoom(for: slot - min(slot, snapshot.slot))
                 let noted = acceptor.proposals[slot]
                 let vote = acceptor.votes[slot]
                 if noted.slot == slot, noted.ballot.isNone {
@@ -114,6 +115,7 @@ extension ReplicaCore {
     private mutating func recoverPromise(_ ballot: Ballot) { if ballot > acceptor.promise { raisePromise(to: ballot) } }
 
     mutating func recoverCommit(_ slot: UInt64, _ entry: @_addressable Entry) {
+        learner.history.makeRoom(for: slot - min(slot, snapshot.slot))
         learner.history.store(slot, entry)
         learner.commitIndex = slot
         learner.noted = slot

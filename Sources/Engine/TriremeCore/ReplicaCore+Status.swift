@@ -8,6 +8,7 @@ public struct StatusReports {
     var sentSequence: UInt64 = 0
     var usesRing = false
     var isRestoring = false
+    var writesLargeSnapshot = false
     /// This replica ends.
     var isLast = false
     /// Reads wait for echoes of the next status.
@@ -110,6 +111,7 @@ extension ReplicaCore {
         status.pointee.usesRing = reports.usesRing
         status.pointee.isLast = reports.isLast
         status.pointee.isIdle = rest.isIdle
+        status.pointee.writesLargeSnapshot = reports.writesLargeSnapshot
         status.pointee.waitedForData = acceptor.waitedForData
         status.pointee.votes = .none
         if mayVote, acceptor.runDurable >= acceptor.runFirst {

@@ -156,6 +156,8 @@ public struct ReplicaCore: ~Copyable {
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
+        case .writesLargeSnapshot(let isWriting): reports.writesLargeSnapshot = isWriting
+        case .historyReach(let slots): learner.history.reach = slots
         case .mayAskForReadmission(let isAllowed): readmission.isAllowed = isAllowed
         case .batchExists(let lane, let generation, let sequence): noteWanted(lane, generation, sequence)
         case .executionAwaits(let lane, let generation, let last): noteNeeded(lane, generation, through: last)

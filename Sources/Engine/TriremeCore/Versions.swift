@@ -37,6 +37,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let sessionDigestLevel: UInt8 = 13
     /// From this level on batches may be notes, a snapshot may have a schema, and the feed of commands omits refused ones (PROTOCOL §21).
     public static let schemaLevel: UInt8 = 14
+    /// From this level on, more slots and batches may follow the snapshot of a large state.
+    public static var growingIndexLevel: UInt8 { 14 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

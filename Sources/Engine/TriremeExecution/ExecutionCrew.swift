@@ -16,6 +16,7 @@ final class ExecutionCrew: @unchecked Sendable {
 
     let state: StateMachines
     let snapshots: [PartitionSnapshot]
+    let digests: StateDigests
     /// Threads; 0: whoever hands over executes.
     let threads: Int
     let rules: ReplyRules
@@ -54,10 +55,13 @@ final class ExecutionCrew: @unchecked Sendable {
     private(set) var taken: UInt64 = 0
 
     /// - Parameter threads: at most as many as there are partitions; 0: none.
-    init(_ state: StateMachines, snapshots: [PartitionSnapshot], threads: Int, _ settings: ExecutionSettings) {
+    init(
+        _ state: StateMachines, snapshots: [PartitionSnapshot], digests: StateDigests, threads: Int,
+        _ settings: ExecutionSettings
+    ) {
         precondition(threads <= state.count, "a thread would have no partition to execute")
         self.state = state
-        self.snapshots = snapshots
+        (self.snapshots, self.digests) = (snapshots, digests)
         wake = settings.wake
         idle = settings.idle
         rules = settings.replies

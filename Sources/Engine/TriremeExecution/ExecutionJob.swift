@@ -13,7 +13,7 @@ struct ExecutionJob {
         case continueSnapshot(partition: Int, budgetBytes: Int)
         case endSnapshot
         /// Of the state after the batches before it.
-        case digest
+        case digest(number: UInt64)
         case tidy
     }
     var work = Work.batch

@@ -19,7 +19,12 @@ final class PartitionSnapshot {
     /// The longest that execution has waited for one of these calls, in nanoseconds.
     @exclusivity(unchecked) private(set) var longestPause: UInt64 = 0
 
-    init(_ machine: AnyStateMachine, label: SnapshotLabel? = nil) {
+    private let usesThreads: Bool
+    /// Set while another thread writes the snapshot.
+    @exclusivity(unchecked) private var stream: SnapshotStream?
+
+    init(_ machine: AnyStateMachine, label: SnapshotLabel?, usesThreads: Bool) {
+        self.usesThreads = usesThreads
         self.machine = machine
         self.label = label
     }
@@ -29,31 +34,41 @@ final class PartitionSnapshot {
     func begin(version: Int) {
         writer.version = version
         error = nil
-        write { (machine, writer) throws in try machine.beginSnapshot(to: &writer) }
+        timed {
+            stream = usesThreads ? machine.frozenCopy().flatMap { $0.isLarge ? SnapshotStream($0) : nil } : nil
+            write { (machine, writer) throws in stream == nil ? try machine.beginSnapshot(to: &writer) : .unfinished }
+        }
     }
     /// Writes the next piece, once everything before it was taken.
     func fill(budgetBytes: Int) {
         guard progress == .unfinished, error == nil else { return }
-        write { (machine, writer) throws in try machine.continueSnapshot(to: &writer, budgetBytes: budgetBytes) }
+        if let stream {
+            return write { (_, writer) throws in try stream.take(budgetBytes: budgetBytes, into: &writer) }
+        }
+        timed {
+            write { (machine, writer) throws in try machine.continueSnapshot(to: &writer, budgetBytes: budgetBytes) }
+        }
     }
     private func write(_ body: (AnyStateMachine, inout SnapshotWriter) throws -> SnapshotProgress) {
-        timed {
-            writer.removeAll()
-            given = 0
-            do {
-                if label != nil { try writer.write(UInt64(0)) }
-                progress = try body(machine, &writer)
-                if let label {
-                    writer.replaceFirst(
-                        label.header(bytes: writer.byteCount - SnapshotLabel.headerBytes, isLast: progress == .finished)
-                    )
-                }
-            } catch {
-                self.error = error
+        writer.removeAll()
+        given = 0
+        do {
+            if label != nil { try writer.write(UInt64(0)) }
+            progress = try body(machine, &writer)
+            if let label {
+                writer.replaceFirst(
+                    label.header(bytes: writer.byteCount - SnapshotLabel.headerBytes, isLast: progress == .finished)
+                )
             }
+        } catch {
+            self.error = error
         }
     }
 
+    /// Whether ``fill(budgetBytes:)`` leaves the state machine alone, so that any thread may call it.
+    var isStreamed: Bool { stream != nil }
+    /// Another thread has not written the next piece yet.
+    var isWaiting: Bool { isTaken && progress == .unfinished && stream?.hasNews == false }
     /// Everything was taken.
     var isTaken: Bool { given == writer.byteCount }
     /// Nothing will follow it.
@@ -69,6 +84,7 @@ final class PartitionSnapshot {
     }
     func end() {
         timed { machine.endSnapshot() }
+        stream = nil
         writer.removeAll()
         given = 0
         progress = .finished
@@ -83,7 +99,10 @@ final class PartitionSnapshot {
 
     func beginRestore() throws {
         unread.removeAll()
+        // Freeing a large state takes long.
+        var former = usesThreads ? machine.frozenCopy().flatMap { $0.isLarge ? $0 : nil } : nil
         try machine.beginRestore()
+        if former != nil { _ = SideThread.start("trireme-free") { former = nil } }
     }
     /// What the state machine leaves unread it sees again in front of the next piece.
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool, version: Int) throws {

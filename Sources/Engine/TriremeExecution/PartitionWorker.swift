@@ -128,7 +128,7 @@ final class PartitionWorker {
             if partition % workers == number { crew.snapshots[partition].fill(budgetBytes: budget) }
         case .endSnapshot: for partition in partitions { crew.snapshots[partition].end() }
         case .tidy: crew.state.tidying?.run(partitions)
-        case .digest: crew.add(crew.state.digest(of: partitions), to: next)
+        case .digest(let number): crew.add(crew.digests.begin(number, of: partitions), to: next)
         }
         return true
     }

@@ -6,6 +6,7 @@ import TriremeStateMachine
 extension StateMachineHost {
     package func beginSnapshot() throws {
         turn = 0
+        snapshotDigest = digestNumber
         section.begin(hasEnvelopes ? envelopes : nil, schema: schemas.snapshotBytes)
         feedWriter.begin(isThere: hasHolds)
         step(.beginSnapshot)
@@ -34,7 +35,15 @@ extension StateMachineHost {
     }
     package var awaitsSnapshot: Bool {
         if snapshotSteps > 0 { collect() }
-        return snapshotSteps > 0
+        guard snapshotSteps == 0, let snapshotDigest else { return snapshotSteps > 0 }
+        guard snapshots.allSatisfy({ $0.isOver || $0.isWaiting }) else { return false }
+        return !snapshots.allSatisfy(\.isOver) || digests.isRunning(through: snapshotDigest)
+    }
+    /// Whether the snapshot may wait for a thread that wakes nobody.
+    var isSnapshotBeside: Bool {
+        snapshotSteps == 0
+            && (snapshots.contains(where: \.isStreamed) || digests.isRunning(through: snapshotDigest ?? 0)
+                || snapshots.allSatisfy(\.isOver))
     }
 
     /// Partitions take turns, so that none sets aside much for long.
@@ -43,26 +52,31 @@ extension StateMachineHost {
     ) throws -> (bytes: Int, isFinished: Bool) {
         guard !awaitsSnapshot else { return (0, false) }
         if let bytes = try section.take(into: memory) ?? feedWriter.take(into: memory) { return (bytes, false) }
+        try throwError()
         if snapshots[turn].isTaken, let next = nextTurn {
             turn = next
-            if snapshots[turn].isTaken {
+            if snapshots[turn].isTaken, snapshots[turn].isStreamed {
+                snapshots[turn].fill(budgetBytes: memory.count)
+            } else if snapshots[turn].isTaken {
                 step(.continueSnapshot(partition: turn, budgetBytes: memory.count))
-                guard !awaitsSnapshot else { return (0, false) }
+                guard snapshotSteps == 0 else { return (0, false) }
             }
         }
-        for snapshot in snapshots { if let error = snapshot.error { throw error } }
+        try throwError()
         let bytes = snapshots[turn].take(into: memory)
-        return (bytes, snapshots.allSatisfy(\.isOver))
+        return (bytes, snapshots.allSatisfy(\.isOver) && !digests.isRunning(through: snapshotDigest ?? 0))
     }
+    private func throwError() throws { for snapshot in snapshots { if let error = snapshot.error { throw error } } }
     /// The next partition that has more to give.
     private var nextTurn: Int? {
         for step in 1...state.count {
             let place = (turn + step) % state.count
-            if !snapshots[place].isOver { return place }
+            if !snapshots[place].isOver, !snapshots[place].isWaiting { return place }
         }
         return nil
     }
     package func endSnapshot() {
+        snapshotDigest = nil
         section.end()
         feedWriter.end()
         step(.endSnapshot)
@@ -88,6 +102,8 @@ extension StateMachineHost {
     package func beginRestore() throws { try beginRestore(slot: 0) }
     package func beginRestore(slot: UInt64) throws {
         drain()
+        begunDigests = []
+        digests.forget()
         feedReader.begin(feeds, slot: slot, isThere: hasHolds)
         sorter = SnapshotSorter()
         nextPlace = .none

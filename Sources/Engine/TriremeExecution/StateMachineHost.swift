@@ -19,6 +19,8 @@ package struct ExecutionSettings {
     package var wake: @Sendable () -> Void = {}
     /// No thread is started: whoever owns the host has the workers take steps (``StateMachineHost/step(worker:)``), as a simulation does.
     package var isDriven = false
+    /// Whether other threads may write and digest copies of a large state.
+    package var worksBeside = false
     package var replies = ReplyRules()
     package var calls = CallNotes()
     package var feeds = FeedSettings()
@@ -64,8 +66,10 @@ package final class StateMachineHost: Application {
     /// Read batches that the workers have, and who waits for their answers.
     @exclusivity(unchecked) private var readJobs = 0
     @exclusivity(unchecked) private var answers: (any AnswerSink)?
+    let digests: StateDigests
+    @exclusivity(unchecked) var digestNumber: UInt64 = 0
     /// Digests that the workers are done with, oldest first; and what the last one took.
-    @exclusivity(unchecked) private var digests: [TimedDigest] = []
+    @exclusivity(unchecked) var begunDigests: [(number: UInt64, digest: TimedDigest)] = []
     @exclusivity(unchecked) private var digestNanoseconds: UInt64 = 0
     /// Waking a thread takes longer than such a digest.
     private static let quickDigestNanoseconds: UInt64 = 20_000
@@ -76,6 +80,8 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) var turn = 0
     /// Steps of a snapshot that the crew was given and has not done.
     @exclusivity(unchecked) var snapshotSteps = 0
+    /// The number of the last digest before the snapshot that is being taken.
+    @exclusivity(unchecked) var snapshotDigest: UInt64?
     @exclusivity(unchecked) var sorter = SnapshotSorter()
     @exclusivity(unchecked) var section = EnvelopeSection()
     @exclusivity(unchecked) var feedWriter = FeedSectionWriter()
@@ -98,9 +104,11 @@ package final class StateMachineHost: Application {
         timerAt = state.nextTimer
         replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
+        digests = StateDigests(state, usesThreads: settings.worksBeside)
         snapshots = state.machines.enumerated().map { place, machine in
             PartitionSnapshot(
-                machine, label: state.count == 1 ? nil : SnapshotLabel(partition: place, partitions: state.count))
+                machine, label: state.count == 1 ? nil : SnapshotLabel(partition: place, partitions: state.count),
+                usesThreads: settings.worksBeside)
         }
         schemas.drain = { [unowned self] in drain() }
         useThreads(choice.threads)
@@ -253,7 +261,11 @@ package final class StateMachineHost: Application {
                 if case .tidy = job.work { return }
                 guard case .batch = job.work else {
                     if case .beginSnapshot = job.work { batchesBeforeSnapshotFinished() }
-                    if job.isDigest { digests.append(crew.digest) } else { snapshotSteps -= 1 }
+                    if case .digest(let number) = job.work {
+                        begunDigests.append((number, crew.digest))
+                    } else {
+                        snapshotSteps -= 1
+                    }
                     return
                 }
                 executed += 1
@@ -290,22 +302,32 @@ package final class StateMachineHost: Application {
     package var sessionDigest: UInt64 { envelopes.digest }
 
     package func beginDigest() -> TimedDigest? {
+        digestNumber += 1
         if let crew, crew.threads > 0,
-            crew.taken < crew.given || !digests.isEmpty || digestNanoseconds > Self.quickDigestNanoseconds
+            crew.taken < crew.given || !begunDigests.isEmpty || digestNanoseconds > Self.quickDigestNanoseconds
         {
             while !crew.hasRoom { awaitWorkers() }
-            crew.give(ExecutionJob(work: .digest, call: MachineCall(.digest)))
+            crew.give(ExecutionJob(work: .digest(number: digestNumber), call: MachineCall(.digest)))
             return nil
         }
-        let digest = record.during(.digest) { state.digest(of: 0..<state.count) }
-        digestNanoseconds = digest.nanoseconds
-        return digest
+        begunDigests.append((digestNumber, record.during(.digest) { digests.begin(digestNumber, of: 0..<state.count) }))
+        return begunDigests.count == 1 ? takeDigest() : nil
     }
     package func takeDigest() -> TimedDigest? {
         collect()
-        guard !digests.isEmpty else { return nil }
-        digestNanoseconds = digests[0].nanoseconds
-        return digests.removeFirst()
+        guard let (number, begun) = begunDigests.first, let digest = digests.finish(number, begun: begun) else {
+            return nil
+        }
+        begunDigests.removeFirst()
+        digestNanoseconds = digest.nanoseconds
+        return digest
+    }
+    package var isDigesting: Bool { digests.isRunning() }
+    package func restoredDigest() -> UInt64? {
+        // No digest is asked for during a restore, so this one is the only one.
+        if begunDigests.isEmpty, let digest = beginDigest() { return digest.value }
+        drain()
+        return takeDigest()?.value
     }
     package func use(version: UInt16) { schemas.raisedVersion = Int(version) }
     package func use(level: UInt8) {
@@ -334,7 +356,12 @@ package final class StateMachineHost: Application {
         guard let crew, underWay > 0 else { return tidying.run(0..<state.count) }
         crew.give(ExecutionJob(work: .tidy, call: MachineCall(.digest)))
     }
-    package var nextTurnAt: UInt64 { underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max }
+    package var nextTurnAt: UInt64 {
+        if snapshotDigest != nil, isSnapshotBeside {
+            return trm_monotonic_nanoseconds() + SnapshotStream.pollNanoseconds
+        }
+        return underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max
+    }
     package func end() {
         crew?.end()
         crew = nil
@@ -411,7 +438,7 @@ package final class StateMachineHost: Application {
         }
         crew = nil
         guard state.router != nil || threads > 0 else { return }
-        let next = ExecutionCrew(state, snapshots: snapshots, threads: threads, settings)
+        let next = ExecutionCrew(state, snapshots: snapshots, digests: digests, threads: threads, settings)
         guard next.isComplete else {
             next.end()
             choice.giveUpThreads()

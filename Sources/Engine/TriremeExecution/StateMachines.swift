@@ -1,5 +1,4 @@
 // All that a replica's commands change: one state machine, or the partitions of one.
-import CTrireme
 import TriremeRuntime
 import TriremeStateMachine
 import TriremeTyped
@@ -44,12 +43,6 @@ package struct StateMachines {
     package var digest: UInt64 { machines.reduce(0) { $0 &+ $1.digest } }
     /// The earliest of all partitions; `UInt64.max` for none.
     var nextTimer: UInt64 { machines.reduce(.max) { min($0, $1.nextTimer) } }
-    /// What some partitions add to the digest.
-    func digest(of partitions: some Sequence<Int>) -> TimedDigest {
-        let since = trm_monotonic_nanoseconds()
-        let value = partitions.reduce(UInt64(0)) { $0 &+ machines[$1].digest }
-        return TimedDigest(value, nanoseconds: trm_monotonic_nanoseconds() &- since)
-    }
 }
 
 /// Finds the partitions of a batch's commands: one dynamic call a batch, none a command.

@@ -80,13 +80,17 @@ public protocol Application: AnyObject {
     func takeExecuted() -> Int
     /// Whether ``takeExecuted()`` would find any: asked before the reactor sleeps.
     var hasExecuted: Bool { get }
-    /// Another thread makes the next bytes of the snapshot ready, and wakes the reactor then.
+    /// Another thread makes the next bytes of the snapshot ready, and wakes the reactor then, unless ``nextTurnAt`` says when to look.
     var awaitsSnapshot: Bool { get }
     /// The digest of the state after every batch that was handed over. `nil`: other threads compute it at that place in the order, and
     /// ``takeDigest()`` gives it later.
     func beginDigest() -> TimedDigest?
     /// The oldest of those, once it is there.
     func takeDigest() -> TimedDigest?
+    /// Whether another thread works on a slow digest.
+    var isDigesting: Bool { get }
+    /// ``stateDigest`` right after a restore. `nil`: another thread computes it, so ask again soon.
+    func restoredDigest() -> UInt64?
     /// Called ten times a second on the reactor's thread: may give batches to other threads from here on, or to fewer. Returns a line for the
     /// log when it does.
     func reviewExecution(now: UInt64) -> String?
@@ -181,6 +185,8 @@ extension Application {
     public var sessionDigest: UInt64 { 0 }
     public func beginDigest() -> TimedDigest? { TimedDigest(stateDigest) }
     public func takeDigest() -> TimedDigest? { nil }
+    public var isDigesting: Bool { false }
+    public func restoredDigest() -> UInt64? { stateDigest }
     public func reviewExecution(now: UInt64) -> String? { nil }
     public func end() {}
 }

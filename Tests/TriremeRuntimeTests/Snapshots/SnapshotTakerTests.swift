@@ -54,7 +54,7 @@ import TriremeStorage
         /// Begins a snapshot if one is wanted and possible, and returns whether it did.
         func begin() -> Bool {
             let demand = SnapshotTaker.Demand(logRunsShort: false, coversDamage: false, isServingFormer: false)
-            _ = taker.review(demand, core: s.core, store: s.batches.store, log: s.log)
+            _ = taker.review(demand, now: s.now, core: s.core, store: s.batches.store, log: s.log)
             return taker.isWanted && taker.isPossible(now: s.now, log: s.log, tally: &s.tally)
                 && taker.begin(
                     now: s.now, store: s.batches.store, states: &states, core: &s.core, log: &s.log, tally: &s.tally)

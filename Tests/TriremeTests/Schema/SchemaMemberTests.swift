@@ -198,6 +198,22 @@ import TriremeClient
         #expect(try await doubtful.query(7) == 0)
     }
 
+    @Test func theRightProgramDoesNotKeepTheSnapshotOfARefusedOne() async throws {
+        let cluster = TestCluster()
+        cluster.configuration.level = 12
+        for id in 0..<2 { try await cluster.start(id, format: true, service: Tills.First()) }
+        let wrong = try await cluster.start(2, format: true, service: Tills.Shaped<Tills.Swapped, Tills.Receipt>())
+        try await wrong.submit(.book(cents: 7, account: 500, .eur))
+        _ = try await wrong.raw.snapshot()
+        cluster.configuration.level = nil
+        for id in 0..<2 { try await cluster.restart(id, as: Tills.First()) }
+        let refused = try await cluster.restart(2, as: Tills.Shaped<Tills.Swapped, Tills.Receipt>())
+        try await eventually { refused.raw.failure != nil }
+        let right = try await cluster.restart(2, as: Tills.First())
+        try await eventually { (try? await right.query(7)) != nil }
+        #expect(try await right.query(7) == 500)
+    }
+
     @Test func aWitnessTakesAdditions() async throws {
         let cluster = TestCluster()
         let founder = try await cluster.found(Tills.First())[0].raw

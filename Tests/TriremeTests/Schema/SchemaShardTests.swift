@@ -1,4 +1,5 @@
 // Transactions and moves while the types of their replies and contents change.
+import Foundation
 import Testing
 import TriremeShards
 
@@ -76,6 +77,17 @@ private enum Curt: Release {
     static func counts(in contents: New.Contents) -> [Int: Int] { contents.counts }
 }
 
+private enum Retiring: Release {
+    enum Reply: Evolving {
+        case seen, greeted
+        static var edits: [TypeEdit] { [.retired("greeted")] }
+    }
+    static func account(of command: New.Command) -> Int { New.account(of: command) }
+    static func reply(to command: New.Command) -> Reply { .seen }
+    static func contents(_ counts: [Int: Int]) -> New.Contents { New.contents(counts) }
+    static func counts(in contents: New.Contents) -> [Int: Int] { contents.counts }
+}
+
 extension ShardHostTests {
     @Suite struct ChangedTypes {
         private let low = (0...).first { ShardKey($0).range < KeyRange.count / 2 }!
@@ -106,6 +118,22 @@ extension ShardHostTests {
             #expect(try await host.query(high) == 1)
             let (old, query) = (cluster.running[1]!.replicas[1]!, try Wire().encode(high))
             #expect(await thrown { try await old.read(query) }?.message.contains("moved") == true)
+        }
+
+        @Test func aVoteCommitsWithAReplyThatWasRetiredMeanwhile() async throws {
+            let cluster = try Hosts(1, shards: [[0]])
+            let shard = try await cluster.start(0, format: true, service: Visits<Retiring>()).replicas[0]!
+            try await eventually { shard.raw.status.schemaEdition == 1 }
+            let (steps, deadline) = (
+                try ServiceWires<Visits<Retiring>>().steps, UInt64(Date().timeIntervalSince1970 + 14) * 1_000_000
+            )
+            let header = TransactionHeader(
+                id: .random(), members: [0, 1].map { .init(shard: $0, deadline: deadline) }, commandCount: 2)
+            let part = TransactionPart(index: 0, bytes: try Wire<New.Command>().encode(.visit(low)))
+            _ = try await shard.raw.submit(steps.encode(.prepare(header, member: 0, commands: [part])))
+            _ = try await shard.raw.submit(
+                steps.encode(.commit(header.id, replies: [.seen, .greeted].map(Wire<New.Reply>().encode))))
+            #expect(try await shard.query(low) == 1)
         }
 
         @Test func aMemberNeedsEveryReplyThatACommitMayCarry() throws {

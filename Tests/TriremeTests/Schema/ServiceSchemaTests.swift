@@ -54,6 +54,10 @@ import TriremeExecution
             case book(entry: Entry, Tills.First.Currency)
             case reset
         }
+        struct ID { var raw: Int }
+        struct Transfer { var from: ID, to: ID }
+        struct Wrapped { var entry: (to: ID, from: ID) }
+        #expect(try ServiceSchema(Holding<Wrapped>.self).conflict(with: ServiceSchema(Holding<Transfer>.self)) != nil)
         struct Stateless: ReplicatedService {
             mutating func execute(_ command: Tills.First.Command, in context: inout Context) -> Tills.Receipt { .zero }
             func answer(_ account: Int) -> Int { 0 }

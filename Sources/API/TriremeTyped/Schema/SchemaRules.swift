@@ -7,6 +7,8 @@ import TriremeWire
 @usableFromInline package final class SchemaRules: Sendable {
     @usableFromInline let commands: Grammar?
     let replies: Grammar?
+    /// A vote from before a case was retired still commits ◆.
+    let committedReplies: Grammar?
     @usableFromInline let events: Grammar?
     let moves: Grammar?
     private let losses: [ServiceSchema.Role: Loss]
@@ -32,11 +34,14 @@ import TriremeWire
         for role in inForce.keptRoles {
             let difference = own.difference(from: inForce, in: role)
             if difference.acceptsMore { limits[role] = Grammar(inForce[role]) }
-            guard difference.acceptsLess, role != .event else { continue }
+            let valid = role == .reply ? inForce.withRetiredCases : inForce
+            let loss = role == .reply ? own.difference(from: valid, in: role) : difference
+            guard loss.acceptsLess, role != .event else { continue }
             losses[role] = Loss(
-                inForce: Grammar(inForce[role]), own: Grammar(own[role], keepsRetired: true),
-                paths: (difference.dropped + difference.lacking).joined(separator: " or "))
+                inForce: Grammar(valid[role]), own: Grammar(own[role], keepsRetired: true),
+                paths: (loss.dropped + loss.lacking).joined(separator: " or "))
         }
+        committedReplies = limits[.reply] == nil ? nil : Grammar(inForce[.reply], keepsRetired: true)
         (commands, replies, events, moves) = (limits[.command], limits[.reply], limits[.event], limits[.move])
         self.losses = losses
     }

@@ -38,8 +38,8 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     }
 
     /// What the schema in force has of a reply, so that all members vote and commit alike ◆. It is empty for a case that some lack.
-    private func known(ofReply bytes: [UInt8]) -> [UInt8] {
-        runtime.rules?.replies.map { bytes.withUnsafeBytes($0.trimmed) ?? [] } ?? bytes
+    private func known(ofReply bytes: [UInt8], to grammar: Grammar?) -> [UInt8] {
+        grammar.map { bytes.withUnsafeBytes($0.trimmed) ?? [] } ?? bytes
     }
 
     func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64] {
@@ -63,7 +63,7 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
             case .no(let reply): throw .declined(reply: TransactionPart(index: part.index, bytes: wire.encode(reply)))
             case .yes(let reply):
                 // ◆ After a yes, nothing may keep the commit from being ordered and decoded.
-                let bytes = known(ofReply: wire.encode(reply))
+                let bytes = known(ofReply: wire.encode(reply), to: runtime.rules?.replies)
                 guard bytes.count <= TransactionHeader.replyBytesMaximum / header.commandCount,
                     (try? wire.decode(bytes)) != nil
                 else { throw .unfitReply(index: part.index) }
@@ -75,7 +75,9 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
 
     func commit(_ vote: PreparedVote, replies bytes: [[UInt8]]) -> [TransactionPart]? {
         let wires = runtime.wires
-        let replies = bytes.compactMap { try? wires.reply.decodeKnownFields(of: known(ofReply: $0)) }
+        let replies = bytes.compactMap {
+            try? wires.reply.decodeKnownFields(of: known(ofReply: $0, to: runtime.rules?.committedReplies))
+        }
         guard replies.count == bytes.count else { return nil }
         // All shards commit under the version of their votes.
         var context = context(version: vote.version)

@@ -4,7 +4,7 @@ import TriremeStateMachine
 import TriremeWire
 
 @usableFromInline final class TypedParticipant {
-    private struct Stored {
+    struct Stored {
         var core: Participant.Stored
         var waiting: WaitingWork
         var transactionsVersion: Int
@@ -63,17 +63,20 @@ import TriremeWire
 
     // MARK: Snapshots
 
-    private var stored: Stored? {
+    var stored: Stored? {
         core.stored.map {
             Stored(
                 core: $0, waiting: waiting, transactionsVersion: transactionsVersion ?? 0,
                 movesVersion: $0.ranges == nil ? nil : movesVersion)
         }
     }
-    var digest: UInt64 { stored.map(Self.storedWire.digest) ?? 0 }
+    static func digest(of stored: Stored?) -> UInt64 { stored.map(storedWire.digest) ?? 0 }
+    static func isLonger(_ stored: Stored?, than bytes: Int) -> Bool {
+        stored.map { storedWire.isLonger($0, than: bytes) } ?? false
+    }
 
-    func write(to writer: inout SnapshotWriter) throws {
-        if let stored { try Self.storedWire.write(stored, to: &writer) }
+    static func write(_ stored: Stored?, to writer: inout SnapshotWriter) throws {
+        if let stored { try storedWire.write(stored, to: &writer) }
     }
 
     /// Reads the rest of the snapshot. A service without transactions leaves it unread, so the replica refuses the snapshot.

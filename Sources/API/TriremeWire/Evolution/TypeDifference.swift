@@ -48,7 +48,13 @@ package struct TypeDifference: Sendable {
         let (now, before) = (own.filter { !$0.isAdded }, other.filter { !$0.isAdded })
         guard now.count == before.count else { return Self.countConflict(own, other, at: path, walk.own) }
         let renamed = zip(now, before).filter { !$0.labelsContain($1) && !$1.labelsContain($0) }
-        for (new, old) in renamed where new.label != old.label && renamed.contains(where: { $0.0.label == old.label }) {
+        for (new, old) in renamed {
+            // A struct around the fields may hide that they are swapped.
+            let isElsewhere = renamed.contains { other, _ in
+                other.labelsContain(old) || old.labelsContain(other)
+                    || other.label == old.label && new.label != old.label
+            }
+            guard isElsewhere else { continue }
             return "\(path)\(old.path) has moved among its fields: keep the fields in their order"
         }
         relabeled += renamed.map { path + $0.0.path }

@@ -12,6 +12,15 @@ class Adapter {
     /// The memory of an array's elements, which is valid as long as the array is.
     func elements(of value: UnsafeRawPointer) -> (start: UnsafeRawPointer?, count: Int) { (nil, 0) }
     func visit(_ value: UnsafeRawPointer, _ body: Visit) -> Bool { false }
+    /// The same for a value that nobody needs afterwards. It may give its memory back meanwhile.
+    func drain(_ value: UnsafeMutableRawPointer, _ body: Visit) -> Bool { visit(value, body) }
+    /// Makes a collection that ``add(_:_:count:to:)`` fills.
+    func makeEmpty(at target: UnsafeMutableRawPointer, capacity: Int) {}
+    /// Moves elements, or keys and their values, into a collection. Returns false if a key is there twice.
+    func add(
+        _ keys: UnsafeMutableRawPointer, _ values: UnsafeMutableRawPointer, count: Int,
+        to target: UnsafeMutableRawPointer
+    ) -> Bool { false }
     /// Makes an array. `fill` initializes all elements or none.
     func makeArray(at target: UnsafeMutableRawPointer, count: Int, fill: Fill) -> Bool { false }
     /// Makes a set or a dictionary. `fill` gets whether it is asked for a key.
@@ -23,14 +32,31 @@ class Adapter {
 }
 
 @inline(__always)
-private func made<Value>(_: Value.Type, by fill: Adapter.Fill) -> Value? {
+func made<Value>(_: Value.Type, by fill: Adapter.Fill) -> Value? {
     withUnsafeTemporaryAllocation(of: Value.self, capacity: 1) { memory in
         let value = memory.baseAddress.unsafelyUnwrapped
         return fill(value) ? value.move() : nil
     }
 }
 
-final class ArrayAdapter<Element>: Adapter {
+class ListAdapter<List: RangeReplaceableCollection>: Adapter {
+    override func makeEmpty(at target: UnsafeMutableRawPointer, capacity: Int) {
+        target.initializeMemory(as: List.self, to: List()).pointee.reserveCapacity(capacity)
+    }
+
+    override func add(
+        _ keys: UnsafeMutableRawPointer, _ values: UnsafeMutableRawPointer, count: Int,
+        to target: UnsafeMutableRawPointer
+    ) -> Bool {
+        let elements = keys.assumingMemoryBound(to: List.Element.self)
+        target.assumingMemoryBound(to: List.self).pointee.append(
+            contentsOf: UnsafeBufferPointer(start: elements, count: count))
+        elements.deinitialize(count: count)
+        return true
+    }
+}
+
+final class ArrayAdapter<Element>: ListAdapter<[Element]> {
     override func elements(of value: UnsafeRawPointer) -> (start: UnsafeRawPointer?, count: Int) {
         value.assumingMemoryBound(to: [Element].self).pointee.withUnsafeBufferPointer {
             (UnsafeRawPointer($0.baseAddress), $0.count)
@@ -47,7 +73,7 @@ final class ArrayAdapter<Element>: Adapter {
     }
 }
 
-final class ContiguousArrayAdapter<Element>: Adapter {
+final class ContiguousArrayAdapter<Element>: ListAdapter<ContiguousArray<Element>> {
     override func elements(of value: UnsafeRawPointer) -> (start: UnsafeRawPointer?, count: Int) {
         value.assumingMemoryBound(to: ContiguousArray<Element>.self).pointee.withUnsafeBufferPointer {
             (UnsafeRawPointer($0.baseAddress), $0.count)
@@ -65,6 +91,22 @@ final class ContiguousArrayAdapter<Element>: Adapter {
 }
 
 final class SetAdapter<Element: Hashable>: Adapter {
+    override func makeEmpty(at target: UnsafeMutableRawPointer, capacity: Int) {
+        target.initializeMemory(as: Set<Element>.self, to: Set(minimumCapacity: capacity))
+    }
+
+    override func add(
+        _ keys: UnsafeMutableRawPointer, _ values: UnsafeMutableRawPointer, count: Int,
+        to target: UnsafeMutableRawPointer
+    ) -> Bool {
+        let (set, keys) = (
+            target.assumingMemoryBound(to: Set<Element>.self), keys.assumingMemoryBound(to: Element.self)
+        )
+        let before = set.pointee.count
+        for index in 0..<count { set.pointee.insert((keys + index).move()) }
+        return set.pointee.count == before + count
+    }
+
     override func count(of value: UnsafeRawPointer) -> Int {
         value.assumingMemoryBound(to: Set<Element>.self).pointee.count
     }
@@ -92,6 +134,23 @@ final class SetAdapter<Element: Hashable>: Adapter {
 }
 
 final class DictionaryAdapter<Key: Hashable, Value>: Adapter {
+    override func makeEmpty(at target: UnsafeMutableRawPointer, capacity: Int) {
+        target.initializeMemory(as: [Key: Value].self, to: Dictionary(minimumCapacity: capacity))
+    }
+
+    override func add(
+        _ keys: UnsafeMutableRawPointer, _ values: UnsafeMutableRawPointer, count: Int,
+        to target: UnsafeMutableRawPointer
+    ) -> Bool {
+        let (keys, values) = (keys.assumingMemoryBound(to: Key.self), values.assumingMemoryBound(to: Value.self))
+        let dictionary = target.assumingMemoryBound(to: [Key: Value].self)
+        let before = dictionary.pointee.count
+        for index in 0..<count {
+            dictionary.pointee.updateValue((values + index).move(), forKey: (keys + index).move())
+        }
+        return dictionary.pointee.count == before + count
+    }
+
     override func count(of value: UnsafeRawPointer) -> Int {
         value.assumingMemoryBound(to: [Key: Value].self).pointee.count
     }

@@ -88,6 +88,9 @@ extension UnsafeMutablePointer<Plan> {
     /// Whether an array of this type is one copy.
     @inline(__always) var isDense: Bool { pointee.isBitwise && pointee.size == pointee.stride }
 
+    /// Whether every encoding has the least bytes.
+    var hasFixedLength: Bool { pointee.steps.allSatisfy { $0.action != .other && $0.action != .added } }
+
     /// Calls `body` with the payload of an enum's value.
     @inline(__always)
     func withPayload<Result>(of value: UnsafeRawPointer, tag: Int, _ body: (UnsafeRawPointer) -> Result) -> Result {

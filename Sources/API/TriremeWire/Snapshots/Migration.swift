@@ -1,27 +1,27 @@
 // Rewrites a value that another release stored into the bytes that this release would have stored. `ValueDecoder` then checks them.
 
 struct Migration: ~Copyable {
-    enum Fault: Error { case malformed, tooDeep, unknownField, unknownCase, noZero }
+    enum Fault: Error { case malformed, truncated, tooDeep, unknownField, unknownCase, noZero }
 
     private let matches: [SchemaMatch]
-    private let input: UnsafeRawBufferPointer
+    private var input = UnsafeRawBufferPointer(start: nil, count: 0)
     private var offset = 0
-    private var levelsLeft: Int
+    private var levelsLeft = 0
     /// Where the fields of the open structs are in the output, in this release's order.
     private var ranges: [Range<Int>] = []
     private(set) var output = WireBuffer()
     /// The parts of the path to a fault, innermost first.
     private(set) var path: [String] = []
 
-    init(_ input: UnsafeRawBufferPointer, matches: [SchemaMatch], levels: Int) {
-        self.input = input
-        self.matches = matches
-        levelsLeft = levels
-    }
+    init(matches: [SchemaMatch]) { self.matches = matches }
 
-    mutating func run() throws(Fault) {
-        try rewriteItem(0)
-        guard offset == input.count else { throw .malformed }
+    /// Replaces the output by the value with which the input begins. Returns that one's bytes in the input.
+    mutating func run(_ input: UnsafeRawBufferPointer, match: Int, isItem: Bool, levels: Int) throws(Fault) -> Int {
+        (self.input, offset, levelsLeft, output.count) = (input, 0, levels, 0)
+        ranges.removeAll(keepingCapacity: true)
+        path.removeAll(keepingCapacity: true)
+        try isItem ? rewriteItem(match) : rewrite(match)
+        return offset
     }
 
     /// Rewrites a whole value, an element or a key, which all take at least one byte.
@@ -113,7 +113,7 @@ struct Migration: ~Copyable {
     }
 
     private mutating func take(_ count: Int) throws(Fault) -> UnsafeRawBufferPointer {
-        guard count <= input.count - offset else { throw .malformed }
+        guard count <= input.count - offset else { throw .truncated }
         defer { offset += count }
         return UnsafeRawBufferPointer(rebasing: input[offset..<offset + count])
     }
@@ -136,7 +136,8 @@ struct Migration: ~Copyable {
 extension Migration.Fault {
     func sentence(at place: String) -> String {
         switch self {
-        case .malformed, .tooDeep: "the snapshot does not fit its own schema at \(place); restore from another copy"
+        case .malformed, .truncated, .tooDeep:
+            "the snapshot does not fit its own schema at \(place); restore from another copy"
         case .unknownField:
             "the snapshot has a value in \(place), a field that this release lacks; run a release that has the field"
         case .unknownCase: "the snapshot has \(place), a case that this release lacks; run a release that has the case"

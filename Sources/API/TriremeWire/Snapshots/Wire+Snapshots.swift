@@ -4,8 +4,8 @@ import TriremeStateMachine
 
 extension Wire {
     /// "WIRE"
-    private static var marker: UInt32 { 0x4552_4957 }
-    private static var formatVersion: UInt32 { 1 }
+    static var marker: UInt32 { 0x4552_4957 }
+    static var formatVersion: UInt32 { 1 }
 
     /// Writes the value after a description of its type, so that a release with a changed type can read it.
     ///
@@ -23,14 +23,20 @@ extension Wire {
                 return !encoder.isTooDeep
             }
         }
-        guard isEncoded else {
-            throw WireError("\(Value.self) has a string or a collection that is longer than \(UInt32.max); split it")
-        }
+        guard isEncoded else { throw Self.tooLong }
+        try writeHeader(valueBytes: buffer.count, to: &writer)
+        try buffer.withBytes { try writer.write($0) }
+    }
+
+    private static var tooLong: WireError {
+        WireError("\(Value.self) has a string or a collection that is longer than \(UInt32.max); split it")
+    }
+
+    private func writeHeader(valueBytes: Int, to writer: inout SnapshotWriter) throws {
         try writer.write(Self.marker)
         try writer.write(Self.formatVersion)
         try writer.write(Wire<[Schema.Node]>().encode(Schema.nodes(of: plan)))
-        try writer.write(UInt64(buffer.count))
-        try buffer.withBytes { try writer.write($0) }
+        try writer.write(UInt64(valueBytes))
     }
 
     /// Reads what ``write(_:to:)`` wrote, in this release or another. Fields and cases are matched by name.
@@ -39,63 +45,66 @@ extension Wire {
     ///
     /// - Throws: `SnapshotError` if the snapshot is cut short, or a ``WireError`` that names the field that does not fit.
     public func read(from reader: inout SnapshotReader) throws -> Value {
-        guard try reader.read(UInt32.self) == Self.marker else {
-            throw WireError(
-                "the snapshot of \(Value.self) was not written by Wire; read it with the code that wrote it")
+        guard let value = try StateLoader(self).take(from: &reader, isLast: true) else {
+            throw SnapshotError.truncated(neededBytes: reader.leftBytes + 1, leftBytes: reader.leftBytes)
         }
-        let version = try reader.read(UInt32.self)
-        guard version == Self.formatVersion else {
-            throw WireError(
-                "the snapshot of \(Value.self) has format \(version), and this release reads format "
-                    + "\(Self.formatVersion); run a newer release")
-        }
-        let matches = try matches(with: reader.read([UInt8].self))
-        return try reader.readBytes().withUnsafeBytes { bytes in
-            guard let matches else { return try restore(bytes) }
-            return try migrate(bytes, matches)
-        }
+        return value
     }
 
-    /// Returns `nil` if the stored schema is this release's.
-    private func matches(with storedBytes: [UInt8]) throws(WireError) -> [SchemaMatch]? {
-        let wire = try Wire<[Schema.Node]>()
-        let nodes = Schema.nodes(of: plan)
-        if wire.encode(nodes) == storedBytes { return nil }
-        guard let stored = (try? wire.decode(storedBytes)).flatMap(Schema.init), let current = Schema(nodes) else {
-            throw WireError(
-                "the snapshot of \(Value.self) has a schema that describes no type; restore from another copy")
-        }
-        return try SchemaMatch.all(stored: stored, current: current, root: "\(Value.self)")
+    // MARK: Large states
+
+    /// Takes about as long as encoding so many bytes.
+    package func isLonger(_ value: Value, than bytes: Int) -> Bool {
+        var spill = Spill(limitBytes: bytes)
+        return withUnsafePointer(to: value) { encode($0, levels: Nesting.limit, to: &spill) } != true
     }
 
-    private func migrate(_ bytes: UnsafeRawBufferPointer, _ matches: [SchemaMatch]) throws(WireError) -> Value {
-        var outcome: Result<Value, WireError>?
-        try Nesting.deepen { levels in
-            var migration = Migration(bytes, matches: matches, levels: levels)
-            do throws(Migration.Fault) {
-                try migration.run()
-                outcome = migration.output.withBytes { bytes in Result { () throws(WireError) in try restore(bytes) } }
-            } catch {
-                if error == .tooDeep { return false }
-                let place = DecodingFault(path: migration.path).place(in: "\(Value.self)")
-                outcome = .failure(WireError(error.sentence(at: place)))
+    /// Gives the bytes of ``write(_:to:)`` to `sink` in pieces, until that returns false. It empties the value's tables as it goes.
+    package func write(consuming value: inout Value, to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws {
+        try withUnsafeMutablePointer(to: &value) { value in
+            var (counter, isEncoded, neededLevels) = (Spill(), Bool?.none, 0)
+            // The length stands in front.
+            try Nesting.deepen { levels in
+                (counter, neededLevels) = (Spill(), levels)
+                isEncoded = encode(value, levels: levels, to: &counter)
+                return isEncoded != nil
             }
-            return true
+            guard isEncoded == true else { throw Self.tooLong }
+            var header = SnapshotWriter(capacity: 1)
+            try writeHeader(valueBytes: counter.byteCount, to: &header)
+            var spill = Spill(to: sink, owned: .init(start: value, count: MemoryLayout<Value>.size))
+            guard header.withBytes(sink) else { return }
+            try Nesting.deepen { levels in
+                if levels == neededLevels { _ = encode(value, levels: levels, to: &spill) }
+                return levels == neededLevels
+            }
+            guard spill.byteCount != counter.byteCount else { return }
+            throw WireError(
+                "\(Value.self) has changed while it was written; let each representation follow from its value alone")
         }
-        return try outcome!.get()
     }
 
-    private func restore(_ bytes: UnsafeRawBufferPointer) throws(WireError) -> Value {
-        var restored: Value?
-        var fault = DecodingFault()
-        try Nesting.deepen { levels in
-            fault = DecodingFault()
-            restored = value(from: bytes, levels: levels, isSnapshot: true, fault: &fault)
-            return !fault.isTooDeep
+    /// Returns whether all bytes were taken; `nil` where the value needs more levels.
+    private func encode(_ value: UnsafeRawPointer, levels: Int, to spill: UnsafeMutablePointer<Spill>) -> Bool? {
+        var buffer = WireBuffer()
+        return withUnsafeMutablePointer(to: &buffer) { buffer in
+            var encoder = ValueEncoder(into: buffer, levels: levels, sorts: false, spill: spill)
+            let isEncoded = encoder.encodeItem(value, plan) && spill.pointee.empty(&buffer.pointee)
+            return encoder.isTooDeep ? nil : isEncoded
         }
-        if let restored { return restored }
-        throw WireError(
-            "\(fault.place(in: "\(Value.self)")) in the snapshot does not decode: \(fault.explanation); "
-                + "run the release that wrote it, or let the type's init?(representation:) accept what it gives")
+    }
+
+    /// Gives back the memory of a value that is about to be replaced: of its collections and optionals, also those in its structs.
+    package func empty(_ value: inout Value) {
+        withUnsafeMutableBytes(of: &value) { memory in
+            guard let base = memory.baseAddress else { return }
+            for leaf in plan.pointee.leaves
+            where [.array, .set, .dictionary, .optional].contains(leaf.plan.pointee.kind) {
+                let (field, type) = (base + leaf.offset, leaf.plan.pointee.type)
+                type.destroy(field)
+                leaf.plan.pointee.adapter?.makeEmpty(at: field, capacity: 0)
+                    ?? type.add(tag: RuntimeType.noneTag, to: field)
+            }
+        }
     }
 }

@@ -3,11 +3,13 @@
 /// A zero value has the digest 0, and a field with the digest 0 adds nothing to its struct. So a new field changes nothing until it is set.
 struct Digester {
     private var levelsLeft: Int
+    private let isCanonical: Bool
     private(set) var isTooDeep = false
 
     private static var step: UInt64 { 0x9E37_79B9_7F4A_7C15 }
 
-    init(levels: Int) { levelsLeft = levels }
+    /// - Parameter isCanonical: whether equal strings and equal numbers have one digest, as keys need.
+    init(levels: Int, isCanonical: Bool = false) { (levelsLeft, self.isCanonical) = (levels, isCanonical) }
 
     /// The finalizer of SplitMix64: a bijection that maps 0 to 0.
     @inline(__always)
@@ -60,17 +62,23 @@ struct Digester {
             }
         case .bool: return UInt64(value.load(as: UInt8.self) & 1)
         case .float:
+            if isCanonical, plan.pointee.size == 4 ? value.load(as: Float.self) == 0 : value.load(as: Double.self) == 0
+            {
+                return 0
+            }
             // x86-64 and arm64 compute NaNs with different signs.
             if plan.pointee.size == 4 {
                 return value.load(as: Float.self).isNaN ? .max : UInt64(value.load(as: UInt32.self))
             }
             return value.load(as: Double.self).isNaN ? .max : value.load(as: UInt64.self)
         case .structure: return digestFields(value, plan)
-        case .string: return Self.key(of: value.load(as: String.self))
-        case .character: return Self.key(of: String(value.load(as: Character.self)))
+        case .string: return digest(text: value.load(as: String.self))
+        case .character: return digest(text: String(value.load(as: Character.self)))
         default: return digestOther(value, plan)
         }
     }
+
+    private func digest(text: String) -> UInt64 { Self.key(of: isCanonical ? text.canonical : text) }
 
     @inline(never)
     private mutating func digestFields(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> UInt64 {

@@ -31,6 +31,12 @@ struct ValueDecoder {
         return fail(.trailing(end - cursor))
     }
 
+    /// Decodes a value that more bytes may follow. Returns how many are left.
+    @inline(never)
+    mutating func decodeFirst(_ target: UnsafeMutableRawPointer, _ plan: PlanPointer, isItem: Bool) -> Int? {
+        (isItem ? decodeItem(target, plan) : decode(target, plan)) ? end - cursor : nil
+    }
+
     /// Decodes a whole value, an element or a key, which all take at least one byte.
     @inline(__always)
     private mutating func decodeItem(_ target: UnsafeMutableRawPointer, _ plan: PlanPointer) -> Bool {

@@ -7,12 +7,24 @@ struct ValueEncoder {
     private let buffer: UnsafeMutablePointer<WireBuffer>
     private var levelsLeft: Int
     private let sorts: Bool
+    /// Whether equal strings get the same bytes.
+    private let isCanonical: Bool
+    /// Empties the buffer now and then. Not with `sorts`.
+    private let spill: UnsafeMutablePointer<Spill>?
     private(set) var isTooDeep = false
 
-    init(into buffer: UnsafeMutablePointer<WireBuffer>, levels: Int, sorts: Bool) {
+    init(
+        into buffer: UnsafeMutablePointer<WireBuffer>, levels: Int, sorts: Bool, isCanonical: Bool = false,
+        spill: UnsafeMutablePointer<Spill>? = nil
+    ) {
         self.buffer = buffer
         levelsLeft = levels
-        self.sorts = sorts
+        (self.sorts, self.isCanonical, self.spill) = (sorts, isCanonical, spill)
+    }
+
+    @inline(__always) private func goesOn() -> Bool {
+        guard let spill, buffer.pointee.count >= Spill.pieceBytes else { return true }
+        return spill.pointee.empty(&buffer.pointee)
     }
 
     /// Encodes a whole value, an element or a key, which all take at least one byte.
@@ -57,7 +69,7 @@ struct ValueEncoder {
             let member = plan.pointee.members[tag]
             buffer.pointee.append(member.code)
             return member.plan.pointee.steps.isEmpty
-                || plan.withPayload(of: value, tag: tag) { encode($0, member.plan) }
+                || goesOn() && plan.withPayload(of: value, tag: tag) { encode($0, member.plan) }
         case .optional:
             let isSome = plan.pointee.type.tag(of: value) == RuntimeType.someTag
             buffer.pointee.append(isSome ? UInt8(1) : 0)
@@ -80,6 +92,7 @@ struct ValueEncoder {
     @inline(never)
     private func encodeText(_ value: UnsafeRawPointer, isCharacter: Bool) -> Bool {
         var text = isCharacter ? String(value.load(as: Character.self)) : value.load(as: String.self)
+        if isCanonical { text = text.canonical }
         return text.withUTF8 { bytes in
             guard encode(count: bytes.count) else { return false }
             buffer.pointee.append(bytes.baseAddress, count: bytes.count)
@@ -94,10 +107,16 @@ struct ValueEncoder {
         guard let start else { return true }
         let element = plan.inner
         if element.isDense {
-            buffer.pointee.append(start, count: count * element.pointee.stride)
+            let bytes = UnsafeRawBufferPointer(start: start, count: count * element.pointee.stride)
+            if let spill, bytes.count >= Spill.pieceBytes {
+                return spill.pointee.empty(&buffer.pointee) && spill.pointee.take(bytes)
+            }
+            buffer.pointee.append(start, count: bytes.count)
             return true
         }
-        for index in 0..<count where !encodeItem(start + index * element.pointee.stride, element) { return false }
+        for index in 0..<count {
+            guard encodeItem(start + index * element.pointee.stride, element), goesOn() else { return false }
+        }
         return true
     }
 
@@ -120,16 +139,22 @@ struct ValueEncoder {
         let adapter = plan.pointee.adapter!
         let count = adapter.count(of: value)
         guard encode(count: count) else { return false }
+        if let spill, spill.pointee.onlyCounts, plan.pointee.members.allSatisfy({ $0.plan.hasFixedLength }) {
+            let valueBytes = plan.pointee.kind == .set ? 0 : plan.pointee.members[1].plan.pointee.leastBytes
+            return spill.pointee.count(count * (max(plan.inner.pointee.leastBytes, 1) + valueBytes))
+        }
         let needsSorting = sorts && count > 1
         var entries: [Range<Int>] = []
         if needsSorting { entries.reserveCapacity(count) }
-        let isEncoded = adapter.visit(value) { key, value in
+        let isOwned = spill?.pointee.owns(value) == true
+        func encodeEntry(_ key: UnsafeRawPointer, _ value: UnsafeRawPointer) -> Bool {
             let start = buffer.pointee.count
             guard encodeItem(key, plan.inner), plan.pointee.kind == .set || encode(value, plan.pointee.members[1].plan)
             else { return false }
             if needsSorting { entries.append(start..<buffer.pointee.count) }
-            return true
+            return goesOn()
         }
+        let isEncoded = isOwned ? adapter.drain(.init(mutating: value), encodeEntry) : adapter.visit(value, encodeEntry)
         if isEncoded, needsSorting { sort(&entries) }
         return isEncoded
     }

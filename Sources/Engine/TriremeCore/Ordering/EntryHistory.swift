@@ -6,13 +6,16 @@ public struct EntryHistory: ~Copyable {
         var slot: UInt64 = 0
         var entry = Entry.Header()
     }
-    private let heads: SlotRing<Head>
+    private var heads: SlotRing<Head>
     /// Only the cells of a head with a cut are ever read.
     private var positions: UnsafeMutablePointer<Position>
     private var laneCapacity: Int
     private let prefaults: Bool
     /// Members entries, by their place in the ring. They are rare, and need all of a cut's room.
     private var members: [UInt64: Entry] = [:]
+    private let capacityMaximum: UInt64
+    /// The ring may grow to so many slots.
+    var reach: UInt64 = 0
 
     init(slots: Int, laneCapacity: Int, prefaults: Bool) {
         heads = SlotRing(capacity: slots, repeating: Head())
@@ -20,10 +23,13 @@ public struct EntryHistory: ~Copyable {
         if prefaults { positions.initialize(repeating: .empty, count: slots * laneCapacity) }
         self.laneCapacity = laneCapacity
         self.prefaults = prefaults
+        capacityMaximum = UInt64(slots * Limits.indexGrowthMaximum)
     }
     deinit { positions.deallocate() }
 
     public var capacity: UInt64 { UInt64(heads.capacity) }
+    /// How many slots may follow the snapshot.
+    public var limit: UInt64 { max(capacity, reach) }
     private func cells(_ slot: UInt64) -> UnsafeMutablePointer<Position> {
         positions + Int(slot & heads.mask) * laneCapacity
     }
@@ -37,6 +43,25 @@ public struct EntryHistory: ~Copyable {
         }
         positions.deallocate()
         (positions, laneCapacity) = (wider, lanes)
+    }
+
+    /// Grows until so many slots fit. A start needs that whatever the reach is, since an earlier one may have had a longer one ◆.
+    @inline(__always) mutating func makeRoom(for slots: UInt64) {
+        while slots > capacity, capacity < capacityMaximum { double() }
+    }
+    @inline(never) private mutating func double() {
+        let larger = SlotRing(capacity: 2 * heads.capacity, repeating: Head())
+        let moved = UnsafeMutablePointer<Position>.allocate(capacity: larger.capacity * laneCapacity)
+        members = Dictionary(uniqueKeysWithValues: members.map { (heads[$0].slot & larger.mask, $1) })
+        for cell in 0..<capacity where heads[cell].slot > 0 {
+            let slot = heads[cell].slot
+            larger[slot] = heads[cell]
+            guard let cut = positions(slot) else { continue }
+            (moved + Int(slot & larger.mask) * laneCapacity).initialize(from: cut, count: laneCapacity)
+        }
+        positions.deallocate()
+        heads = larger
+        positions = moved
     }
 
     /// A cut must have no more lanes than the ring.

@@ -132,12 +132,13 @@ extension ReplicaCore {
     var canCommit: Bool {
         learner.commitIndex - executor.slot < learner.history.capacity / 2
             && learner.commitIndex - learner.noted < UInt64(Limits.votingWindowSlots) / 2
-            && learner.commitIndex - snapshot.slot + UInt64(Limits.votesAheadSlots) < learner.history.capacity
+            && learner.commitIndex - snapshot.slot + UInt64(Limits.votesAheadSlots) < learner.history.limit
     }
 
     mutating func commit(_ slot: UInt64, _ entry: @_addressable Entry) {
         precondition(slot == learner.commitIndex + 1)
         widen(to: entry.width(atLeast: width))
+        learner.history.makeRoom(for: slot - min(slot, snapshot.slot))
         learner.history.store(slot, entry)
         learner.commitIndex = slot
         if slot - learner.oldestEntry >= learner.history.capacity {

@@ -169,6 +169,7 @@ extension StatusReports {
         w.leaveOut(&isLast, as: false)
         w.leaveOut(&wantsEchoes, as: false)
         w.leaveOut(&isRestoring, as: false)
+        w.leaveOut(&writesLargeSnapshot, as: false)
     }
 }
 

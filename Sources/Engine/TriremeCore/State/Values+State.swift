@@ -76,6 +76,7 @@ extension StatusMessage {
         w.visit(&usesRing)
         w.leaveOut(&isLast, as: false)
         w.leaveOut(&isIdle, as: false)
+        w.leaveOut(&writesLargeSnapshot, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)
         w.visit(&suspected)

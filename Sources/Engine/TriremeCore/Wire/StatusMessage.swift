@@ -124,6 +124,8 @@ public struct StatusMessage: Sendable {
     public var isLast = false
     /// The sender has no work, and its heartbeats may become rare (PROTOCOL §15, rest). An earlier release passes over it, and nobody rests then.
     public var isIdle: Bool = false
+    /// The others then wait with their own (PROTOCOL §8). An earlier release passes over it.
+    public var writesLargeSnapshot: Bool = false
 
     public init() {}
 
@@ -149,8 +151,8 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.starts)
         }
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses || isIdle, w.level >= Versions.compressionLevel {
-            w.put(UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0))
+        if knows.compresses || isIdle || writesLargeSnapshot, w.level >= Versions.compressionLevel {
+            w.put(UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0) | (writesLargeSnapshot ? 4 : 0))
         } else if width > members {
             w.put(UInt8(0))
         }
@@ -246,6 +248,7 @@ public struct StatusMessage: Sendable {
         let capabilities: UInt8 = r.hasMore ? r.take() : 0
         s.pointee.knows.compresses = capabilities & 1 != 0
         s.pointee.isIdle = capabilities & 2 != 0
+        s.pointee.writesLargeSnapshot = capabilities & 4 != 0
         var width = members
         while r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)

@@ -7,6 +7,8 @@ package struct SchemaMemory: Equatable, Sendable {
     /// It decides about the commands that the log has from before it. `nil` where a snapshot has covered those.
     var first: SchemaEdition?
     package var latest: SchemaEdition
+    /// A program with other types has executed commands from before the first edition, and may have written a snapshot of that ◆.
+    var hasGuessed: Bool = false
 
     /// Why a program cannot start with this memory, and the remedy.
     package func misfit(of state: StateMachines) -> String? {

@@ -99,10 +99,11 @@ final class SchemaWarden: SchemaKeeper {
         }
         drain()
         obey(edition)
-        if edition.number == 1, hasGuessed, !hasCaughtUp, rules(beforeFirst: edition)?.changesExecution == true {
-            // A later start must not trust this state either.
+        if edition.number == 1, hasGuessed, !hasCaughtUp,
+            hasRestored && memory?.hasGuessed == true || rules(beforeFirst: edition)?.changesExecution == true
+        {
             doubtsState = true
-            return
+            return rememberGuess(under: edition)
         }
         remember(edition, first: edition.number == 1 ? edition : memory?.first)
     }
@@ -119,8 +120,12 @@ final class SchemaWarden: SchemaKeeper {
     /// The next start then compares its program with the schema, and not with this program.
     private func refusal(under edition: SchemaEdition) -> String? {
         guard let reason = misfit(in: edition) else { return nil }
-        if memory == nil { settings.remember(SchemaMemory(first: nil, latest: edition)) }
+        if memory == nil { rememberGuess(under: edition) }
         return reason
+    }
+
+    private func rememberGuess(under edition: SchemaEdition) {
+        settings.remember(SchemaMemory(first: nil, latest: memory?.latest ?? edition, hasGuessed: hasGuessed))
     }
 
     private func misfit(in edition: SchemaEdition) -> String? {

@@ -31,6 +31,8 @@ package struct BatchStore: ~Copyable {
     private struct Track {
         var generation = Generation.zero
         var cells: UnsafeMutablePointer<StoredBatch>?
+        /// One less than the cells.
+        var mask: UInt64 = 0
         var first: UInt64 = 1
         var last: UInt64 = 0
         /// The last slot that executed one of its batches.
@@ -39,6 +41,10 @@ package struct BatchStore: ~Copyable {
     /// What grows or rises while the store is used through a constant.
     private struct Table {
         var tracks: UnsafeMutablePointer<Track>
+        /// How many batches of a generation may follow the snapshot.
+        var capacity: UInt64
+        /// The most cells of any ring.
+        var mostCells: UInt64
         var perLane = Limits.generationsPerLane
         /// The highest lane that has had a batch, plus one.
         var width = 0
@@ -47,7 +53,8 @@ package struct BatchStore: ~Copyable {
         /// Of the largest batch that was seen.
         var frameBytes = 0
     }
-    let capacity: UInt64
+    private let leastCapacity: UInt64
+    var capacity: UInt64 { table.pointee.capacity }
     private var width: Int { table.pointee.width }
     private let table: UnsafeMutablePointer<Table>
     private var tracks: UnsafeMutablePointer<Track> { table.pointee.tracks }
@@ -56,10 +63,13 @@ package struct BatchStore: ~Copyable {
     ///   first batch comes, which is when a member has started: never on the hot path.
     package init(capacity: Int) {
         precondition(capacity.nonzeroBitCount == 1)
-        self.capacity = UInt64(capacity)
+        leastCapacity = UInt64(capacity)
 
         table = .allocate(capacity: 1)
-        table.initialize(to: Table(tracks: Self.makeTracks(Limits.members * Limits.generationsPerLane)))
+        table.initialize(
+            to: Table(
+                tracks: Self.makeTracks(Limits.members * Limits.generationsPerLane), capacity: leastCapacity,
+                mostCells: leastCapacity))
     }
     deinit {
         for i in 0..<Limits.members * table.pointee.perLane { tracks[i].cells?.deallocate() }
@@ -71,6 +81,8 @@ package struct BatchStore: ~Copyable {
         tracks.initialize(repeating: Track(), count: count)
         return tracks
     }
+    /// Lets the rings grow to so many times their first size.
+    func allow(growth: Int) { table.pointee.capacity = max(leastCapacity * UInt64(growth), table.pointee.mostCells) }
     var forgotten: UInt64 { table.pointee.forgottenSlot }
     /// Bytes of the largest record of a batch that was seen, in whole pages. Other members' batches may be larger than this replica's own.
     var largestFrameBytes: Int { table.pointee.frameBytes }
@@ -110,11 +122,29 @@ package struct BatchStore: ~Copyable {
         let track = find(batch.lane, batch.generation) ?? open(batch.lane, batch.generation, lanes)
         // A ring has no gaps. After a start there may be one before what was carried forward: what lies below it is covered.
         if batch.sequence != track.pointee.last + 1 { track.pointee.first = batch.sequence }
-        track.pointee.cells![Int(batch.sequence & (capacity - 1))] = stored
-        track.pointee.last = batch.sequence
-        if track.pointee.last - track.pointee.first >= capacity {
-            track.pointee.first = track.pointee.last - capacity + 1
+        if batch.sequence - track.pointee.first > track.pointee.mask {
+            makeRoom(in: track, covered: lanes.covered(batch.lane))
         }
+        track.pointee.cells![Int(batch.sequence & track.pointee.mask)] = stored
+        track.pointee.last = batch.sequence
+    }
+
+    /// A full ring forgets its first batch if the snapshot covers that, and otherwise doubles. A start needs that whatever the capacity is ◆.
+    private func makeRoom(in track: UnsafeMutablePointer<Track>, covered: Position) {
+        let (former, count) = (track.pointee, 2 * (track.pointee.mask + 1))
+        guard (covered.generation, covered.sequence) < (former.generation, former.first),
+            count <= leastCapacity * UInt64(Limits.indexGrowthMaximum), let cells = former.cells
+        else {
+            track.pointee.first += 1
+            return
+        }
+        let larger = UnsafeMutablePointer<StoredBatch>.allocate(capacity: Int(count))
+        for sequence in former.first...former.last {
+            (larger + Int(sequence & (count - 1))).initialize(to: cells[Int(sequence & former.mask)])
+        }
+        cells.deallocate()
+        (track.pointee.cells, track.pointee.mask) = (larger, count - 1)
+        (table.pointee.mostCells, table.pointee.capacity) = (max(table.pointee.mostCells, count), max(capacity, count))
     }
 
     /// A new generation takes a free ring, or that of the lowest generation that the durable snapshot has passed. No other may go:
@@ -141,7 +171,7 @@ package struct BatchStore: ~Copyable {
         let track = tracks + place
         if track.pointee.cells == nil {
             // Cells are read only from `first` to `last`; the others take no memory.
-            track.pointee.cells = .allocate(capacity: Int(capacity))
+            (track.pointee.cells, track.pointee.mask) = (.allocate(capacity: Int(leastCapacity)), leastCapacity - 1)
         }
         track.pointee.generation = generation
         track.pointee.first = 1
@@ -177,7 +207,7 @@ package struct BatchStore: ~Copyable {
         guard let track = find(lane, generation), sequence >= track.pointee.first, sequence <= track.pointee.last else {
             return nil
         }
-        return track.pointee.cells! + Int(sequence & (capacity - 1))
+        return track.pointee.cells! + Int(sequence & track.pointee.mask)
     }
 
     /// The lowest stream offset of a batch that `cut` does not cover, if there is one.
@@ -198,7 +228,7 @@ package struct BatchStore: ~Copyable {
                 let next = track.generation == cut[lane].generation ? cut[lane].sequence + 1 : track.first
                 var sequence = max(next, track.first)
                 while sequence <= track.last {
-                    guard body(track.cells! + Int(sequence & (capacity - 1))) else { return }
+                    guard body(track.cells! + Int(sequence & track.mask)) else { return }
                     sequence += 1
                 }
             }
@@ -213,7 +243,7 @@ package struct BatchStore: ~Copyable {
             let track = tracks[i]
             guard track.first <= track.last else { continue }
             for sequence in track.first...track.last {
-                let cell = track.cells! + Int(sequence & (capacity - 1))
+                let cell = track.cells! + Int(sequence & track.mask)
                 if let buffer = cell.pointee.buffer, isMeant(buffer) { return cell }
             }
         }
@@ -229,7 +259,7 @@ package struct BatchStore: ~Copyable {
                 let last = track.generation < cut[lane].generation ? track.last : min(track.last, cut[lane].sequence)
                 guard track.first <= last else { continue }
                 for sequence in track.first...last {
-                    let cell = track.cells! + Int(sequence & (capacity - 1))
+                    let cell = track.cells! + Int(sequence & track.mask)
                     if cell.pointee.buffer != nil { body(cell) }
                 }
             }

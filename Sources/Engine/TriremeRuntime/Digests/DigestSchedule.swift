@@ -55,13 +55,13 @@ package struct DigestSchedule {
     /// A slot has ended with a time of at least ``nextSecondAt``. Returns whether it is a checkpoint here.
     ///
     /// A costly digest uses only the slots that pass a multiple of 2^k seconds. So replicas of different speed still share checkpoints.
-    package mutating func takeCheckpoint(slot: UInt64, time: UInt64, now: UInt64) -> Bool {
+    package mutating func takeCheckpoint(slot: UInt64, time: UInt64, now: UInt64, isBusy: Bool = false) -> Bool {
         let former = seconds
         enter(time)
         let periodSeconds = 250 * max(costs.0, costs.1) / 1_000_000_000
         let k = UInt64(UInt64.bitWidth - periodSeconds.leadingZeroBitCount)
         // A replica that catches up passes many seconds in one.
-        guard former >> k != seconds >> k, checkpoints.allows(now: now) else { return false }
+        guard !isBusy, former >> k != seconds >> k, checkpoints.allows(now: now) else { return false }
         digested = slot
         return true
     }

@@ -10,7 +10,10 @@ struct RestoreCheck {
     /// - Returns: a warning for the log, where another digest is accepted.
     func check(_ application: any Application, written: UInt64?, slot: UInt64) throws(EngineFailure) -> String? {
         guard let written, !(application is NoState) else { return nil }
-        let restored = application.stateDigest
+        return try check(restored: application.stateDigest, written: written, slot: slot)
+    }
+
+    func check(restored: UInt64, written: UInt64, slot: UInt64) throws(EngineFailure) -> String? {
         guard restored != written else { return nil }
         let found =
             "the state machine's digest is \(restored) after it has restored the snapshot of slot \(slot), and was \(written) when it wrote it"

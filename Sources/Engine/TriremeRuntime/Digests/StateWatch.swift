@@ -40,7 +40,10 @@ package struct StateWatch {
     @inline(__always)
     mutating func endSlot(_ slot: UInt64, time: UInt64, now: UInt64) {
         guard time >= schedule.nextSecondAt else { return }
-        if schedule.takeCheckpoint(slot: slot, time: time, now: now) { compute(slot, for: .checkpoint) }
+        // Each slow digest keeps a copy of the state, and the schedule learns its cost only afterwards.
+        if schedule.takeCheckpoint(slot: slot, time: time, now: now, isBusy: application.isDigesting) {
+            compute(slot, for: .checkpoint)
+        }
     }
     /// Execution is between two slots: computes the digest of the last one, unless that costs too much.
     mutating func refresh(slot: UInt64, now: UInt64) {
@@ -59,9 +62,9 @@ package struct StateWatch {
     }
     /// Execution begins at this time of the order.
     mutating func start(at time: UInt64) { schedule.restart(at: time) }
-    /// The state machine has begun to take another member's snapshot. It has finished all that it was given before.
+    /// The state machine has begun to take another member's snapshot. It has dropped the digests that were not taken.
     mutating func replaceState(at time: UInt64) {
-        collect()
+        pending.removeAll(keepingCapacity: true)
         schedule.restart(at: time)
         comparison.replaceOwnState()
     }

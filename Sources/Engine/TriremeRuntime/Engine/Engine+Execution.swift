@@ -110,11 +110,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let donor = others.first(where: { isHeard($0, within: hearingNanoseconds) })
                 ?? others.first(where: { _ in true })
         else {
-            failure = EngineFailure(SchemaDesk.doubt + ": start the program that had the first schema's types once")
+            failure = EngineFailure(
+                SchemaDesk.doubt + ": delete the files schema and service, and start the first schema's program once")
             return
         }
         note(
-            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, start the former program once"
+            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, delete their files schema and service, and start the first schema's program once"
         )
         _ = states.beginResync(
             among: others, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)

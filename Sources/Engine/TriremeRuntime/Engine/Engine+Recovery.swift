@@ -138,7 +138,7 @@ public struct RecoveredState: ~Copyable {
         case .vote(let slot, _, _, _) where slot > core.snapshot.slot,
             .decidedEntry(let slot, _) where slot > core.snapshot.slot,
             .closed(let slot, _) where slot > core.snapshot.slot:
-            retention.note(slot, at: lastOffset)
+            retention.note(slot, at: lastOffset, snapshotSlot: core.snapshot.slot)
         default: break
         }
         core.recover(item)

@@ -36,7 +36,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// - Returns: when the engine wants its next turn at the latest, in nanoseconds.
     public mutating func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
         guard failure == nil else { return .max }
-        core.advanceClock(now: now, wallClock: wallClock, paused: pause(before: now))
+        let paused = pause(before: now)
+        core.advanceClock(now: now, wallClock: wallClock, paused: paused)
+        if paused > 0 { for member in reporting.disks.indices { reporting.disks[member].notePause(paused, now: now) } }
         self.now = now
         tally.counters.turns += 1
         network.level = min(core.versions.level, Versions.newestLevel)

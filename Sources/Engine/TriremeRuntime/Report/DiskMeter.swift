@@ -18,6 +18,8 @@ struct DiskMeter {
         self.since = nil
         return took
     }
+    /// This replica did not run for so long, so it could not see the write end.
+    mutating func notePause(_ nanoseconds: UInt64, now: UInt64) { since = since.map { min(now, $0 + nanoseconds) } }
     /// The disk has written something too quickly to be timed.
     mutating func noteQuickWrite() { last = 0 }
     /// What is being timed will never be heard of again.

@@ -5,7 +5,7 @@ struct SchemaDesk {
     /// How long the first commands wait for a first schema that is about to come.
     private static var adoptionNanoseconds: UInt64 { 500_000_000 }
     static var doubt: String {
-        "this program has other types than the log's first commands had, and no file schema says which"
+        "a program with other types than the first schema's has executed the log's first commands here"
     }
 
     let keeper: (any SchemaKeeper)?

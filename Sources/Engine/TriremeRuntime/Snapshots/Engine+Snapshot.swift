@@ -33,10 +33,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func considerSnapshot() {
         retention.carryForward(batches: &batches, core: &core, log: &log, tally: &tally)
         writeSnapshot()
+        if log.device.isDurable { snapshots.followSize(core: &core, store: batches.store, log: log) }
         guard mayBeginSnapshot, !transfer.fetcher.isActive else { return }
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             let demand = snapshotDemand
-            let hasSomethingToTake = snapshots.review(demand, core: core, store: batches.store, log: log)
+            let hasSomethingToTake = snapshots.review(demand, now: now, core: core, store: batches.store, log: log)
             if !hasSomethingToTake || settings.core.isWitness, demand.logRunsShort { makeRoom() }
         }
         guard !settings.core.isWitness else {

@@ -11,7 +11,8 @@ struct LogRetention: ~Copyable {
     private static var bytesPerSlot: UInt64 { 512 }
 
     /// Where the log first mentions each slot, and the highest slot that it mentions.
-    private let slotOffsets: SlotRing<UInt64>
+    private var slotOffsets: SlotRing<UInt64>
+    private let slotsMaximum: Int
     private var highestMentioned: UInt64 = 0
     /// The snapshot before: everything above its slot is at or after its boundary in the log. The log is kept from there, so
     /// that a replica which is one snapshot behind catches up from logs.
@@ -27,7 +28,10 @@ struct LogRetention: ~Copyable {
     /// The records that the core wants appended again.
     private var effects = Effects()
 
-    init(slots: Int) { slotOffsets = SlotRing(capacity: slots, repeating: 0) }
+    init(slots: Int) {
+        slotOffsets = SlotRing(capacity: slots, repeating: 0)
+        slotsMaximum = slots * Limits.indexGrowthMaximum
+    }
 
     var isCarrying: Bool { carryingBefore != nil }
 
@@ -40,11 +44,15 @@ struct LogRetention: ~Copyable {
         let index = log.append(item)
         precondition(index <= core.appended, "the log and the core count differently")
         switch item {
-        case .vote(let slot, _, _, _), .decidedEntry(let slot, _), .closed(let slot, _): note(slot, at: log.lastOffset)
+        case .vote(let slot, _, _, _), .decidedEntry(let slot, _), .closed(let slot, _):
+            note(slot, at: log.lastOffset, snapshotSlot: core.snapshot.slot)
         case .promise, .decided, .outstanding, .versions, .closedStarts, .members: break
         }
     }
-    mutating func note(_ slot: UInt64, at offset: UInt64) {
+    mutating func note(_ slot: UInt64, at offset: UInt64, snapshotSlot: UInt64) {
+        while slot - min(slot, snapshotSlot) > slotOffsets.capacity, slotOffsets.capacity < slotsMaximum {
+            doubleRing()
+        }
         guard slot > highestMentioned else {
             slotOffsets[slot] = min(slotOffsets[slot], offset)
             return
@@ -54,6 +62,11 @@ struct LogRetention: ~Copyable {
         }
         slotOffsets[slot] = offset
         highestMentioned = slot
+    }
+    @inline(never) private mutating func doubleRing() {
+        let larger = SlotRing<UInt64>(capacity: 2 * slotOffsets.capacity, repeating: 0)
+        for cell in 0..<UInt64(larger.capacity) { larger[cell] = slotOffsets[cell] }
+        slotOffsets = larger
     }
     /// No record of the slots up to this one is needed.
     mutating func note(snapshotSlot slot: UInt64) { highestMentioned = max(highestMentioned, slot) }

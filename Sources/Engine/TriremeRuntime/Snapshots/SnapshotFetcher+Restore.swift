@@ -11,6 +11,7 @@ extension SnapshotFetcher {
         into application: any Application, log: inout Log<Device>
     ) throws(EngineFailure) -> String? {
         guard !isReading else { return nil }
+        guard !isChecking else { return try check(application) }
         guard isLoaded else {
             guard restored < file.blocks else {
                 return try feed(UnsafeRawBufferPointer(start: nil, count: 0), isLast: true, application)
@@ -34,9 +35,16 @@ extension SnapshotFetcher {
         _ piece: UnsafeRawBufferPointer, isLast: Bool, _ application: any Application
     ) throws(EngineFailure) -> String? {
         try taking { try application.restore(piece, isLast: isLast) }
-        guard isLast else { return nil }
-        let warning = try RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
-            .check(application, written: file.digest, slot: file.name.slot)
+        return isLast ? try check(application) : nil
+    }
+    private mutating func check(_ application: any Application) throws(EngineFailure) -> String? {
+        var warning: String?
+        if let written = file.digest, !(application is NoState) {
+            isChecking = true
+            guard let restored = application.restoredDigest() else { return nil }
+            warning = try RestoreCheck(acceptsLoss: settings.acceptsLossyRestore).check(
+                restored: restored, written: written, slot: file.name.slot)
+        }
         endRestore()
         return warning
     }

@@ -50,6 +50,8 @@ struct SnapshotFetcher: ~Copyable {
     var restored: UInt64 = 0
     var restoredBytes = 0
     var isLoaded = false
+    /// The state machine has all of it, and another thread computes its digest.
+    var isChecking = false
     let memory: UnsafeMutableRawPointer
 
     init(settings: EngineSettings, blockBytes: Int) {
@@ -114,7 +116,7 @@ struct SnapshotFetcher: ~Copyable {
         case .resuming: isReading ? .max : max(now, dueAt)
         case .pulling: log.snapshotBlock == nil ? .max : asked.isEmpty ? resumeAt : dueAt
         case .naming: .max
-        case .restoring: isReading ? .max : now
+        case .restoring: isReading ? .max : isChecking ? now + Rounds.everyNanoseconds : now
         }
     }
 
@@ -399,7 +401,7 @@ struct SnapshotFetcher: ~Copyable {
         since = nil
         phase = .restoring
     }
-    mutating func endRestore() { phase = .idle }
+    mutating func endRestore() { (phase, isChecking) = (.idle, false) }
     /// The replica ends, and so has a read.
     mutating func forgetRead() { isReading = false }
 

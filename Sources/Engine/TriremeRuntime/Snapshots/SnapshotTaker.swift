@@ -13,6 +13,7 @@ package struct SnapshotTaker {
     private let settings: EngineSettings
     private let application: any Application
     var pace: LogPace
+    private var large: LargeState
 
     // Why one is wanted.
     /// Execution stops at the end of the slot for it.
@@ -63,7 +64,7 @@ package struct SnapshotTaker {
     package init(_ settings: EngineSettings, application: any Application) {
         self.settings = settings
         self.application = application
-        pace = LogPace(settings)
+        (pace, large) = (LogPace(settings), LargeState(settings))
     }
 
     // MARK: Requests
@@ -109,18 +110,22 @@ package struct SnapshotTaker {
     }
 
     /// The log has grown enough or runs short, or an index would forget what is still needed.
+    ///
+    /// - Parameter waits: whether it counts only what cannot wait for another member's snapshot.
     package func isDue<Device: StorageDevice & ~Copyable>(
-        _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
+        _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>,
+        waits: Bool = false
     ) -> Bool {
         if demand.logRunsShort || demand.coversDamage || isDamaged || isWantedByDamage { return true }
         // While somebody fetches the former, the next one waits as long as it may.
         let isServing = demand.isServingFormer
-        let eighths: UInt64 = isServing ? 6 : 4
+        let eighths: UInt64 = isServing || waits ? 6 : 4
         if asked.slot > core.snapshot.slot, !isServing { return true }
         // This load would fill the log before the next one is durable, if that were not begun now.
         if log.device.isDurable, log.freeBytes < bytesDuringNext(log) / (isServing ? 2 : 1) { return true }
-        return log.endOffset - takenAt >= settings.snapshotBytes && !isServing
-            || core.learner.commitIndex - core.snapshot.slot >= UInt64(settings.core.entryHistorySlots) / 8 * eighths
+        return log.endOffset - takenAt >= settings.snapshotBytes + (waits ? settings.snapshotBytes / 2 : 0)
+            && !isServing
+            || core.learner.commitIndex - core.snapshot.slot >= core.learner.history.limit / 8 * eighths
             || store.mostGenerations(above: core.snapshot.cut) > Limits.generationsBeforeSnapshot
             || store.mostUncovered(by: core.snapshot.cut) >= store.capacity / 8 * eighths
     }
@@ -129,11 +134,45 @@ package struct SnapshotTaker {
     ///
     /// - Returns: false where there is neither.
     package mutating func review<Device: StorageDevice & ~Copyable>(
-        _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
+        _ demand: Demand, now: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore,
+        log: borrowing Log<Device>
     ) -> Bool {
         guard core.executor.slot > core.snapshot.slot || isDamaged else { return false }
-        isWanted = isDue(demand, core: core, store: store, log: log) || failures.isFailing && log.device.isDurable
+        isWanted = isDue(demand, core: core, store: store, log: log)
+        if isWanted, log.device.isDurable, !settings.core.isWitness, expectedBytes(log) >= LargeState.turnBytes,
+            !isDue(demand, core: core, store: store, log: log, waits: true)
+        {
+            isWanted = isOwnTurn(now: now, core: core)
+        } else {
+            large.endWait()
+        }
+        isWanted = isWanted || failures.isFailing && log.device.isDurable
         return true
+    }
+    private mutating func isOwnTurn(now: UInt64, core: borrowing ReplicaCore) -> Bool {
+        var (heard, writing) = (MemberSet(), MemberSet())
+        for member in core.membership.otherAcceptors where core.heardAt(member) > 0 {
+            if now - min(now, core.heardAt(member)) < ReplicaReport.Member.silenceNanoseconds { heard.insert(member) }
+            if core.status(of: member).pointee.writesLargeSnapshot { writing.insert(member) }
+        }
+        return large.isOwnTurn(
+            now: now, quorums: core.membership.quorums, heard: heard, writing: writing,
+            roundTrip: core.decisionRoundTrip)
+    }
+
+    /// Of the last snapshot, or of the one in flight where that has more already.
+    private func expectedBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
+        max(log.snapshotDescription?.lengthBytes ?? 0, inFlight == nil ? 0 : schedule.takenBytes)
+    }
+    /// Each round of a replica with a disk.
+    func followSize<Device: StorageDevice & ~Copyable>(
+        core: inout ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
+    ) {
+        let bytes = expectedBytes(log)
+        let growth = large.indexGrowth(stateBytes: bytes, level: core.versions.level)
+        store.allow(growth: growth)
+        core.note(.historyReach(slots: UInt64(growth * settings.core.entryHistorySlots)))
+        core.note(.writesLargeSnapshot(inFlight != nil && bytes >= LargeState.turnBytes))
     }
 
     /// A witness takes no snapshot ◆. Returns the slot above which another member's would serve for the one that is wanted, if any is.
@@ -196,6 +235,7 @@ package struct SnapshotTaker {
     ) -> Bool {
         let (slot, cut) = (core.executor.slot, core.executor.cut)
         isWanted = false
+        large.endWait()
         (takenBefore, takenAt) = (takenAt, log.endOffset)
         inFlight = (slot, cut)
         guard exchange(&isForOthers, with: false) || log.device.isDurable else { return false }
@@ -240,7 +280,7 @@ package struct SnapshotTaker {
     private func roomLeft<Device: StorageDevice & ~Copyable>(
         _ core: borrowing ReplicaCore, _ store: borrowing BatchStore, _ log: borrowing Log<Device>
     ) -> SnapshotRoom {
-        let slots = UInt64(settings.core.entryHistorySlots)
+        let slots = core.learner.history.limit
         return SnapshotRoom(
             bytes: log.freeBytes,
             batches: store.capacity - min(store.capacity, store.mostUncovered(by: core.snapshot.cut)),
@@ -287,6 +327,10 @@ package struct SnapshotTaker {
                 application.endSnapshot()
                 isTaking = false
                 if let line = failures.succeed(slot: inFlight?.slot ?? 0) { tally.note(line) }
+                let advice = large.advice(
+                    stateBytes: schedule.takenBytes, loggedBytes: takenAt - min(takenAt, takenBefore),
+                    segmentBytes: UInt64(log.geometry.segmentBytes), segments: log.geometry.segments)
+                if let advice, log.device.isDurable { tally.note(advice) }
                 estimate.took(
                     length: takenStateBytes, former: stateBytes(log),
                     appended: takenAt - min(takenAt, takenBefore))

@@ -94,6 +94,8 @@ public struct ProbeState: ~Copyable, Sendable {
     /// A replica that is late itself reads what came by unicast before a long queue of multicast. So it does not say that a way is dead by which it
     /// heard something within this time.
     public static let lateNanoseconds: UInt64 = 2_500_000_000
+    /// A probe that is so late shows that this replica did not run.
+    private static let pauseNanoseconds: UInt64 = 250_000_000
 
     private struct Peer {
         /// Newest number that a reply named.
@@ -120,6 +122,8 @@ public struct ProbeState: ~Copyable, Sendable {
     private var hearing: UInt16 = 0
     /// Members that wait for a reply.
     private var asking: UInt16 = 0
+    /// Until then this replica counts as late, since it has paused.
+    private var lateUntil: UInt64 = 0
     private var number: UInt64 = 0
     private var probeAt: UInt64
     private var interval = Self.fastNanoseconds
@@ -170,6 +174,7 @@ public struct ProbeState: ~Copyable, Sendable {
     /// The number to send now by every way, to every member.
     public mutating func probeDue(now: UInt64) -> (boot: UInt64, number: UInt64)? {
         guard others != 0, now >= probeAt else { return nil }
+        if now - probeAt >= Self.pauseNanoseconds { notePause(now: now) }
         number += 1
         let unknown = others & ~(unicastMembers | hearing)
         if roundsLeft > 0, unknown | doubtful != 0 || number <= Self.lossesInRow {
@@ -180,6 +185,16 @@ public struct ProbeState: ~Copyable, Sendable {
         }
         probeAt = now + interval
         return (boot, number)
+    }
+
+    /// Its sockets may have dropped multicast meanwhile, which says nothing of the switch.
+    private mutating func notePause(now: UInt64) {
+        lateUntil = now + Self.lateNanoseconds
+        for index in peers.indices {
+            for way in 0..<2 where probeAt < peers[index].heardAt[way] + Self.lateNanoseconds {
+                peers[index].heardAt[way] = now
+            }
+        }
     }
 
     /// A reply to send now, by unicast.
@@ -195,7 +210,9 @@ public struct ProbeState: ~Copyable, Sendable {
             asking &= ~(1 << UInt16(index))
             var reply = ProbeReply(boot: peers[index].boot, heard: peers[index].heard)
             for way in 0..<2
-            where isLate && reply.heard[way] > 0 && now < peers[index].heardAt[way] + Self.lateNanoseconds {
+            where (isLate || now < lateUntil) && reply.heard[way] > 0
+                && now < peers[index].heardAt[way] + Self.lateNanoseconds
+            {
                 reply.heard[way] = max(reply.heard[0], reply.heard[1], reply.heard[2])
             }
             return (ReplicaID(index), reply)

@@ -37,12 +37,22 @@ package struct SnapshotBench {
         package var during: Part
         /// Of the whole process, at its end.
         package var residentBytes: UInt64
+        package var longestDigestMicroseconds: Double
+        /// How often the sequencer was replaced under the load.
+        package var elections: UInt64
+        package var restoreSeconds: Double
+        /// Of one replica: what its state takes by itself, and the most that it has taken beyond an empty replica's.
+        package var memory: (stateBytes: UInt64, peakBytes: UInt64)?
     }
 
     package func run(_ service: StateService, directory: String, _ say: (String) -> Void) throws -> Result {
         let cluster = try StateCluster(options, service: service, directory: directory)
         defer { cluster.end() }
+        let stateBytes = service.residentBytes?(cluster.keys)
+        // The replicas must not find that memory resident.
+        trm_memory_trim()
         for replica in 0..<options.replicas { try cluster.start(replica, format: true) }
+        let emptyBytes = trm_resident_bytes()
         let since = trm_monotonic_nanoseconds()
         try cluster.fill()
         say(
@@ -52,7 +62,7 @@ package struct SnapshotBench {
         func taken() -> UInt64 { counters["snapshots"] ?? 0 }
         cluster.begin(commandsPerSecond: options.commandsPerSecond)
         // One is taken unmeasured: the memory that it needs has then been touched.
-        let before = taken()
+        let (before, round) = (taken(), cluster.hosts[0]?.board.report.round ?? 0)
         try cluster.wait(seconds: 600, for: "a first snapshot") { taken() > before }
         let watch = cluster.watches[0]
         for watch in cluster.watches { watch.isMeasuring = true }
@@ -71,6 +81,12 @@ package struct SnapshotBench {
         usleep(500_000)
         for watch in cluster.watches { watch.isMeasuring = false }
         try cluster.drain()
+        let (residentBytes, elections) = (
+            trm_resident_bytes(), UInt64((cluster.hosts[0]?.board.report.round ?? round) - round)
+        )
+        let memory = stateBytes.map { ($0, (cluster.mostResidentBytes - emptyBytes) / UInt64(options.replicas)) }
+        cluster.end()
+        try cluster.start(0, format: false)
         func part(_ column: SnapshotWatch.Column) -> Part {
             Part(
                 latencies: watch.latencies(column), gaps: watch.gaps(column),
@@ -82,7 +98,8 @@ package struct SnapshotBench {
             setAsideBytes: watch.setAsideBytes, longestBeginMicroseconds: Double(watch.longestBegin) / 1e3,
             longestPieceMicroseconds: Double(watch.longestPiece) / 1e3,
             longestEndMicroseconds: Double(watch.longestEnd) / 1e3, quiet: part(.quiet), during: part(.during),
-            residentBytes: trm_resident_bytes())
+            residentBytes: residentBytes, longestDigestMicroseconds: Double(watch.longestDigest) / 1e3,
+            elections: elections, restoreSeconds: Double(watch.restoreNanoseconds) / 1e9, memory: memory)
     }
 }
 
@@ -96,7 +113,10 @@ extension SnapshotBench.Result {
             "setAsideBytes": .unsigned(setAsideBytes), "longestBeginMicroseconds": .number(longestBeginMicroseconds),
             "longestPieceMicroseconds": .number(longestPieceMicroseconds),
             "longestEndMicroseconds": .number(longestEndMicroseconds), "quiet": quiet.json, "during": during.json,
-            "residentBytes": .unsigned(residentBytes),
+            "residentBytes": .unsigned(residentBytes), "longestDigestMicroseconds": .number(longestDigestMicroseconds),
+            "elections": .unsigned(elections), "restoreSeconds": .number(restoreSeconds),
+            "stateResidentBytes": memory.map { .unsigned($0.stateBytes) } ?? .null,
+            "peakResidentBytes": memory.map { .unsigned($0.peakBytes) } ?? .null,
         ])
     }
     package var lines: [String] {
@@ -116,7 +136,11 @@ extension SnapshotBench.Result {
             "\(snapshots) snapshots, each of \(options.stateMebibytes) MiB in \(Format.fixed(secondsPerSnapshot, 1)) s; at most "
                 + "\(setAsideBytes >> 10) KiB set aside; in CPU time the longest begin \(Format.duration(microseconds: longestBeginMicroseconds)), "
                 + "piece \(Format.duration(microseconds: longestPieceMicroseconds)), "
-                + "end \(Format.duration(microseconds: longestEndMicroseconds)); \(residentBytes >> 20) MiB resident"
+                + "end \(Format.duration(microseconds: longestEndMicroseconds)); \(residentBytes >> 20) MiB resident",
+            "the longest digest in execution \(Format.duration(microseconds: longestDigestMicroseconds)); \(elections) elections; a restore took \(Format.fixed(restoreSeconds, 1)) s"
+                + (memory.map {
+                    "; the state takes \($0.stateBytes >> 20) MiB, and a replica took at most \($0.peakBytes >> 20) MiB more than an empty one"
+                } ?? ""),
         ]
     }
 }

@@ -8,7 +8,7 @@ package final class SnapshotWatch: @unchecked Sendable {
     package enum Column: Int, Sendable { case quiet, during }
     private enum Word: Int {
         case isMeasuring, snapshots, takenNanoseconds, setAsideBytes, longestBegin, longestPiece, longestEnd
-        case longestApplyQuiet, longestApplyDuring
+        case longestApplyQuiet, longestApplyDuring, longestDigest, restoreBegunAt, restoreNanoseconds
     }
     private static let afterNanoseconds: UInt64 = 100_000_000
     private static let firstHistogram = 16
@@ -61,6 +61,9 @@ package final class SnapshotWatch: @unchecked Sendable {
     }
     func hasBegun(processor: UInt64) { if isMeasuring { raise(.longestBegin, to: processor) } }
     func gavePiece(processor: UInt64) { if isMeasuring { raise(.longestPiece, to: processor) } }
+    func digested(processor: UInt64) { if isMeasuring { raise(.longestDigest, to: processor) } }
+    func beginsRestore() { self[.restoreBegunAt] = trm_monotonic_nanoseconds() }
+    func hasRestored() { self[.restoreNanoseconds] = trm_monotonic_nanoseconds() - self[.restoreBegunAt] }
     func hasEnded(processor: UInt64) {
         endedAt = trm_monotonic_nanoseconds()
         guard begunAt != 0 else { return }
@@ -87,6 +90,9 @@ package final class SnapshotWatch: @unchecked Sendable {
     package var longestBegin: UInt64 { self[.longestBegin] }
     package var longestPiece: UInt64 { self[.longestPiece] }
     package var longestEnd: UInt64 { self[.longestEnd] }
+    package var longestDigest: UInt64 { self[.longestDigest] }
+    /// Of the last restore.
+    package var restoreNanoseconds: UInt64 { self[.restoreNanoseconds] }
     package func longestApply(_ column: Column) -> UInt64 {
         self[column == .quiet ? .longestApplyQuiet : .longestApplyDuring]
     }

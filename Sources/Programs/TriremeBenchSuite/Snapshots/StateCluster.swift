@@ -16,6 +16,8 @@ package struct StateOptions: Sendable {
     /// Of keys and values as a snapshot has them.
     package var stateMebibytes = 1_024
     package var valueBytes = 256
+    /// Decides the size in place of those two.
+    package var entries: UInt64?
     /// SET and GET by turns, of the whole cluster at even intended times; `nil`: as many as possible.
     package var commandsPerSecond: Double? = 100_000
     /// A snapshot is due after a third of it.
@@ -38,13 +40,15 @@ package final class StateCluster {
     /// Those with clients: the last replica of three has none, and can be stopped.
     private let lanes: Int
     private var load: UInt64 = 0
+    /// Of the whole process, as far as ``wait(seconds:for:_:)`` has seen.
+    package private(set) var mostResidentBytes: UInt64 = 0
 
     package init(_ options: StateOptions, service: StateService, directory: String) throws {
         self.options = options
         self.service = service
         self.directory = directory
         lanes = max(1, options.replicas - 1)
-        keys = UInt64(options.stateMebibytes << 20 / (service.keyBytes + options.valueBytes))
+        keys = options.entries ?? UInt64(options.stateMebibytes << 20 / (service.keyBytes + options.valueBytes))
         hosts = Array(repeating: nil, count: options.replicas)
         watches = (0..<options.replicas).map { _ in SnapshotWatch() }
         // Pages of a file on a disk are written back now and then.
@@ -129,6 +133,7 @@ package final class StateCluster {
             guard trm_monotonic_nanoseconds() < end else {
                 throw CLIError("waited \(Int(seconds)) s for \(what), in vain")
             }
+            mostResidentBytes = max(mostResidentBytes, trm_resident_bytes())
             usleep(5_000)
         }
     }

@@ -61,6 +61,8 @@ struct StateOptionGroup: ParsableArguments {
     }
 }
 
+extension LedgerCollection: ExpressibleByArgument {}
+
 struct BenchSnapshot: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "bench-snapshot",
@@ -68,7 +70,7 @@ struct BenchSnapshot: ParsableCommand {
         discussion: """
             Writes keys and values until the state of a durable replica (or some, in this process) has the size asked for, then \
             loads it with SET and GET interleaved, and puts latencies, and the gaps between two executed batches, apart by \
-            whether a snapshot was being taken.
+            whether a snapshot was being taken. With --entries the state is a typed ledger, whose payments are corrected at random.
             """)
 
     @Option(help: ArgumentHelp("Size of the state.", valueName: "MiB"))
@@ -77,13 +79,31 @@ struct BenchSnapshot: ParsableCommand {
     var replicas = 1
     @Option(help: ArgumentHelp("Snapshots to measure.", valueName: "n"))
     var snapshots = 3
+    @Option(
+        help: ArgumentHelp(
+            "Measure a typed ledger with so many payments, in place of the key-value store.", valueName: "n"))
+    var entries: UInt64?
+    @Option(help: ArgumentHelp("What the ledger keeps its payments in.", valueName: "kind"))
+    var collection: LedgerCollection = .hashed
+    @Flag(help: "Write and digest the ledger in one step, as a state with a class is.")
+    var inOneStep = false
     @OptionGroup var state: StateOptionGroup
 
     func run() throws {
-        var bench = SnapshotBench(try state.options(size: size, replicas: replicas))
+        var options = try state.options(size: size, replicas: replicas)
+        let service = entries == nil ? .keyValue : collection.service(isInOneStep: inOneStep)
+        if let entries {
+            guard (1...UInt64(UInt32.max)).contains(entries) else {
+                throw ValidationError("--entries is \(entries); it must be from 1 to \(UInt32.max)")
+            }
+            (options.entries, options.valueBytes, options.stateMebibytes) = (
+                entries, 0, (Int(entries) * service.keyBytes) >> 20
+            )
+        }
+        var bench = SnapshotBench(options)
         bench.snapshots = UInt64(max(1, snapshots))
         try state.withDirectory("bench-snapshot") { directory in
-            let result = try bench.run(.keyValue, directory: directory) { Terminal.say($0) }
+            let result = try bench.run(service, directory: directory) { Terminal.say($0) }
             try state.report(result.lines, result.json)
         }
     }

@@ -164,6 +164,13 @@ package final class Conversation {
         return 0
     }
 
+    /// Returns whether the subscription should ask the next replica, since replicas keep different entries. Otherwise it ends.
+    func goesOn(subscription id: UInt64, after error: TriremeError, of replica: Endpoint?, replicas: Int) -> Bool {
+        guard let end = subscriptions.noteTrimmed(id, error, by: replica, of: replicas) else { return true }
+        if let tag = subscriptions.remove(id) { settled.append((tag, .refused(end))) }
+        return false
+    }
+
     /// Unlike a failure, a service's refusal is never in doubt: the session has kept that of the first copy.
     private func take(_ refusal: ServiceRefusal, in queue: RequestQueue, _ body: Outcomes) throws(Malformed) -> Int {
         guard Self.queues.contains(queue) else { throw Malformed("a service has refused a session") }

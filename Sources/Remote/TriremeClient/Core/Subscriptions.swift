@@ -22,6 +22,8 @@ struct Subscriptions {
         var awaited: (time: UInt64, isSent: Bool)?
         /// What it had passed before it had a position. Another replica may keep older entries, which must not follow that mark.
         var floor: UInt64 = 0
+        /// Set while replicas say that its next entry is gone: which ones, how often, and the error of the one that keeps most.
+        var search: (refusers: Set<Endpoint?>, refusals: Int, best: TriremeError)?
     }
 
     /// By the id in the protocol. No id is used twice, so late entries of one that has ended find nothing.
@@ -61,7 +63,7 @@ struct Subscriptions {
     /// The subscription has everything up to an entry. Returns its tag, if the caller is to get that entry.
     mutating func advance(_ id: UInt64, to position: FeedPosition, time: UInt64) -> UInt64? {
         guard let place = all.index(forKey: id) else { return nil }
-        all.values[place].start = .after(position)
+        (all.values[place].start, all.values[place].search) = (.after(position), nil)
         return time < all.values[place].floor ? nil : all.values[place].tag
     }
 
@@ -83,6 +85,21 @@ struct Subscriptions {
         }
         all[id] = subscription
         return true
+    }
+
+    /// A replica has trimmed its next entry. Returns the error with which it ends; `nil` while one of so many replicas may have the entry.
+    mutating func noteTrimmed(_ id: UInt64, _ error: TriremeError, by replica: Endpoint?, of replicas: Int)
+        -> TriremeError?
+    {
+        guard all[id] != nil else { return error }
+        var search = all[id]?.search ?? ([], 0, error)
+        let slots = [error, search.best].map { ($0.cause as? TrimmedFeed)?.oldest.slot ?? .max }
+        if slots[0] < slots[1] { search.best = error }
+        search.refusers.insert(replica)
+        search.refusals += 1
+        all[id]?.search = search
+        // A second round finds a replica that was not ready. One that is down must not keep the consumer waiting.
+        return search.refusers.count < replicas && search.refusals < 2 * replicas ? nil : search.best
     }
 
     /// The replica has ended it. Returns its tag.

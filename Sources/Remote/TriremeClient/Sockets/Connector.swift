@@ -189,6 +189,10 @@ final class Connector {
         case .members(let members): route.learn(members)
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error): throw error
+        case .subscriptionEnded(let id, let error) where error.code == .trimmed:
+            guard conversation.goesOn(subscription: id, after: error, of: link.endpoint, replicas: route.replicaCount)
+            else { break }
+            throw TriremeError(.unavailable, "it no longer keeps the next entry of a subscription")
         case .entry:
             unserved = 0
             return false

@@ -1,0 +1,50 @@
+// A typed service's state at one slot, for another thread.
+import TriremeStateMachine
+import TriremeWire
+
+/// Remembers that a service's state was large, since finding that out again may call a slow `representation`. The thread that executes.
+final class StateSize {
+    var wasLarge: Bool = false
+}
+
+final class FrozenService<Service: ReplicatedService>: FrozenState {
+    /// Encoding so many takes about as long as starting a thread and waiting for it.
+    private static var largeBytes: Int { 256 << 10 }
+
+    private let wire: Wire<Service>
+    private let hasDefaultDigest: Bool
+    private let size: StateSize
+    /// The thread that uses it also frees it.
+    private var parts: (service: Service, timers: Timers, participant: TypedParticipant.Stored?)?
+
+    init(_ service: Service, _ runtime: ServiceRuntime<Service>, size: StateSize, hasDefaultDigest: Bool) {
+        self.size = size
+        (wire, self.hasDefaultDigest) = (runtime.wires.state, hasDefaultDigest)
+        parts = (service, runtime.timers, runtime.participant.stored)
+    }
+
+    var isLarge: Bool {
+        guard let parts else { return false }
+        return 16 * parts.timers.count > Self.largeBytes || isServiceLarge
+            || TypedParticipant.isLonger(parts.participant, than: Self.largeBytes)
+    }
+    var hasSlowDigest: Bool { hasDefaultDigest && isServiceLarge }
+    private var isServiceLarge: Bool {
+        size.wasLarge = size.wasLarge || parts.map { wire.isLonger($0.service, than: Self.largeBytes) } == true
+        return size.wasLarge
+    }
+
+    func takeDigest() -> UInt64 {
+        parts.take().map { $0.service.digest &+ $0.timers.digest &+ TypedParticipant.digest(of: $0.participant) } ?? 0
+    }
+
+    func write(to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws {
+        guard let (timers, participant) = parts.map({ ($0.timers, $0.participant) }) else { return }
+        defer { parts = nil }
+        try wire.write(consuming: &parts!.service, to: sink)
+        var rest = SnapshotWriter(capacity: 1)
+        try timers.write(to: &rest)
+        try TypedParticipant.write(participant, to: &rest)
+        _ = rest.withBytes(sink)
+    }
+}

@@ -1,0 +1,207 @@
+// A B+ tree whose copies share their nodes. A write copies only the shared nodes on its path, and growth splits only those.
+
+/// Its shape depends on past calls, and differs between replicas. Nothing that it returns depends on the shape.
+@usableFromInline struct TableTree<Order: KeyOrder, Value> {
+    @usableFromInline typealias Key = Order.Key
+
+    /// An entry, or a child with a lower bound of its keys. The bound of a node's first child does not count.
+    @usableFromInline struct Item<Payload> {
+        @usableFromInline var rank: Order.Rank
+        @usableFromInline var key: Key
+        @usableFromInline var payload: Payload
+
+        @inlinable init(_ rank: Order.Rank, _ key: Key, _ payload: consuming Payload) {
+            (self.rank, self.key) = (rank, key)
+            self.payload = payload
+        }
+    }
+    @usableFromInline typealias Entries = TreeRow<Item<Value>>
+    @usableFromInline typealias Children = TreeRow<Item<Node>>
+
+    /// It has entries or children, and at least one. Only the root may have neither.
+    @usableFromInline struct Node {
+        @usableFromInline var entries: Entries?
+        @usableFromInline var children: Children?
+
+        @inlinable init(entries: Entries? = nil, children: Children? = nil) {
+            (self.entries, self.children) = (entries, children)
+        }
+        @inlinable var count: Int { entries?.count ?? children?.count ?? 0 }
+        var lastEntries: Entries? {
+            children.map { row in withExtendedLifetime(row) { row.elements[row.count - 1].payload.lastEntries } }
+                ?? entries
+        }
+    }
+
+    /// A key on its way down.
+    @usableFromInline struct Probe {
+        @usableFromInline let rank: Order.Rank
+        @usableFromInline let key: Key
+        /// The positions that the present node covers.
+        @usableFromInline var (low, high): (UInt64, UInt64) = (0, .max)
+
+        @inlinable @inline(__always) init(_ key: Key) { (rank, self.key) = (Order.rank(of: key), key) }
+
+        @inlinable @inline(__always)
+        func compare<Payload>(with item: UnsafeMutablePointer<Item<Payload>>) -> Int {
+            Order.compare(rank, key, item.pointee.rank, item.pointee.key)
+        }
+
+        /// The index after the last item that is not behind the key, from `first` on.
+        @inlinable @inline(__always)
+        func end<Payload>(in row: TreeRow<Item<Payload>>, from first: Int) -> Int {
+            let (items, count) = (row.elements, row.count)
+            guard let position = Order.position(of: rank) else {
+                var (low, high) = (first, count)
+                while low < high {
+                    let middle = (low &+ high) / 2
+                    if compare(with: items + middle) < 0 { high = middle } else { low = middle &+ 1 }
+                }
+                return low
+            }
+            // A guess is off by a few items, and saves most cache misses of a binary search.
+            let share = Float(position &- low) / (Float(high &- low) + 1)
+            var end = max(first, Int(min(share, 1) * Float(count)))
+            while end < count, compare(with: items + end) >= 0 { end &+= 1 }
+            while end > first, compare(with: items + end - 1) < 0 { end &-= 1 }
+            return end
+        }
+
+        @inlinable @inline(__always) func index(in row: Entries) -> Int? {
+            let index = end(in: row, from: 0) &- 1
+            return index >= 0 && compare(with: row.elements + index) == 0 ? index : nil
+        }
+
+        /// The index of the child that covers the key.
+        @inlinable @inline(__always) mutating func enter(_ row: Children) -> Int {
+            let index = end(in: row, from: 1) &- 1
+            if index > 0, let bound = Order.position(of: row.elements[index].rank) { low = bound }
+            if index &+ 1 < row.count, let bound = Order.position(of: row.elements[index &+ 1].rank) { high = bound }
+            return index
+        }
+    }
+
+    @usableFromInline var root: Node = Node()
+    @usableFromInline var count: Int = 0
+
+    @inlinable init() {}
+
+    @inlinable func value(at probe: Probe) -> Value? {
+        var (probe, node) = (probe, root)
+        while let row = node.children { node = withExtendedLifetime(row) { row.elements[probe.enter(row)].payload } }
+        guard let row = node.entries else { return nil }
+        return withExtendedLifetime(row) { probe.index(in: row).map { row.elements[$0].payload } }
+    }
+
+    /// Where the key's value may be changed, until the tree is used again.
+    @inlinable mutating func slot(at probe: Probe) -> UnsafeMutablePointer<Value>? {
+        var probe = probe
+        return root.slot(at: &probe)
+    }
+
+    /// The key is not in the tree.
+    @inlinable mutating func insert(_ value: consuming Value, at probe: Probe) {
+        var probe = probe
+        count += 1
+        guard let later = root.insert(value, at: &probe) else { return }
+        let row = Children.make(capacity: 8)
+        row.insert(Item(later.rank, later.key, root), at: 0)
+        row.insert(later, at: 1)
+        root = Node(children: row)
+    }
+
+    /// Moves entries into a tree that has no copy. Returns false if a key is there twice.
+    ///
+    /// No caller's types are known here, so each call looks them up. Rising keys therefore go into the last row without one.
+    mutating func load(_ keys: UnsafeMutablePointer<Key>, _ values: UnsafeMutablePointer<Value>, count added: Int)
+        -> Bool
+    {
+        var (index, areDistinct) = (0, true)
+        while index < added {
+            let probe = Probe((keys + index).move())
+            let value = (values + index).move()
+            if slot(at: probe) == nil { insert(value, at: probe) } else { areDistinct = false }
+            index += 1
+            guard let row = root.lastEntries else { continue }
+            let (items, room, before) = (row.elements, row.room, row.count)
+            var next = items + before
+            while index < added, next < items + room {
+                let rank = Order.rank(of: keys[index])
+                guard Order.compare(rank, keys[index], next[-1].rank, next[-1].key) > 0 else { break }
+                next.initialize(to: Item(rank, (keys + index).move(), (values + index).move()))
+                (next, index) = (next + 1, index + 1)
+            }
+            row.count = next - items
+            count += row.count - before
+        }
+        return areDistinct
+    }
+
+    /// Removes an entry whose value was just moved out of its ``slot(at:)``.
+    @inlinable mutating func removeEmptied(at probe: Probe) {
+        var probe = probe
+        count -= 1
+        root.removeEmptied(at: &probe)
+        while let row = root.children, row.count == 1 { root = withExtendedLifetime(row) { row.elements[0].payload } }
+        if count == 0 { root = Node() }
+    }
+}
+
+extension TableTree.Node {
+    @inlinable mutating func slot(at probe: inout TableTree.Probe) -> UnsafeMutablePointer<Value>? {
+        guard children != nil else {
+            guard let index = entries.flatMap(probe.index) else { return nil }
+            return withUnsafeMutablePointer(to: &TreeRow.prepare(&entries).elements[index].payload) { $0 }
+        }
+        let row = TreeRow.prepare(&children)
+        return row.elements[probe.enter(row)].payload.slot(at: &probe)
+    }
+
+    /// Returns the node for the later half, if this one was full.
+    @inlinable mutating func insert(_ value: consuming Value, at probe: inout TableTree.Probe) -> TableTree.Item<Self>?
+    {
+        guard children != nil else {
+            let index = entries.map { probe.end(in: $0, from: 0) } ?? 0
+            return TreeRow.insert(.init(probe.rank, probe.key, value), at: index, into: &entries).map {
+                .init($0.elements[0].rank, $0.elements[0].key, Self(entries: $0))
+            }
+        }
+        let items = TreeRow.prepare(&children).elements
+        let index = probe.enter(children.unsafelyUnwrapped)
+        guard let later = items[index].payload.insert(value, at: &probe) else { return nil }
+        return TreeRow.insert(later, at: index + 1, into: &children).map {
+            .init($0.elements[0].rank, $0.elements[0].key, Self(children: $0))
+        }
+    }
+
+    /// No row on the path is shared.
+    @inlinable mutating func removeEmptied(at probe: inout TableTree.Probe) {
+        guard let row = children else {
+            guard let row = entries, let index = probe.index(in: row) else { preconditionFailure("a key has changed") }
+            withUnsafeMutablePointer(to: &row.elements[index].key) { _ = $0.deinitialize(count: 1) }
+            return row.closeGap(at: index)
+        }
+        let items = row.elements
+        var index = probe.enter(row)
+        items[index].payload.removeEmptied(at: &probe)
+        if items[index].payload.count > 0 {
+            // Few entries in a row would waste memory.
+            guard items[index].payload.count < TableTree.Entries.countMaximum / 4, row.count > 1 else { return }
+            index = max(index, 1)
+            guard items[index - 1].payload.count + items[index].payload.count <= TableTree.Entries.countMaximum else {
+                return
+            }
+            if items[index].payload.children != nil {
+                let first = TreeRow.prepare(&items[index].payload.children).elements
+                (first.pointee.rank, first.pointee.key) = (items[index].rank, items[index].key)
+            }
+            TreeRow.join(&items[index - 1].payload.entries, &items[index].payload.entries)
+            TreeRow.join(&items[index - 1].payload.children, &items[index].payload.children)
+        }
+        (items + index).deinitialize(count: 1)
+        row.closeGap(at: index)
+    }
+}
+
+// A shared row never changes.
+extension TableTree: @unchecked Sendable where Key: Sendable, Value: Sendable {}

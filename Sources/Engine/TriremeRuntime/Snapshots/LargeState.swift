@@ -1,0 +1,67 @@
+// What a large state changes about a replica's snapshots: they are rarer, and the members take turns (PROTOCOL §8). Pure.
+import TriremeCore
+
+package struct LargeState {
+    /// A smaller snapshot is over before another member could have waited for it.
+    package static let turnBytes: UInt64 = 16 << 20
+    /// Long enough for a status to tell that a member has begun.
+    private static let gapNanoseconds: UInt64 = 100_000_000
+
+    private let settings: EngineSettings
+    /// Since when a snapshot is due, and the others could do without this replica.
+    private var freeSince: UInt64?
+    /// The most segments that the operator was told to give the log.
+    private var segmentsTold: UInt64 = 0
+
+    package init(_ settings: EngineSettings) { self.settings = settings }
+
+    /// How many times their first size the indexes of slots and batches may have. A snapshot is due when one is half full, and each batch
+    /// takes a page of the log. So at least the state's bytes are logged between two snapshots.
+    package func indexGrowth(stateBytes: UInt64, level: UInt8) -> Int {
+        // An earlier release could not start from such a log ◆.
+        guard level >= Versions.growingIndexLevel else { return 1 }
+        var growth = 1
+        while growth < Limits.indexGrowthMaximum,
+            UInt64(growth * settings.batchIndexCapacity / 2 * Limits.pageBytes) < stateBytes
+        {
+            growth *= 2
+        }
+        return growth
+    }
+
+    /// Whether a snapshot that is due, and may still wait, begins now. Members that become due together go by their ids.
+    ///
+    /// - Parameters:
+    ///   - heard: the other acceptors that run.
+    ///   - writing: those that write a large snapshot.
+    package mutating func isOwnTurn(
+        now: UInt64, quorums: Quorums, heard: MemberSet, writing: MemberSet, roundTrip: UInt64
+    ) -> Bool {
+        guard quorums.seats.contains(settings.core.me), quorums.isClassic(heard) else { return true }
+        guard quorums.isClassic(heard.subtracting(writing)) else {
+            freeSince = nil
+            return false
+        }
+        let since = freeSince ?? now
+        freeSince = since
+        let rank = heard.subtracting(writing).members.count { $0 < settings.core.me.index }
+        return now - since >= UInt64(rank) * max(Self.gapNanoseconds, 2 * roundTrip)
+    }
+    package mutating func endWait() { freeSince = nil }
+
+    /// A line for the log, where a snapshot has followed the one before after fewer bytes than it has.
+    package mutating func advice(stateBytes: UInt64, loggedBytes: UInt64, segmentBytes: UInt64, segments: Int)
+        -> String?
+    {
+        guard stateBytes >= Self.turnBytes, loggedBytes >= settings.snapshotBytes / 2,
+            stateBytes > settings.snapshotBytes
+        else { return nil }
+        let needed = (3 * stateBytes + segmentBytes - 1) / segmentBytes
+        // The state grows; a little more is not worth a line.
+        guard needed > max(UInt64(segments), segmentsTold + segmentsTold / 2) else { return nil }
+        segmentsTold = needed
+        return
+            "log: a snapshot of \(stateBytes >> 20) MiB follows every \(settings.snapshotBytes >> 20) MiB of commands, since the log is small "
+            + "for this state; set log.segments to \(needed) or more at each replica (now \(segments))"
+    }
+}
