@@ -17,6 +17,7 @@ FOREIGN = set("""
     Bool Dictionary Double Hasher Sendable Set String hashValue public
     Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Int8 Never Optional Range Substring UInt UInt128 UInt32 UInt64 Void indirect nil
     CPUAffinity LimitNOFILE
+    TreeDictionary
     TypeError ValueError datetime str
     defer dmesg docker eth0 eth1 irqbalance ldconfig libnuma1 podman smartctl tc uuidgen
 """.split())

@@ -38,7 +38,8 @@ package struct TypedBench: Sendable {
         case .raw: return try await measureRaw(configuration, workspace)
         // The loops are not generic, as a service's own is not: there the compiler would put the closures on the heap.
         case .plainStruct:
-            return try await measure(StructAccounts(), configuration, workspace) { client, numbers in
+            return try await measure(StructAccounts(), first: Transfer(0), configuration, workspace) {
+                client, numbers in
                 var sum: UInt64 = 0
                 for number in numbers {
                     client.send(Transfer(number), tag: number) { if case .reply(let reply) = $1 { sum &+= reply } }
@@ -47,7 +48,7 @@ package struct TypedBench: Sendable {
                 return sum
             }
         case .plainEnum:
-            return try await measure(EnumAccounts(), configuration, workspace) { client, numbers in
+            return try await measure(EnumAccounts(), first: .nothing, configuration, workspace) { client, numbers in
                 var sum: UInt64 = 0
                 for number in numbers {
                     client.send(.transfer(Transfer(number)), tag: number) {
@@ -89,7 +90,7 @@ package struct TypedBench: Sendable {
     }
 
     private func measure<Service: ReplicatedService & Sendable>(
-        _ service: Service, _ configuration: Configuration, _ workspace: BenchWorkspace,
+        _ service: Service, first: Service.Command, _ configuration: Configuration, _ workspace: BenchWorkspace,
         send: (inout ServiceClient<Service>, Range<UInt64>) -> UInt64
     ) async throws -> Cost {
         var replicas: [ServiceReplica<Service>] = []
@@ -100,7 +101,7 @@ package struct TypedBench: Sendable {
                     configuration, id: id, dataDirectory: workspace.replica(id), format: true, service: service,
                     logger: Self.logger))
         }
-        _ = try await replicas[0].raw.submit([])
+        _ = try await replicas[0].submit(first)
         var client = try replicas[0].client()
         return try time { send(&client, $0) }
     }
