@@ -146,7 +146,7 @@ public protocol StateMachine: ~Copyable {
     /// Everything was read: the place to check the whole.
     mutating func endRestore() throws
 
-    /// What binds a typed service to the cluster's schema. Leave it to the default, or pass on that of a `ServiceMachine` which you wrap.
+    /// Connects a typed service to the cluster's schema. Leave it to the default, or pass on that of a `ServiceMachine` which you wrap.
     var schemaLink: AnyObject? { get }
 
     /// How a typed service lets other threads write and digest its state. Leave it to the default.
