@@ -66,7 +66,7 @@ let engine = layer(
         "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", lz4),
     module(
         "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine",
-        "TriremeTyped", "TriremeWire"),
+        "TriremeStorage", "TriremeTyped", "TriremeWire"),
     module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
     .target(name: "CTrireme"),
     .systemLibrary(name: "CLZ4"))

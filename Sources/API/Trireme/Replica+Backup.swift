@@ -98,6 +98,7 @@ extension Replica {
         var image: MemorySnapshot?
         if isDurable {
             try await snapshot()
+            while board.report.isCopyingFeeds { try await pause() }
         } else {
             let errand = try host.beginImage()
             while try !host.hasImage(errand) { try await pause() }

@@ -277,9 +277,14 @@ extension ReplicaHost {
         guard report.isInNewestEpoch else { return "this replica cannot tell, since it catches up: ask another one" }
         var rest = report.voters
         rest.remove(ReplicaID(member))
-        guard !Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else { return nil }
-        return
-            "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet"
+        guard Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else {
+            return
+                "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet"
+        }
+        let copying = report.ids.first {
+            $0 != member && report.members[$0].isHeard && report.members[$0].isCopyingFeeds
+        }
+        return copying.map { "member \($0) still copies kept events from the others: do not stop member \(member) yet" }
     }
 
     /// Tells the other members where this replica serves its live page, instead of what its configuration says.

@@ -111,7 +111,15 @@ package final class ReplicaHost: Sendable {
             log.close()
             throw error
         }
-        let feeds = FeedHub(configuration)
+        var files: (directory: String, thread: Relay)?
+        if options.isDurable, !isWitness {
+            do { files = (dataDirectory, try Relay(name: options.threadPrefix + "-feeds")) } catch {
+                relay.close()
+                log.close()
+                throw error
+            }
+        }
+        let (feeds, archiving) = (FeedHub(configuration, files: files, tell: log.tell), files?.thread)
         do {
             let reactor = try Reactor(
                 options, observer: ReplicaNarrator(members: options.engine.core.members, tell: log.tell),
@@ -121,6 +129,7 @@ package final class ReplicaHost: Sendable {
                     relay.post { feeds.close() }
                     calls.close()
                     if let failure = $0 { life.ended(failure) }
+                    archiving?.close()
                     relay.close()
                     log.close()
                 },
@@ -166,6 +175,7 @@ package final class ReplicaHost: Sendable {
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
                 configuration: configuration)
         } catch {
+            archiving?.close()
             relay.close()
             log.close()
             throw TriremeError(error)

@@ -9,7 +9,7 @@ public enum FeedKind: Hashable, Sendable, CaseIterable {
 }
 
 extension Configuration {
-    /// A replica keeps the newest events and commands in memory, and in its snapshots. Replicas of one cluster may differ.
+    /// A replica keeps the newest events and commands in files, or in memory where it has no disk. Replicas of one cluster may differ.
     ///
     /// An entry counts with its length, rounded up to a multiple of 8, and 40 bytes more.
     public struct Feeds: Sendable, Equatable {

@@ -47,6 +47,9 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case digests = 37
     /// A learner passes an operator's request on (PROTOCOL §10, roles).
     case memberRequest = 38
+    /// Copying kept events and commands; the application answers these (PROTOCOL §17).
+    case feedPull = 39
+    case feedPiece = 40
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.

@@ -25,6 +25,8 @@ public enum Fact {
     case restoresSnapshot(Bool)
     /// Whether this replica writes a snapshot of a large state. The others then wait with theirs.
     case writesLargeSnapshot(Bool)
+    /// This replica lacks kept events that another member may still give.
+    case copiesFeeds(Bool)
     /// So many decided slots may follow the snapshot, where that is more than the entry history has room for.
     case historyReach(slots: UInt64)
     /// Whether a replica that may have forgotten a vote may ask to be readmitted.

@@ -9,6 +9,7 @@ public struct StatusReports {
     var usesRing = false
     var isRestoring = false
     var writesLargeSnapshot = false
+    var copiesFeeds: Bool = false
     /// This replica ends.
     var isLast = false
     /// Reads wait for echoes of the next status.
@@ -112,6 +113,7 @@ extension ReplicaCore {
         status.pointee.isLast = reports.isLast
         status.pointee.isIdle = rest.isIdle
         status.pointee.writesLargeSnapshot = reports.writesLargeSnapshot
+        status.pointee.copiesFeeds = reports.copiesFeeds
         status.pointee.waitedForData = acceptor.waitedForData
         status.pointee.votes = .none
         if mayVote, acceptor.runDurable >= acceptor.runFirst {

@@ -157,6 +157,7 @@ public struct ReplicaCore: ~Copyable {
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
         case .writesLargeSnapshot(let isWriting): reports.writesLargeSnapshot = isWriting
+        case .copiesFeeds(let isCopying): reports.copiesFeeds = isCopying
         case .historyReach(let slots): learner.history.reach = slots
         case .mayAskForReadmission(let isAllowed): readmission.isAllowed = isAllowed
         case .batchExists(let lane, let generation, let sequence): noteWanted(lane, generation, sequence)
@@ -302,7 +303,7 @@ public struct ReplicaCore: ~Copyable {
             election.calmUntil = 0
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
-            .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting:
+            .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece:
             break
         }
     }

@@ -39,6 +39,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let schemaLevel: UInt8 = 14
     /// From this level on, more slots and batches may follow the snapshot of a large state.
     public static var growingIndexLevel: UInt8 { 14 }
+    /// From this level on a replica with a disk keeps its feeds in files, and copies what it lacks from other members (PROTOCOL §17).
+    public static var feedFileLevel: UInt8 { 14 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

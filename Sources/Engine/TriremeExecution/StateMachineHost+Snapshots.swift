@@ -35,14 +35,16 @@ extension StateMachineHost {
     }
     package var awaitsSnapshot: Bool {
         if snapshotSteps > 0 { collect() }
-        guard snapshotSteps == 0, let snapshotDigest else { return snapshotSteps > 0 }
+        guard snapshotSteps == 0, snapshotDigest != nil else { return snapshotSteps > 0 }
         guard snapshots.allSatisfy({ $0.isOver || $0.isWaiting }) else { return false }
-        return !snapshots.allSatisfy(\.isOver) || digests.isRunning(through: snapshotDigest)
+        return !snapshots.allSatisfy(\.isOver) || isSnapshotIncomplete
     }
+    /// Whether its digest or the feeds' files are not ready yet.
+    private var isSnapshotIncomplete: Bool { digests.isRunning(through: snapshotDigest ?? 0) || feedWriter.awaitsFiles }
     /// Whether the snapshot may wait for a thread that wakes nobody.
     var isSnapshotBeside: Bool {
         snapshotSteps == 0
-            && (snapshots.contains(where: \.isStreamed) || digests.isRunning(through: snapshotDigest ?? 0)
+            && (snapshots.contains(where: \.isStreamed) || isSnapshotIncomplete
                 || snapshots.allSatisfy(\.isOver))
     }
 
@@ -64,7 +66,7 @@ extension StateMachineHost {
         }
         try throwError()
         let bytes = snapshots[turn].take(into: memory)
-        return (bytes, snapshots.allSatisfy(\.isOver) && !digests.isRunning(through: snapshotDigest ?? 0))
+        return (bytes, snapshots.allSatisfy(\.isOver) && !isSnapshotIncomplete)
     }
     private func throwError() throws { for snapshot in snapshots { if let error = snapshot.error { throw error } } }
     /// The next partition that has more to give.
@@ -81,6 +83,7 @@ extension StateMachineHost {
         feedWriter.end()
         step(.endSnapshot)
     }
+    package var estimatedStateBytes: UInt64 { digests.estimatedBytes }
     package var longestSnapshotPause: UInt64 {
         guard let crew, crew.threads > 0 else { return snapshots.reduce(0) { max($0, $1.longestPause) } }
         return crew.account.longestSnapshotPause
@@ -91,7 +94,7 @@ extension StateMachineHost {
     }
 
     package var snapshotEntryBytes: (next: UInt64, former: UInt64) {
-        (hasHolds ? UInt64(feeds.keptBytes) : 0, UInt64(feedWriter.formerBytes))
+        (hasHolds && !feeds.usesFiles ? UInt64(feeds.keptBytes) : 0, UInt64(feedWriter.formerBytes))
     }
     package func omitEntriesFromSnapshot() { feedWriter.omitEntries() }
     package func snapshotBecameDurable() { feedWriter.noteDurable() }

@@ -239,6 +239,7 @@ package final class StateMachineHost: Application {
     package var hasRoomForReads: Bool { crew?.hasRoom ?? true }
 
     package var hasRoom: Bool {
+        guard !feeds.isBackedUp else { return false }
         guard let crew, crew.threads > 0 else { return true }
         return crew.hasRoom && Int(crew.given - crew.taken) - readJobs < crew.batchesAhead
     }
@@ -297,7 +298,7 @@ package final class StateMachineHost: Application {
 
     package var stateDigest: UInt64 {
         drain()
-        return record.during(.digest) { state.digest }
+        return record.during(.digest) { digests.computeHere() }
     }
     package var sessionDigest: UInt64 { envelopes.digest }
 
@@ -333,6 +334,7 @@ package final class StateMachineHost: Application {
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
         envelopes.level = level
+        if level >= Versions.feedFileLevel { feeds.useFiles() }
     }
     package var nextTimer: UInt64 {
         hasEnvelopes && handedBatches == 0 && !section.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max
@@ -349,6 +351,7 @@ package final class StateMachineHost: Application {
     }
     /// Where the events and commands of the batches that have finished are read.
     package var feedBoard: FeedBoard { feeds.board }
+    package var feedKeeper: (any FeedKeeper)? { feeds.keeper }
     package func tell(isRefusing: Bool) { feeds.tell(isRefusing: isRefusing) }
     package func executionTurnEnded() {
         feeds.turnEnded()
@@ -360,9 +363,12 @@ package final class StateMachineHost: Application {
         if snapshotDigest != nil, isSnapshotBeside {
             return trm_monotonic_nanoseconds() + SnapshotStream.pollNanoseconds
         }
-        return underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max
+        let tidyAt = underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max
+        guard feeds.wantsTurns else { return tidyAt }
+        return min(tidyAt, trm_monotonic_nanoseconds() + FeedDownload.pauseNanoseconds)
     }
     package func end() {
+        feeds.keeper?.close()
         crew?.end()
         crew = nil
     }
@@ -399,7 +405,7 @@ package final class StateMachineHost: Application {
             state.tidying?.lookAgain()
             replies.trim()
             crew?.trimReplies()
-            feeds.reclaim()
+            feeds.tidy()
         }
         if hasLateTimer, !exchange(&isLateTimerTold, with: true) {
             return

@@ -30,6 +30,8 @@ public protocol Application: AnyObject {
     func omitEntriesFromSnapshot()
     /// The snapshot that was begun last is durable.
     func snapshotBecameDurable()
+    /// What the next snapshot may have, as far as the application can tell without writing one; 0 where it cannot.
+    var estimatedStateBytes: UInt64 { get }
     /// The longest that execution has waited for one of these calls, in nanoseconds; 0 where nobody measures.
     var longestSnapshotPause: UInt64 { get }
 
@@ -54,6 +56,8 @@ public protocol Application: AnyObject {
 
     /// `nil`: notes mean nothing to this application. Asked once.
     var schemaKeeper: (any SchemaKeeper)? { get }
+    /// `nil`: this application has no files of feeds.
+    var feedKeeper: (any FeedKeeper)? { get }
 
     /// Answers reads from the state after every batch that was handed over. `sink` gets the answers in this call, or in a later one if other
     /// threads execute.
@@ -133,6 +137,8 @@ public struct FeedCounts: Sendable, Equatable {
     public var eventBytes: UInt64 = 0
     public var commandBytes: UInt64 = 0
     public var holds: UInt64 = 0
+    /// It lacks kept entries that another member may still give.
+    public var isCopying: Bool = false
     public init() {}
 }
 
@@ -155,6 +161,7 @@ extension Application {
     public func use(version: UInt16) {}
     public func use(level: UInt8) {}
     public var schemaKeeper: (any SchemaKeeper)? { nil }
+    public var feedKeeper: (any FeedKeeper)? { nil }
     public var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
     public func omitEntriesFromSnapshot() {}
     public func snapshotBecameDurable() {}
@@ -166,6 +173,7 @@ extension Application {
     public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
     public var nextTimer: UInt64 { .max }
     public var longestSnapshotPause: UInt64 { 0 }
+    public var estimatedStateBytes: UInt64 { 0 }
     public func execute(
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
     ) -> Bool {

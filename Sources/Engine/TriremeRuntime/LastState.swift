@@ -169,7 +169,9 @@ public struct LastState: ~Copyable {
         try written { try application.beginSnapshot() }
         defer { application.endSnapshot() }
         var writtenBytes: UInt64 = 0
-        return try Backup.write(to: path, of: directory.superblock, slot: slot, cut: cut, digest: digest) {
+        return try Backup.write(
+            to: path, of: directory.superblock, slot: slot, cut: cut, digest: digest, feedsOf: directory.path
+        ) {
             (room) throws(StorageError) in
             let piece = try written { try application.continueSnapshot(into: room) }
             writtenBytes += UInt64(piece.bytes)

@@ -44,14 +44,19 @@ struct Scribe: PartitionedStateMachine {
         let key = command.withUnsafeBytes { Int($0.first ?? 0) }
         return key < 128 ? key : nil
     }
+    /// Stands for three commands, as the commit of a transaction does.
+    static let step: [UInt8] = [0, 0, 0, 0x57]
     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         let time = batch.timestamp
+        var steps: [UInt32] = []
         batch.forEachWithContext(replies: &replies) { command, context, reply in
             let bytes = command.withUnsafeBytes { Array($0) }
             let answer = run(bytes, context, time: time)
             reply.append(answer)
             for event in events(of: bytes, answer) { reply.emit(event) }
+            if bytes == Self.step { steps.append(context.position.index) }
         }
+        for index in steps { replies.substitute([[1], [2], [3]], for: index) }
     }
     static func apply(
         _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Scribe>, replies: inout ReplyWriter

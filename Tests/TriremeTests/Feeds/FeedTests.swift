@@ -150,13 +150,51 @@ extension [FeedEntry<[UInt8]>] {
         #expect(events.numbers == Array(1...30))
         #expect(try await hold.advance(to: events[19].position) == events[19].position)
         #expect(try await other.hold("billing", after: nil, atMostBytes: 1 << 20).position == events[19].position)
-        #expect(await failure { try await other.events(after: nil).take(1) }?.code == .trimmed)
+        while await failure({ try await other.events(after: nil).take(1) })?.code != .trimmed { await Task.yield() }
         try await audit.release()
         #expect(try await other.holds().map { "\($0.name) \($0.position)" } == ["billing \(events[19].position)"])
         #expect(await failure { try await audit.advance(to: events[0].position) }?.code == .invalidArgument)
         for (name, bound) in [("", 1), (String(repeating: "x", count: 65), 1), ("x", 0), ("x", 257 << 20)] {
             #expect(
                 await failure { try await other.hold(name, after: nil, atMostBytes: bound) }?.code == .invalidArgument)
+        }
+    }
+
+    /// More than memory keeps, and more than the logs hold.
+    @Test func heldEventsAreInFilesAndOutlastAnInstallAndABackup() async throws {
+        let cluster = TestCluster()
+        for id in 0..<3 { try await start(cluster, id, format: true) }
+        _ = try await cluster.replicas[0]!.hold("away", after: nil, atMostBytes: 64 << 20)
+        cluster.stop(2)
+        try await withThrowingTaskGroup(of: Void.self) { [replica = cluster.replicas[0]!] group in
+            for _ in 0..<8 {
+                group.addTask {
+                    for _ in 0..<250 { _ = try await replica.submit([UInt8](repeating: 7, count: 12_000)) }
+                }
+            }
+            try await group.waitForAll()
+        }
+        try await cluster.replicas[0]!.snapshot()
+        for file in ["0", "1"] {
+            let size = try FileManager.default.attributesOfItem(atPath: "\(cluster.directory)/0/snapshot/\(file)")[
+                .size]
+            #expect(try #require(size as? Int) < 100_000)
+        }
+        let late = try await start(cluster, 2)
+        #expect(try await late.events(after: nil).take(2_000).numbers == Array(1...2_000))
+
+        let file = cluster.directory + "/backup"
+        let new = TestCluster(members: 1, clusterID: try await late.backup(to: file).newClusterID)
+        try FileManager.default.createDirectory(atPath: new.directory, withIntermediateDirectories: true)
+        try await Replica.restore(new.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
+        #expect(try await start(new, 0).events(after: nil).take(2_000).numbers == Array(1...2_000))
+
+        let whole = try Data(contentsOf: URL(filePath: file))
+        var flipped = whole
+        flipped[whole.count / 2] ^= 1
+        for damaged in [whole.dropLast(56), whole.prefix(8_192), flipped] {
+            try damaged.write(to: URL(filePath: file))
+            #expect(await failure { try await Replica.verifyBackup(at: file) }?.code == .damagedLog)
         }
     }
 

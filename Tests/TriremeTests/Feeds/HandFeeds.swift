@@ -22,7 +22,7 @@ struct Kept: Equatable {
     var timestamp: UInt64 = 1_000
 }
 enum FeedEnd: Equatable {
-    case atEnd, keepsNothing
+    case atEnd, keepsNothing, loading, unreadable
     case trimmed(FeedPlace)
 }
 
@@ -37,6 +37,8 @@ extension JournalReader {
                     Kept(place: entry.place, value: Array(value), session: entry.session, timestamp: entry.timestamp))
             case .atEnd: return (all, .atEnd)
             case .keepsNothing: return (all, .keepsNothing)
+            case .loading: return (all, .loading)
+            case .unreadable: return (all, .unreadable)
             case .trimmed(let oldest): return (all, .trimmed(oldest))
             }
         }

@@ -2,19 +2,27 @@
 import Synchronization
 import TriremeExecution
 import TriremeRuntime
+import TriremeStorage
 
 final class FeedHub: Sendable {
     let board: FeedBoard
     let limits: Configuration.Feeds
     let nudge: FeedNudge = FeedNudge()
     private let cluster: ClusterID
-    private let waiting = Mutex<[UInt64: CheckedContinuation<Void, Never>]>([:])
-    private let tickets = Atomic<UInt64>(0)
+    private let waiting: WaitingTasks = WaitingTasks()
     private let closed = Atomic(false)
 
-    init(_ configuration: Configuration) {
+    /// - Parameter files: the data directory, and the thread for its feeds; `nil` where all entries stay in memory.
+    init(
+        _ configuration: Configuration, files: (directory: String, thread: Relay)?,
+        tell: @escaping @Sendable (LogLine) -> Void
+    ) {
         (limits, cluster) = (configuration.feeds, configuration.clusterID)
-        board = FeedBoard(cluster: cluster)
+        let archive = files.map { [waiting] directory, thread in
+            FeedArchive(
+                on: FeedFolder(in: directory), post: thread.post, wake: { thread.post(waiting.resumeAll) }, tell: tell)
+        }
+        board = FeedBoard(cluster: cluster, archive: archive)
     }
 
     /// For the host of the state machine.
@@ -34,13 +42,29 @@ final class FeedHub: Sendable {
 
     /// Returns when a feed may have news, when the replica ends, or when the task is cancelled.
     func wait(for kind: FeedKind, isolation: isolated (any Actor)? = #isolation, unless hasNews: () -> Bool) async {
+        await waiting.wait {
+            board.requestWakeUp(for: kind)
+            return hasNews() || isClosed
+        }
+    }
+    /// Returns when a block may have been loaded, or when the task is cancelled. The archive answers after the replica's end too.
+    func waitForFiles(isolation: isolated (any Actor)? = #isolation, unless hasNews: () -> Bool) async {
+        await waiting.wait(unless: hasNews)
+    }
+    func resumeAll() { waiting.resumeAll() }
+}
+
+private final class WaitingTasks: Sendable {
+    private let waiting: Mutex<[UInt64: CheckedContinuation<Void, Never>]> = Mutex([:])
+    private let tickets: Atomic<UInt64> = Atomic(0)
+
+    func wait(isolation: isolated (any Actor)? = #isolation, unless hasNews: () -> Bool) async {
         let ticket = tickets.add(1, ordering: .relaxed).newValue
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 // First on the list, then the checks: whatever comes after them finds the task there.
                 waiting.withLock { $0[ticket] = continuation }
-                board.requestWakeUp(for: kind)
-                if hasNews() || isClosed || Task.isCancelled { resume(ticket) }
+                if hasNews() || Task.isCancelled { resume(ticket) }
             }
         } onCancel: {
             resume(ticket)

@@ -67,6 +67,8 @@ import TriremeExecution
                     await hub.wait(for: kind) {
                         reader.hasNews || isRefused || isEnough?(hub.board.passedTime) == true
                     }
+                case .loading: await hub.waitForFiles { reader.hasNews || isRefused }
+                case .unreadable(let reason): throw reason.map { .unreadable(kind, $0) } ?? .ended
                 case .keepsNothing:
                     // This replica may not have executed a hold yet.
                     if exchange(&hasCaughtUp, with: true) { throw .keepsNothing(kind) }

@@ -19,6 +19,11 @@ extension TriremeError {
             "this replica keeps no \(kind), since \(setting(kind)) is 0 and no hold asks for them: raise it, or make a hold"
         )
     }
+    static func unreadable(_ kind: FeedKind, _ reason: String) -> TriremeError {
+        TriremeError(
+            .unavailable,
+            "this replica cannot read its kept \(kind), since \(reason): try again, or ask another replica")
+    }
     static let divergedFeed = TriremeError(
         .unavailable,
         "this replica's state has differed from the majority's, so its events may differ too: read at another replica, and resync this one"

@@ -170,6 +170,7 @@ extension StatusReports {
         w.leaveOut(&wantsEchoes, as: false)
         w.leaveOut(&isRestoring, as: false)
         w.leaveOut(&writesLargeSnapshot, as: false)
+        w.leaveOut(&copiesFeeds, as: false)
     }
 }
 

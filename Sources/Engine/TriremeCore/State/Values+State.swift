@@ -77,6 +77,7 @@ extension StatusMessage {
         w.leaveOut(&isLast, as: false)
         w.leaveOut(&isIdle, as: false)
         w.leaveOut(&writesLargeSnapshot, as: false)
+        w.leaveOut(&copiesFeeds, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)
         w.visit(&suspected)

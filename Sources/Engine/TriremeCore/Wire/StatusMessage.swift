@@ -126,6 +126,8 @@ public struct StatusMessage: Sendable {
     public var isIdle: Bool = false
     /// The others then wait with their own (PROTOCOL §8). An earlier release passes over it.
     public var writesLargeSnapshot: Bool = false
+    /// The sender still copies kept events (PROTOCOL §17). An earlier release passes over it.
+    public var copiesFeeds: Bool = false
 
     public init() {}
 
@@ -151,8 +153,10 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.starts)
         }
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses || isIdle || writesLargeSnapshot, w.level >= Versions.compressionLevel {
-            w.put(UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0) | (writesLargeSnapshot ? 4 : 0))
+        if knows.compresses || isIdle || writesLargeSnapshot || copiesFeeds, w.level >= Versions.compressionLevel {
+            w.put(
+                UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0) | (writesLargeSnapshot ? 4 : 0)
+                    | (copiesFeeds ? 8 : 0))
         } else if width > members {
             w.put(UInt8(0))
         }
@@ -249,6 +253,7 @@ public struct StatusMessage: Sendable {
         s.pointee.knows.compresses = capabilities & 1 != 0
         s.pointee.isIdle = capabilities & 2 != 0
         s.pointee.writesLargeSnapshot = capabilities & 4 != 0
+        s.pointee.copiesFeeds = capabilities & 8 != 0
         var width = members
         while r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)

@@ -9,6 +9,9 @@ final class StateDigests: @unchecked Sendable {
     /// A longer digest would be a pause.
     private static let slowNanoseconds: UInt64 = 500_000
 
+    /// Digests of small entries are about this slow. Others are faster, so the estimate errs low.
+    private static let nanosecondsPerByte: UInt64 = 16
+
     private struct Shared {
         /// What each partition's last digest took.
         var costs: [UInt64]
@@ -18,6 +21,10 @@ final class StateDigests: @unchecked Sendable {
     private let machines: [AnyStateMachine]
     private let usesThreads: Bool
     private let shared: Mutex<Shared>
+    private let lastCost: Atomic<UInt64> = Atomic(0)
+
+    /// Of the state, by the processor time of the last digest that another thread has computed.
+    var estimatedBytes: UInt64 { lastCost.load(ordering: .relaxed) * UInt64(machines.count) / Self.nanosecondsPerByte }
 
     init(_ state: StateMachines, usesThreads: Bool) {
         (machines, self.usesThreads) = (state.machines, usesThreads)
@@ -34,13 +41,19 @@ final class StateDigests: @unchecked Sendable {
             {
                 continue
             }
-            let since = trm_monotonic_nanoseconds()
-            sum.value &+= machines[partition].digest
-            let cost = trm_monotonic_nanoseconds() &- since
-            sum.nanoseconds += cost
-            if copy != nil { shared.withLock { $0.costs[partition] = cost } }
+            sum = sum + digest(of: partition, notesCost: copy != nil)
         }
         return sum
+    }
+
+    /// The digest of all partitions, on this thread. Nobody else executes meanwhile.
+    func computeHere() -> UInt64 { machines.indices.reduce(0) { $0 &+ digest(of: $1, notesCost: usesThreads).value } }
+
+    private func digest(of partition: Int, notesCost: Bool) -> TimedDigest {
+        let since = trm_monotonic_nanoseconds()
+        let digest = TimedDigest(machines[partition].digest, nanoseconds: trm_monotonic_nanoseconds() &- since)
+        if notesCost { shared.withLock { $0.costs[partition] = digest.nanoseconds } }
+        return digest
     }
 
     private func start(_ number: UInt64, of partition: Int, _ copy: any FrozenState) -> Bool {
@@ -48,6 +61,7 @@ final class StateDigests: @unchecked Sendable {
         let isStarted = SideThread.start("trireme-digest") { [self] in
             let since = trm_thread_cpu_nanoseconds()
             let digest = TimedDigest(copy.takeDigest(), nanoseconds: trm_thread_cpu_nanoseconds() - since)
+            lastCost.store(digest.nanoseconds, ordering: .relaxed)
             shared.withLock { shared in
                 shared.costs[partition] = digest.nanoseconds
                 shared.sums[number] = shared.sums[number].map { ($0.digest + digest, $0.running - 1) }

@@ -40,7 +40,13 @@ package final class FeedBoard: Sendable {
 
     private let passed: Atomic<UInt64> = Atomic(0)
 
-    package init(cluster: ClusterID) { known = Mutex(FeedFacts(cluster: cluster)) }
+    /// `nil` without a disk.
+    let archive: FeedArchive?
+
+    package init(cluster: ClusterID, archive: FeedArchive? = nil) {
+        known = Mutex(FeedFacts(cluster: cluster))
+        self.archive = archive
+    }
     deinit { posted.load(ordering: .acquiring)?.release() }
 
     func chunks(of kind: FeedKind) -> JournalChunks { kind == .events ? events : commands }
@@ -50,7 +56,7 @@ package final class FeedBoard: Sendable {
 
     /// - Parameter place: `nil`: begin with the oldest entry that is kept when the reader first looks.
     package func reader(of kind: FeedKind, after place: FeedPlace?) -> JournalReader {
-        JournalReader(chunks(of: kind), after: place)
+        JournalReader(chunks(of: kind), files: archive.map { ArchiveCursor($0, kind: kind) }, after: place)
     }
     /// At least as new as every entry that was read before this call.
     package var facts: FeedFacts {
@@ -85,7 +91,7 @@ package final class FeedBoard: Sendable {
         chunk.unpin()
         let reader = reader(of: kind, after: .end(of: .max))
         _ = reader.next()
-        return (oldest, max(oldest, reader.passed))
+        return (archive?.oldest(of: kind, memoryAfter: oldest) ?? oldest, max(oldest, reader.passed))
     }
     /// Asks for one wake-up. Look at ``JournalReader/hasNews`` afterwards: either that is true, or the reactor sees the request.
     package func requestWakeUp(for kind: FeedKind) {

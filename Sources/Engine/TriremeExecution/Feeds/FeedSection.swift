@@ -16,6 +16,11 @@ struct FeedSectionWriter: ~Copyable {
     /// Of the entries in the snapshot that is being written, and in the last one that became durable or was restored.
     private var pinnedBytes = 0
     private(set) var formerBytes = 0
+    /// Of the entries that go to files instead.
+    private var commits: [FeedArchive.Ticket] = []
+
+    /// The snapshot must not end before the entries up to its slot are durable, since no replay brings them back ◆.
+    var awaitsFiles: Bool { commits.contains { $0.state == .pending } }
 
     deinit { for part in pinned { part.chunk.unpin() } }
 
@@ -30,6 +35,7 @@ struct FeedSectionWriter: ~Copyable {
         guard isWanted else { return }
         end()
         isWanted = true
+        if feeds.usesFiles { (omitsEntries, commits) = (true, feeds.commit()) }
         var writer = SnapshotWriter(capacity: 1)
         // A writer throws only beyond terabytes.
         try? writeHeader(of: feeds, to: &writer)
@@ -78,7 +84,7 @@ struct FeedSectionWriter: ~Copyable {
     }
     mutating func end() {
         for part in pinned { part.chunk.unpin() }
-        (isWanted, header, pinned, given) = (false, [], [], 0)
+        (isWanted, header, pinned, given, commits) = (false, [], [], 0, [])
     }
     mutating func noteDurable() { formerBytes = pinnedBytes }
     mutating func noteRestored(entryBytes: Int) { formerBytes = entryBytes }

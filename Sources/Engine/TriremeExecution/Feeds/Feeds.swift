@@ -7,7 +7,7 @@ import TriremeStateMachine
 package struct FeedSettings {
     package var limits: Configuration.Feeds
     package var cluster: ClusterID
-    /// Where consumers read; `nil`: the host makes one.
+    /// Where consumers read; `nil`: the host makes one, without files.
     package var board: FeedBoard?
     /// Resumes the consumers that wait. It must not block.
     package var wake: @Sendable () -> Void = {}
@@ -29,24 +29,68 @@ final class Feeds {
     @exclusivity(unchecked) private var emitted: UInt64 = 0
     /// Whether the replica refuses its clients, and whether it has done so with these journals.
     private var isOutvoted = false
-    private var hasSuspectEntries = false
+    private(set) var hasSuspectEntries = false
+    /// The entries were removed for a snapshot that has not come yet.
+    private var isDistrusted: Bool = false
+    /// `nil` without a disk.
+    private(set) var keeper: FeedExchange?
+    /// Whether new entries go to files, and not into snapshots.
+    private(set) var usesFiles: Bool = false
 
     init(_ settings: FeedSettings) {
         board = settings.board ?? FeedBoard(cluster: settings.cluster)
         holds = HoldTable(tell: settings.tell)
         wake = settings.wake
         facts = FeedFacts(cluster: settings.cluster)
-        events = Journal(.events, in: board.chunks(of: .events), limitBytes: settings.limits.eventBytes, holds: holds)
+        events = Journal(
+            .events, in: board.chunks(of: .events), limitBytes: settings.limits.eventBytes, holds: holds,
+            archive: board.archive)
         commands = Journal(
-            .commands, in: board.chunks(of: .commands), limitBytes: settings.limits.commandBytes, holds: holds)
+            .commands, in: board.chunks(of: .commands), limitBytes: settings.limits.commandBytes, holds: holds,
+            archive: board.archive)
+        keeper = board.archive.map { FeedExchange($0, feeds: self, tell: settings.tell) }
     }
 
     var keptBytes: Int { events.keptBytes + commands.keptBytes }
     var counts: FeedCounts {
         var counts = FeedCounts()
         (counts.events, counts.holds) = (emitted, UInt64(holds.all.count))
-        (counts.eventBytes, counts.commandBytes) = (UInt64(events.keptBytes), UInt64(commands.keptBytes))
+        counts.eventBytes = UInt64(events.keptBytes + (events.outlet?.fileBytes ?? 0))
+        counts.commandBytes = UInt64(commands.keptBytes + (commands.outlet?.fileBytes ?? 0))
+        counts.isCopying = keeper?.isCopying == true
         return counts
+    }
+
+    // MARK: Files
+
+    /// The cluster version has files.
+    func useFiles() {
+        guard keeper != nil, !usesFiles else { return }
+        usesFiles = true
+        for journal in [events, commands] { journal.outlet?.open(keptBytes: journal.keptBytes) }
+    }
+    /// Whether execution has to wait for the disk.
+    @inline(__always) var isBackedUp: Bool {
+        usesFiles && (events.outlet?.isBackedUp == true || commands.outlet?.isBackedUp == true)
+    }
+    /// Whether it waits for the archive's thread or for another member. Neither wakes the reactor.
+    var wantsTurns: Bool {
+        usesFiles
+            && (keeper?.wantsTurns == true || events.outlet?.hasStored == true || commands.outlet?.hasStored == true)
+    }
+    /// Starts to make all entries durable. That is done when no ticket is pending.
+    func commit() -> [FeedArchive.Ticket] {
+        [events, commands].compactMap { journal in
+            journal.handOverAll()
+            return journal.outlet?.commit()
+        }
+    }
+    /// Removes all entries, since the state that has produced them may be wrong.
+    func distrustEntries() {
+        board.archive?.voidChanges()
+        keeper?.restart()
+        for journal in [events, commands] where usesFiles { journal.restart(after: journal.last, isTrusted: false) }
+        isDistrusted = true
     }
 
     // MARK: Batches
@@ -61,8 +105,18 @@ final class Feeds {
         // After the batch's entries ◆.
         defer { board.post(passedTime: job.timestamp) }
         guard job.count > 0 else { return }
-        if commands.isKeeping { return appendCommands(of: job, writers) }
+        // Substitutes change the last place, and that must be the same at replicas that keep commands ◆.
+        if commands.isKeeping || job.takesSubstitutes && hasSubstitutes(writers) {
+            return appendCommands(of: job, writers)
+        }
         commands.pass(through: FeedPlace(slot: job.slot, index: job.origins.index(of: job.count &- 1), number: 0))
+    }
+
+    private func hasSubstitutes(_ writers: UnsafeMutableBufferPointer<ReplyWriter>) -> Bool {
+        writers.indices.contains { writer in
+            var offset = 0
+            return writers[writer].substitutes.event(at: &offset) != nil
+        }
     }
 
     @inline(never)
@@ -165,6 +219,8 @@ final class Feeds {
 
     /// Wakes the consumers that wait, if they have news.
     func turnEnded() {
+        if events.outlet?.hasHanded == true { events.collectStored() }
+        if commands.outlet?.hasHanded == true { commands.collectStored() }
         let forEvents = events.takeNews() && board.takeRequest(for: .events)
         let forCommands = commands.takeNews() && board.takeRequest(for: .commands)
         if forEvents || forCommands { wake() }
@@ -172,14 +228,17 @@ final class Feeds {
     /// The verdict ends when a resync begins, and the journals are replaced later. Consumers are refused until then ◆.
     func tell(isRefusing: Bool) {
         isOutvoted = isRefusing
-        if isRefusing { hasSuspectEntries = true }
+        if isRefusing {
+            hasSuspectEntries = true
+            keeper?.forgetOrders()
+        }
         board.post(isRefusing: hasSuspectEntries)
         for journal in [events, commands] { journal.publish() }
     }
-    /// Frees memory that consumers and snapshots have let go.
-    func reclaim() {
-        events.reclaim()
-        commands.reclaim()
+    /// Frees the memory and the files that nobody needs any more.
+    func tidy() {
+        events.tidy()
+        commands.tidy()
     }
 
     // MARK: Snapshots
@@ -187,16 +246,19 @@ final class Feeds {
     /// For the snapshot that `recover` writes.
     func endEra(after slot: UInt64) { facts.eras.append(FeedFacts.Era(cluster: facts.cluster, lastSlot: slot)) }
 
-    /// Replaces everything. The snapshot's entries follow.
+    /// Replaces everything but older entries in files. The snapshot's entries follow.
     func restart(eras: [FeedFacts.Era], holds: [Hold], eventsAfter: FeedPlace, commandsAfter: FeedPlace) {
         board.post(passedTime: 0)
         self.holds.replace(by: holds)
         (facts.eras, facts.holds) = (eras, holds)
         // Before the entries, whose positions depend on the eras.
         board.post(facts)
-        events.restart(after: eventsAfter)
-        commands.restart(after: commandsAfter)
-        hasSuspectEntries = false
+        let isTrusted = !hasSuspectEntries && !isDistrusted
+        if !isTrusted { board.archive?.voidChanges() }
+        keeper?.restart()
+        events.restart(after: eventsAfter, isTrusted: isTrusted)
+        commands.restart(after: commandsAfter, isTrusted: isTrusted)
+        (hasSuspectEntries, isDistrusted) = (false, false)
         board.post(isRefusing: isOutvoted)
     }
 }

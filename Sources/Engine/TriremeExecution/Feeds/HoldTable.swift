@@ -137,6 +137,6 @@ final class HoldTable {
 
     func replace(by holds: [Hold]) {
         all = holds
-        overrun = overrun.filter { name, _ in holds.contains { $0.name == name } }
+        overrun = overrun.filter { name, lost in holds.contains { $0.name == name && $0.place < lost } }
     }
 }

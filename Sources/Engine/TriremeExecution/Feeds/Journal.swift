@@ -1,7 +1,7 @@
 // The events, or the commands, that a replica keeps. The reactor's thread.
 import TriremeConfiguration
 
-/// A list of chunks. It grows at its end, and drops its oldest chunk when neither the setting nor a hold needs that.
+/// A list of chunks. It grows at its end, and drops its oldest chunk when a file has that, or neither the setting nor a hold needs it.
 final class Journal {
     private static var leastChunkBytes: Int { 4_096 }
 
@@ -9,6 +9,10 @@ final class Journal {
     private let chunks: JournalChunks
     private let holds: HoldTable
     private let limitBytes: Int
+    /// `nil` without a disk.
+    let outlet: JournalOutlet?
+    /// Entries through this place were dropped on purpose.
+    private var floor: FeedPlace = .start
     /// `nil` while nothing is kept.
     @exclusivity(unchecked) private var tail: JournalChunk?
     @exclusivity(unchecked) private var memory = UnsafeMutableRawBufferPointer(start: nil, count: 0)
@@ -20,12 +24,13 @@ final class Journal {
     /// Readers have something new to look at.
     @exclusivity(unchecked) private var hasNews = false
 
-    init(_ kind: FeedKind, in chunks: JournalChunks, limitBytes: Int, holds: HoldTable) {
+    init(_ kind: FeedKind, in chunks: JournalChunks, limitBytes: Int, holds: HoldTable, archive: FeedArchive?) {
+        outlet = archive.map { JournalOutlet($0, kind: kind) }
         self.kind = kind
         self.chunks = chunks
         self.limitBytes = limitBytes
         self.holds = holds
-        review()
+        replaceChunks(after: .start)
     }
 
     var isKeeping: Bool { tail != nil }
@@ -72,6 +77,7 @@ final class Journal {
     @inline(never)
     private func extend(by footprint: Int) -> Bool {
         guard let full = tail else { return false }
+        outlet?.noteUse()
         // A sixteenth of what is kept, so that little is kept beyond the limit.
         let bytes = min(max(max(limitBytes, sealedBytes) / 16, Self.leastChunkBytes), JournalChunks.bytesMaximum)
         let next = chunks.make(after: last, bytes: bytes, least: footprint)
@@ -86,21 +92,70 @@ final class Journal {
     private func trim() {
         while let oldest = chunks.oldest, oldest !== tail {
             let rest = keptBytes - oldest.filled
-            guard rest >= limitBytes || oldest.filled == 0 else { return }
-            guard oldest.filled == 0 || holds.letGo(of: kind, through: oldest.last, leavingBytes: rest) else { return }
+            if oldest.filled > 0, outlet?.isDone(with: oldest, leavingBytes: rest) != true {
+                guard rest >= limitBytes, holds.letGo(of: kind, through: oldest.last, leavingBytes: rest) else { break }
+                floor = oldest.last
+            }
+            outlet?.noteDropped(oldest)
             sealedBytes -= oldest.filled
             chunks.oldest = oldest.next?.takeUnretainedValue()
             chunks.drop(oldest)
         }
+        outlet?.handOver(from: chunks.oldest, keptBytes: keptBytes, isAll: false)
     }
+
+    // MARK: Files
+
+    /// Drops the chunks that have reached a file.
+    func collectStored() {
+        let former = goneThrough
+        trim()
+        if goneThrough != former { tellNeeds() }
+    }
+
+    /// Starts to write all entries to the files.
+    func handOverAll() {
+        guard let outlet, outlet.isOpen else { return }
+        outlet.noteUse()
+        if used > 0 { _ = extend(by: 0) }
+        tellNeeds()
+        outlet.retryFailed()
+        outlet.handOver(from: chunks.oldest, keptBytes: keptBytes, isAll: true)
+    }
+
+    private func tellNeeds() { outlet?.tell(needs(memoryAfter: goneThrough, bytes: keptBytes)) }
+    private func needs(memoryAfter: FeedPlace, bytes: Int) -> FeedNeeds {
+        FeedNeeds(
+            limitBytes: limitBytes, holds: holds.all.filter { $0.kind == kind }, memoryAfter: memoryAfter,
+            memoryBytes: bytes, floor: floor)
+    }
+
+    // MARK: Changes from outside
 
     /// The holds have changed.
     func review() {
-        if isKeeping == (limitBytes > 0 || holds.hasAny(of: kind)) { trim() } else { restart(after: last) }
+        outlet?.noteUse()
+        guard isKeeping == (limitBytes > 0 || holds.hasAny(of: kind)) else {
+            floor = last
+            return restart(after: last, isTrusted: true)
+        }
+        trim()
+        tellNeeds()
     }
 
-    /// Drops everything. The entries that are appended next follow `place` without a gap.
-    func restart(after place: FeedPlace) {
+    /// Empties memory. The entries that are appended next follow `place` without a gap.
+    ///
+    /// - Parameter isTrusted: whether files keep the entries up to that place.
+    func restart(after place: FeedPlace, isTrusted: Bool) {
+        if isTrusted, keptBytes > 0, isKeeping == (limitBytes > 0 || holds.hasAny(of: kind)) { handOverAll() }
+        floor = isTrusted ? min(floor, place) : .start
+        // Before readers see the new chunk, so that they find the gap before it awaited ◆.
+        outlet?.restart(after: place, isTrusted: isTrusted)
+        outlet?.tell(needs(memoryAfter: place, bytes: 0))
+        replaceChunks(after: place)
+    }
+
+    private func replaceChunks(after place: FeedPlace) {
         var former = chunks.oldest
         let fresh = limitBytes > 0 || holds.hasAny(of: kind) ? chunks.make(after: place, bytes: 0, least: 0) : nil
         chunks.oldest = fresh
@@ -123,5 +178,10 @@ final class Journal {
         }
         return pinned
     }
-    func reclaim() { chunks.reclaim() }
+    /// Once a second.
+    func tidy() {
+        chunks.reclaim()
+        outlet?.retryFailed()
+        tellNeeds()
+    }
 }

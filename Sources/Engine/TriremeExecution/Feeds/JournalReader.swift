@@ -11,9 +11,14 @@ package final class JournalReader {
         case trimmed(oldest: FeedPlace)
         /// The setting is 0, and there is no hold.
         case keepsNothing
+        /// The next entries are on their way from a file, or from another member.
+        case loading
+        /// A file cannot be read, for this reason; `nil` where the replica has ended.
+        case unreadable(String?)
     }
 
     private let chunks: JournalChunks
+    private let files: ArchiveCursor?
     /// Of the last entry that was given.
     @exclusivity(unchecked) package private(set) var place: FeedPlace
     /// The newest place that the reader has passed, also if that was before ``place``.
@@ -23,26 +28,23 @@ package final class JournalReader {
     @exclusivity(unchecked) private var chunk: JournalChunk?
     @exclusivity(unchecked) private var offset = 0
     @exclusivity(unchecked) private var end = 0
-    /// The first chunk that the reader pins gives it its place.
+    /// The first chunk or block that the reader finds gives it its place.
     @exclusivity(unchecked) private var takesOldest: Bool
 
-    init(_ chunks: JournalChunks, after place: FeedPlace?) {
-        self.chunks = chunks
+    init(_ chunks: JournalChunks, files: ArchiveCursor?, after place: FeedPlace?) {
+        (self.chunks, self.files) = (chunks, files)
         self.place = place ?? .start
         takesOldest = place == nil
     }
     deinit { chunk?.unpin() }
 
-    /// Whether ``next()`` may find something, after it has said `atEnd`.
-    package var hasNews: Bool { chunk.map { $0.isSealed || $0.filled > offset } ?? true }
+    /// Whether ``next()`` may find something, after it has said `atEnd` or `loading`.
+    package var hasNews: Bool { chunk.map { $0.isSealed || $0.filled > offset } ?? (files?.isLoading != true) }
 
     package func next() -> Step {
         while true {
             guard let chunk else {
-                guard let oldest = chunks.pinOldest() else { return .keepsNothing }
-                let after = oldest.after
-                if exchange(&takesOldest, with: false) { place = after }
-                guard enter(oldest) else { return .trimmed(oldest: after) }
+                if let step = seek() { return step }
                 continue
             }
             while offset < end {
@@ -65,6 +67,28 @@ package final class JournalReader {
             self.chunk = nil
             if let next, next.pin() { _ = enter(next) }
         }
+    }
+
+    /// Without a chunk: reads from a block, or enters the chunk or block that follows ``place``, and returns `nil`.
+    private func seek() -> Step? {
+        if let step = files?.next(after: &place) { return step }
+        guard let oldest = chunks.pinOldest() else { return .keepsNothing }
+        let after = oldest.after
+        if takesOldest, place < after, files?.isAsked(after: place) != true {
+            place = files.map { $0.archive.oldest(of: $0.kind, memoryAfter: after) } ?? after
+        }
+        if enter(oldest) {
+            takesOldest = false
+            files?.leave()
+            return nil
+        }
+        guard let files else { return .trimmed(oldest: after) }
+        guard let step = files.enterBlock(after: place, memoryAfter: after) else {
+            (takesOldest, moves) = (false, moves &+ 1)
+            return nil
+        }
+        if case .trimmed = step, takesOldest { return nil }
+        return step
     }
 
     /// Goes on in a pinned chunk, or unpins it if entries may be between ``place`` and its first.

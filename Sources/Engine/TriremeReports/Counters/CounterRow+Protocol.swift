@@ -98,6 +98,9 @@ extension CounterRow {
         CounterRow("feedHolds", "Holds that keep events or commands for a consumer.", .gauge) {
             $0.execution.feeds.holds
         },
+        CounterRow("copyingFeeds", "1 while this replica copies kept events or commands from other members.", .gauge) {
+            $0.execution.feeds.isCopying ? 1 : 0
+        },
         CounterRow("sessions", "Sessions that are open in the cluster.", .gauge) { $0.execution.envelopes.sessions },
         CounterRow("sessionReplyBytes", "Bytes of the replies that sessions keep for retries.", .gauge) {
             $0.execution.envelopes.keptReplyBytes

@@ -47,6 +47,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.way = ring.presentWay
         report.versions = core.versions
         if schemas.isTyped { report.schema = schemas.keeper?.report ?? SchemaReport() }
+        report.isCopyingFeeds = feeds.keeper?.isCopying == true
         report.epoch = core.epochs.current.epoch
         report.round = core.election.currentBallot.round
         if let sequencer = core.sequencer {
@@ -80,6 +81,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             report.members[member.index].awaitsSuccessor = core.awaitsSuccessor(of: member)
             report.members[member.index].state = states.comparison[member.index]
             report.members[member.index].isOutvoted = states.comparison.isOutvoted(member.index)
+            report.members[member.index].isCopyingFeeds =
+                member == settings.core.me ? report.isCopyingFeeds : core.status(of: member).pointee.copiesFeeds
             report.members[member.index].clockOffsetNanoseconds = core.clock.offset(of: member).map(nanoseconds)
         }
         report.timeLeadNanoseconds = UInt64(nanoseconds(Int64(core.clock.leadMicroseconds)))

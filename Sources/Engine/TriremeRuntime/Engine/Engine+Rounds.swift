@@ -47,6 +47,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         considerSnapshot()
         catchUp()
         serveSnapshot()
+        feeds.turn(now: now, comparison: states.comparison, core: &core, network: &network)
         discardSnapshots()
         repairDamage()
         scrubber.turn(now: now, hasSnapshot: !core.snapshot.isLost, log: &log)

@@ -25,6 +25,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var progress = ClientProgress()
     var reporting = Reporting()
     var schemas: SchemaDesk
+    var feeds: FeedDesk
 
     // Batches.
     var own: OwnLane
@@ -102,6 +103,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
         outbox = Outbox()
         schemas = SchemaDesk(application.schemaKeeper)
+        feeds = FeedDesk(application.feedKeeper)
         reads = Reads(gateway, refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
         damage = DamageRepair(settings, lost: recovered.damage)
         batches = BatchCache(settings, store: recovered.store, pool: pool)
@@ -198,6 +200,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
                 rounds.isWanted = true
                 takeSnapshotMessage(kind, from: from, body)
+            case .feedPull, .feedPiece:
+                rounds.isWanted = true
+                feeds.keeper?.take(kind, body, from: from, now: now)
             case .digests:
                 rounds.isWanted = true
                 states.receive(body, from: from)

@@ -66,6 +66,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isNotExecuting = false
         /// It says that a majority has outvoted its state.
         public var isOutvoted = false
+        /// It lacks kept events or commands that another member may still give.
+        public var isCopyingFeeds: Bool = false
 
         /// After so long a member is reported as silent. Heartbeats stream at any distance, and no decision depends on it.
         public static let silenceNanoseconds: UInt64 = 500_000_000
@@ -142,6 +144,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var isRefusing = false
     public var resyncs = Resync.Counts()
     public var schema = SchemaReport()
+    /// It lacks kept events or commands that another member may still give.
+    public var isCopyingFeeds: Bool = false
     /// The newest roles that this replica knows of.
     public var shape: Shape
     /// The epoch of ``shape``; 0 while the cluster file lists a later one.

@@ -38,6 +38,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         defer { core.note(.restoresSnapshot(transfer.fetcher.phase == .restoring)) }
         let mayBegin = mayBeginSnapshot
         guard transfer.fetcher.phase == .restoring else {
+            feeds.note(isFetching: transfer.fetcher.isActive, states: states, core: core)
             transfer.fetcher.donors = states.resync.donors
             return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }
@@ -144,6 +145,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
     /// The replica has ended: memory whose reads are over may be freed.
     mutating func endReads() {
+        feeds.keeper?.close()
         while let event = log.next() {
             switch event {
             case .read(.scrubber, _), .snapshotRead(.scrubber, _): scrubber.forgetRead()

@@ -160,9 +160,11 @@ package struct SnapshotTaker {
             roundTrip: core.decisionRoundTrip)
     }
 
-    /// Of the last snapshot, or of the one in flight where that has more already.
+    /// Of the last snapshot, or more where the one in flight or the application shows that the state has grown.
     private func expectedBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
-        max(log.snapshotDescription?.lengthBytes ?? 0, inFlight == nil ? 0 : schedule.takenBytes)
+        max(
+            log.snapshotDescription?.lengthBytes ?? 0,
+            inFlight == nil ? application.estimatedStateBytes : schedule.takenBytes)
     }
     /// Each round of a replica with a disk.
     func followSize<Device: StorageDevice & ~Copyable>(
@@ -219,6 +221,7 @@ package struct SnapshotTaker {
         if entries > 0 { hasRefusedEntries = true }
         // The caller has added an eighth.
         refused = (bytes - min(bytes, entries + entries / 8), now + Self.retryNanoseconds)
+        application.feedKeeper?.giveWay(bytes: max(bytes / 8, 4 << 20))
         if !isDiskFull { tally.note(refusal.message) }
         isDiskFull = true
     }

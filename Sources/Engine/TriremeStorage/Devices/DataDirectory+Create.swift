@@ -127,6 +127,6 @@ extension DataDirectory {
         for name in ["superblock", "memory.new", DeviceLabel.fileName] {
             try DirectoryEntries.remove("\(path)/\(name)")
         }
-        for name in ["log", "snapshot"] { try DirectoryEntries.removeDirectory("\(path)/\(name)") }
+        for name in ["log", "snapshot", FeedFolder.name] { try DirectoryEntries.removeDirectory("\(path)/\(name)") }
     }
 }

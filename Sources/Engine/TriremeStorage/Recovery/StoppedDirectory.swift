@@ -5,7 +5,7 @@ import TriremeCore
 
 /// No replica starts in it as long as it lives.
 public struct StoppedDirectory: ~Copyable {
-    private let path: String
+    public let path: String
     private let lock: SharedLock
     private var inspection: LogInspection<ReadOnlyDirectory>
     /// Nil until the log is read, and where the file has another header than the superblock says.

@@ -38,18 +38,29 @@ public enum Backup {
         guard let source = try device.snapshotFile(snapshot, identity: superblock.identity) else {
             throw snapshot.unreadableHeader
         }
-        return try copy(BackupHeader(source, superblock), to: place, progress: progress) {
-            (offset, into) throws(StorageError) in try device.readNow(.snapshot(snapshot.file), at: offset, into: into)
+        // After the superblock, so that the files have the entries up to its snapshot.
+        let feeds = try BackupFeeds(of: directory, through: snapshot.slot)
+        let (header, writer) = (BackupHeader(source, superblock, hasFeeds: feeds != nil), try BackupWriter(place))
+        try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
+            try device.readNow(.snapshot(snapshot.file), at: offset, into: into)
         }
+        try feeds?.write(to: writer, at: source.end, skipsDamage: false) { () throws(StorageError) in
+            try source.reportAll(to: progress)
+        }
+        try writer.finish()
+        return BackupDescription(header)
     }
 
     public static func write(
         _ snapshot: MemorySnapshot, to place: BackupPlace, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let header = BackupHeader(owner: snapshot.identity, file: snapshot.file, partitions: snapshot.partitions)
-        return try copy(header, to: place, progress: progress) { (offset, into) throws(StorageError) in
+        let writer = try BackupWriter(place)
+        try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
             snapshot.bytes.read(at: Int(offset), into: into) ? into.count : 0
         }
+        try writer.finish()
+        return BackupDescription(header)
     }
 
     /// Reads a whole backup and checks it. With a `place` it writes a copy meanwhile.
@@ -57,25 +68,31 @@ public enum Backup {
         _ backup: BackupPlace, copyingTo place: BackupPlace? = nil, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
-        let found = try copy(try reader.header(), to: place, damaged: backup.damaged, progress: progress) {
-            (_, into) throws(StorageError) in try reader.read(into: into)
+        let (header, writer) = (try reader.header(), try place.map(BackupWriter.init))
+        try copy(header, to: writer, damaged: backup.damaged, progress: progress) { (_, into) throws(StorageError) in
+            try reader.read(into: into)
         }
+        if header.hasFeeds {
+            try BackupFeeds.copy(from: reader, to: writer, at: header.file.end) { () throws(StorageError) in
+                try header.file.reportAll(to: progress)
+            }
+        }
+        try writer?.finish()
         try reader.checkEnd()
-        return found
+        return BackupDescription(header)
     }
 
+    /// Copies the header and the snapshot.
     private static func copy(
-        _ header: BackupHeader, to place: BackupPlace?, damaged: ((String) -> StorageError)? = nil, progress: Progress,
+        _ header: BackupHeader, to writer: BackupWriter?, damaged: ((String) -> StorageError)? = nil,
+        progress: Progress,
         read: (UInt64, UnsafeMutableRawBufferPointer) throws(StorageError) -> Int
-    ) throws(StorageError) -> BackupDescription {
-        let writer = try place.map(BackupWriter.init)
+    ) throws(StorageError) {
         try writer?.write(header)
         try header.file.forEachBlock(damaged: damaged, read: read) { (block, bytes, _) throws(StorageError) in
             try writer?.write(UnsafeRawBufferPointer(bytes), at: header.file.offset(block))
             try header.file.report(block, to: progress)
         }
-        try writer?.finish()
-        return BackupDescription(header)
     }
 
     /// Writes a state that lies in no snapshot yet.
@@ -84,9 +101,11 @@ public enum Backup {
     ///   - superblock: of the replica whose state it is.
     ///   - cut: what the state has executed.
     ///   - digest: of the state.
+    ///   - directory: whose feeds' files follow the state, as far as they are undamaged.
     ///   - piece: puts the next bytes of it into memory. Returns how many, and whether they were the last.
     public static func write(
         to path: String, of superblock: Superblock, slot: UInt64, cut: Cut, digest: UInt64? = nil,
+        feedsOf directory: String? = nil,
         _ piece: (UnsafeMutableRawBufferPointer) throws(StorageError) -> (bytes: Int, isFinished: Bool)
     ) throws(StorageError) -> BackupDescription {
         let target = try BackupWriter(.file(path))
@@ -107,7 +126,10 @@ public enum Backup {
                 _ = writer.written(block: UInt32(truncatingIfNeeded: writer.begun - 1))
             }
         }
-        let header = BackupHeader(writer.file, superblock)
+        var feeds: BackupFeeds?
+        if let directory { feeds = try BackupFeeds(of: directory, through: slot) }
+        try feeds?.write(to: target, at: writer.file.end, skipsDamage: true) {}
+        let header = BackupHeader(writer.file, superblock, hasFeeds: feeds != nil)
         try target.write(header)
         try target.finish()
         return BackupDescription(header)
@@ -158,7 +180,7 @@ public enum Backup {
             at: path, geometry: geometry, isRestoring: true, logDevice: logDevice.map { ($0, identity) })
         do throws(StorageError) {
             try fill(
-                path, from: reader, source, identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
+                path, from: reader, header, identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
                 progress: progress)
         } catch {
             // The chunks before a damaged one are plaintext here, and nobody can use them.
@@ -171,12 +193,13 @@ public enum Backup {
 
     /// Writes the snapshot, and then the superblock that names it.
     private static func fill(
-        _ path: String, from reader: BackupReader, _ source: SnapshotFile, identity: LogIdentity, geometry: LogGeometry,
+        _ path: String, from reader: BackupReader, _ header: BackupHeader, identity: LogIdentity, geometry: LogGeometry,
         epoch: UInt32, logDevice: String?, progress: Progress
     ) throws(StorageError) {
         var device = RingDevice(
             try DataDirectory(at: path, geometry: geometry, logDevice: logDevice, isRestoring: true))
         // The same at every member: equal names mean equal bytes.
+        let source = header.file
         var copy = source
         copy.name = SnapshotName(
             origin: ReplicaID(0), generation: Generation(epoch: epoch, counter: 0), slot: source.name.slot)
@@ -192,6 +215,11 @@ public enum Backup {
             copy.description.checksum = SnapshotBlock.chain(copy.description.checksum, sum)
             try device.writeNow(.snapshot(0), at: source.offset(block), UnsafeRawBufferPointer(bytes))
             try source.report(block, to: progress)
+        }
+        if header.hasFeeds {
+            try BackupFeeds.restore(from: reader, to: path) { () throws(StorageError) in
+                try source.reportAll(to: progress)
+            }
         }
         if reader.place.keys != nil { try reader.checkEnd() }
         try withPage { (page) throws(StorageError) in
@@ -221,6 +249,10 @@ extension BackupDescription {
 }
 
 extension SnapshotFile {
+    /// The offset after its last block.
+    fileprivate var end: UInt64 { Self.bytes(ofContent: description.lengthBytes, blockBytes: blockBytes) }
+
+    fileprivate func reportAll(to progress: Backup.Progress) throws(StorageError) { try report(blocks, to: progress) }
     /// How much is there, with all blocks up to `block`.
     fileprivate func report(_ block: UInt64, to progress: Backup.Progress) throws(StorageError) {
         guard !progress(min(description.lengthBytes, (block + 1) * UInt64(blockBytes)), description.lengthBytes) else {

@@ -33,35 +33,44 @@ public enum BackupPlace: Sendable, CustomStringConvertible {
     }
 }
 
-/// The first page: a snapshot's header, and in its last bytes the partitions and their complement, which no checksum covers.
+/// The first page: a snapshot's header. No checksum covers its last bytes: the partitions, their complement, and the mark of feeds.
 struct BackupHeader {
     private static let partitionsOffset = Limits.pageBytes - 8
     let owner: LogIdentity
     let file: SnapshotFile
     let partitions: Int
+    /// Whether blocks of the feeds follow the snapshot.
+    var hasFeeds: Bool = false
+    /// "FEED"
+    private static var feedsMark: UInt32 { 0x4445_4546 }
 
     func encode(to page: UnsafeMutableRawBufferPointer) {
         SnapshotHeader.encode(file, owner, to: page.baseAddress!)
         page.storeBytes(of: UInt16(partitions).littleEndian, toByteOffset: Self.partitionsOffset, as: UInt16.self)
         page.storeBytes(
             of: (~UInt16(partitions)).littleEndian, toByteOffset: Self.partitionsOffset + 2, as: UInt16.self)
+        if hasFeeds { page.storeBytes(of: Self.feedsMark, toByteOffset: Self.partitionsOffset + 4, as: UInt32.self) }
     }
 }
 
 extension BackupHeader {
-    init(_ file: SnapshotFile, _ superblock: Superblock) {
-        self.init(owner: superblock.identity, file: file, partitions: Int(superblock.quorums?.partitions ?? 1))
+    init(_ file: SnapshotFile, _ superblock: Superblock, hasFeeds: Bool) {
+        self.init(
+            owner: superblock.identity, file: file, partitions: Int(superblock.quorums?.partitions ?? 1),
+            hasFeeds: hasFeeds)
     }
     /// It changes the page.
     init?(_ page: UnsafeMutableRawBufferPointer) {
         let partitions = UInt16(littleEndian: page.load(fromByteOffset: Self.partitionsOffset, as: UInt16.self))
         let complement = UInt16(littleEndian: page.load(fromByteOffset: Self.partitionsOffset + 2, as: UInt16.self))
+        let mark = page.load(fromByteOffset: Self.partitionsOffset + 4, as: UInt32.self)
         page.storeBytes(of: 0, toByteOffset: Self.partitionsOffset, as: UInt64.self)
-        guard partitions == ~complement, let (owner, file) = SnapshotHeader.decode(page.baseAddress!),
+        guard partitions == ~complement, mark == 0 || mark == Self.feedsMark,
+            let (owner, file) = SnapshotHeader.decode(page.baseAddress!),
             file.blockBytes == LogOptions().snapshotBlockBytes,
             max(file.description.slot, file.description.lengthBytes) < 1 << 62
         else { return nil }
-        self.init(owner: owner, file: file, partitions: Int(partitions))
+        self.init(owner: owner, file: file, partitions: Int(partitions), hasFeeds: mark != 0)
     }
 }
 
@@ -81,6 +90,20 @@ final class BackupReader {
     func read(into: UnsafeMutableRawBufferPointer) throws(StorageError) -> Int {
         guard let decryptor else { return try readStored(into: into) }
         return try decryptor.read(into: into, from: readStored)
+    }
+
+    /// Exactly so many bytes. Memory grows only as they come, since the count is the backup's own word.
+    func read(count: Int) throws(StorageError) -> [UInt8] {
+        var bytes: [UInt8] = []
+        while bytes.count < count {
+            let (start, wanted) = (bytes.count, min(count - bytes.count, 1 << 20))
+            bytes += repeatElement(0, count: wanted)
+            let got = bytes.withUnsafeMutableBytes { memory in
+                Result { () throws(StorageError) in try read(into: .init(rebasing: memory[start...])) }
+            }
+            guard try got.get() == wanted else { throw place.damaged("it ends early") }
+        }
+        return bytes
     }
 
     /// For an encrypted backup this also authenticates the last chunk.

@@ -113,7 +113,8 @@ final class ReplicaControl: @unchecked Sendable {
             try host.checkBackupSource()
             return configuration.durability == .disk
                 ? "\(host.askForSnapshot())" : "image " + images.add(try host.beginImage())
-        case "snapshot-taken" where words.count == 2: return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max))
+        case "snapshot-taken" where words.count == 2:
+            return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max) && !report.isCopyingFeeds)
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:

@@ -49,7 +49,7 @@ final class JournalSource {
             if time > passed { (passed, heardAt) = (time, now) }
             return .passed(passed)
         case .trimmed(let oldest): return .trimmed(throughSlot: oldest.slot)
-        case .keepsNothing: return .down
+        case .keepsNothing, .loading, .unreadable: return .down
         }
     }
 }
