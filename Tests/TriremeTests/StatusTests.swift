@@ -84,8 +84,8 @@ import TriremeRuntime
         let command = [UInt8](repeating: 7, count: 10_000)
         var replica: Replica? = try await Replica(
             cluster.configuration, id: 0, dataDirectory: path, format: true, stateMachine: Slow())
-        // More than a third of the log, so that there is a snapshot.
         for _ in 0..<500 { _ = try await replica!.submit(command) }
+        try await replica!.snapshot()
         replica!.stop()
         replica = nil
         let asked = Mutex(0)

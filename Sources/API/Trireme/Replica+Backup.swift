@@ -99,6 +99,7 @@ extension Replica {
         if isDurable {
             try await snapshot()
             while board.report.isCopyingFeeds { try await pause() }
+            if !allowStale { try host.checkHasHeldEntries() }
         } else {
             let errand = try host.beginImage()
             while try !host.hasImage(errand) { try await pause() }
@@ -210,7 +211,10 @@ extension ReplicaHost {
     }
     package func hasPassed(_ barrier: BarrierErrand) throws(TriremeError) -> Bool {
         guard let outcome = barrier.outcome else { return false }
-        guard outcome != .passed else { return true }
+        guard outcome != .passed else {
+            try checkHasHeldEntries()
+            return true
+        }
         let found =
             outcome == .behind
             ? "this replica does not get as far as other members have voted"
@@ -219,6 +223,13 @@ extension ReplicaHost {
             .unavailable,
             "\(found), so a backup could lack acknowledged commands: ask another replica, or take what is here with --allow-stale"
         )
+    }
+    package func checkHasHeldEntries() throws(TriremeError) {
+        guard board.report.lacksHeldEntries else { return }
+        throw TriremeError(
+            .unavailable,
+            "this replica lacks held events, since its disk is full or a member that may have them is down, so a backup would lack them too: "
+                + "ask another replica, or take what is here with --allow-stale")
     }
     package func hasSnapshot(_ request: UInt64) throws(TriremeError) -> Bool {
         let report = board.report

@@ -97,7 +97,10 @@ extension StateMachineHost {
         (hasHolds && !feeds.usesFiles ? UInt64(feeds.keptBytes) : 0, UInt64(feedWriter.formerBytes))
     }
     package func omitEntriesFromSnapshot() { feedWriter.omitEntries() }
-    package func snapshotBecameDurable() { feedWriter.noteDurable() }
+    package func snapshotBecameDurable() {
+        feedWriter.noteDurable()
+        feeds.keeper?.noteDurableSnapshot()
+    }
     /// The next snapshot founds a new cluster, and its slots after this one may differ from those that this cluster has decided.
     package func endEra(after slot: UInt64) { feeds.endEra(after: slot) }
 

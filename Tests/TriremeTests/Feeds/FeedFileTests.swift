@@ -134,11 +134,8 @@ extension HandReplica {
         #expect(all.hasAll(1) && all.disks[1].bytes > 24_000)
         all.disks[1].isFull = true
         all.fill(slots: 50)
-        #expect(all[1].host.execution.feeds.eventBytes < 80_000)
-        let (entries, end) = all[1].read()
-        #expect(all[0].read().entries.starts(with: entries) && end == all[1].oldest().map(FeedEnd.trimmed))
-        all[1].host.feedKeeper?.giveWay(bytes: 1 << 20)
-        #expect(all.disks[1].bytes == 0)
+        #expect((20_000..<80_000).contains(all[1].host.execution.feeds.eventBytes) && all.disks[1].bytes > 15_000)
+        #expect(all.hasAll(1, after: all[1].oldest() ?? .start))
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>) func aMemberCopiesWhatASnapshotHasSkipped(seed: UInt64) throws {
@@ -164,8 +161,31 @@ extension HandReplica {
         try all.replace(1, from: 2)
         all.talk(1_100, silent: [2])
         #expect(all[1].read().end == .trimmed(FeedPlace(11, 0, 99)) && !all[1].isCopying)
+        #expect(all[1].host.feedKeeper?.lacksHeld == true && all[1].host.feedBoard.mayStillGet(.events, after: .start))
         all.talk(200)
-        #expect(all.hasAll(1))
+        #expect(all.hasAll(1) && all[1].host.feedKeeper?.lacksHeld == false)
+    }
+
+    @Test func onASmallDiskTheOldestEventsGiveWayToTheNewestAndToSnapshots() throws {
+        let all = FileCluster()
+        all.disks[1].capacity = 200_000
+        all.fill(slots: 100)
+        let snapshot = try all[1].snapshot()
+        all.restart(1)
+        try all[1].restore(snapshot, slot: all.cluster.slot)
+        let oldest = try #require(all[1].oldest())
+        #expect(oldest.slot < 75 && all.hasAll(1, after: oldest))
+        all[1].host.feedKeeper?.giveWay(bytes: 50_000)
+        all.fill(slots: 50)
+        #expect(all.disks[1].freeBytes > 40_000 && all[1].host.feedKeeper?.lacksHeld == true)
+        // The snapshot takes the room for good.
+        all.disks[1].capacity -= all.disks[1].freeBytes
+        all[1].host.snapshotBecameDurable()
+        all.fill(slots: 50)
+        _ = try all[1].snapshot()
+        all[1].host.executionTurnEnded()
+        let kept = try #require(all[1].oldest())
+        #expect(all.hasAll(1, after: kept) && all[1].host.execution.feeds.eventBytes <= all.disks[1].bytes)
     }
 
     @Test func aDonorThatIsSilentForAWhileIsAskedAgainAndAHungOneIsPassedOver() throws {

@@ -2,6 +2,7 @@
 import Foundation
 import Testing
 import Trireme
+import TriremeStorage
 
 /// Each command has one event, which begins with its number. So has each query.
 private struct Numbers: StateMachine, Sendable {
@@ -188,6 +189,16 @@ extension [FeedEntry<[UInt8]>] {
         try FileManager.default.createDirectory(atPath: new.directory, withIntermediateDirectories: true)
         try await Replica.restore(new.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
         #expect(try await start(new, 0).events(after: nil).take(2_000).numbers == Array(1...2_000))
+
+        new.stop(0)
+        let folder = new.directory + "/0/feeds"
+        let superblock = try LogInspection<ReadOnlyDirectory>.open(directory: new.directory + "/0").superblock
+        let first = try #require(FileManager.default.contentsOfDirectory(atPath: folder).min())
+        try Data([1]).write(to: URL(filePath: "\(folder)/\(first)"))
+        #expect(try superblock.damagedFeedFiles(in: new.directory + "/0").count == 1)
+        try FileManager.default.removeItem(atPath: folder)
+        try FileManager.default.copyItem(atPath: cluster.directory + "/2/feeds", toPath: folder)
+        #expect(await failure { try await start(new, 0).events(after: nil).take(1) }?.code == .trimmed)
 
         let whole = try Data(contentsOf: URL(filePath: file))
         var flipped = whole

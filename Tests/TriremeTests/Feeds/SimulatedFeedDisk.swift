@@ -40,11 +40,11 @@ final class SimulatedFeedDisk: FeedDisk, @unchecked Sendable {
         }
     }
 
-    let path = "feeds"
     var state: State { didSet { afterChange(state) } }
     var afterChange: (State) -> Void = { _ in }
     var isFull = false
-    var freeBytes: Int { isFull ? 0 : 1 << 40 }
+    var capacity = 1 << 40
+    var freeBytes: Int { isFull ? 0 : capacity - bytes }
     /// Jobs wait here while it is not `nil`.
     var jobs: [FeedArchive.Job]?
     var lines: [String] = []
@@ -80,10 +80,11 @@ final class SimulatedFeedDisk: FeedDisk, @unchecked Sendable {
         state = next
     }
 
+    func path(of name: String) -> String { name }
     func names() -> [String] { Array(state.names.keys) }
     func write(_ name: String, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(StorageError) {
         if offset == 0 { change(nil, to: name, state.contents.count) }
-        guard !isFull else { throw StorageError(.full, "\(name) has no room") }
+        guard bytes.count <= freeBytes else { throw StorageError(.full, "\(name) has no room") }
         let file = try file(name)
         precondition(offset == state.contents[file].count, "files are only appended to")
         state.contents[file] += bytes

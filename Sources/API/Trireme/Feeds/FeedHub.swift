@@ -20,7 +20,8 @@ final class FeedHub: Sendable {
         (limits, cluster) = (configuration.feeds, configuration.clusterID)
         let archive = files.map { [waiting] directory, thread in
             FeedArchive(
-                on: FeedFolder(in: directory), post: thread.post, wake: { thread.post(waiting.resumeAll) }, tell: tell)
+                on: FeedFolder(in: directory, cluster: (configuration.clusterID.low, configuration.clusterID.high)),
+                post: thread.post, wake: { thread.post(waiting.resumeAll) }, tell: tell)
         }
         board = FeedBoard(cluster: cluster, archive: archive)
     }

@@ -53,7 +53,9 @@ import TriremeExecution
                 switch step {
                 case .entry(let entry, let bytes): return undecoded(entry, bytes)
                 case .trimmed(let oldest):
-                    throw .trimmed(kind, oldest: FeedPosition(oldest, in: hub.board.facts))
+                    let position = FeedPosition(oldest, in: hub.board.facts)
+                    throw hub.board.mayStillGet(kind, after: reader.place)
+                        ? .notCopied(kind, oldest: position) : .trimmed(kind, oldest: position)
                 case .atEnd:
                     if hasEnded { throw .ended }
                     if !exchange(&hasWaited, with: true), let start {

@@ -13,6 +13,12 @@ extension TriremeError {
             "this replica no longer has the \(kind) up to position \(oldest): go on after that one or ask another replica, and keep more with "
                 + "a hold or \(setting(kind))", cause: TrimmedFeed(oldest: oldest))
     }
+    static func notCopied(_ kind: FeedKind, oldest: FeedPosition) -> TriremeError {
+        TriremeError(
+            .trimmed,
+            "this replica lacks the \(kind) up to position \(oldest), and a member that may have them does not answer: try again when all "
+                + "members run", cause: TrimmedFeed(oldest: oldest))
+    }
     static func keepsNothing(_ kind: FeedKind) -> TriremeError {
         TriremeError(
             .invalidConfiguration,

@@ -93,6 +93,10 @@ package final class FeedBoard: Sendable {
         _ = reader.next()
         return (archive?.oldest(of: kind, memoryAfter: oldest) ?? oldest, max(oldest, reader.passed))
     }
+    /// Whether the entries after a place are missing here, and a member that has not answered may have them.
+    package func mayStillGet(_ kind: FeedKind, after place: FeedPlace) -> Bool {
+        archive?.view(of: kind).doubtful.contains { $0.continues(place.number128) } == true
+    }
     /// Asks for one wake-up. Look at ``JournalReader/hasNews`` afterwards: either that is true, or the reactor sees the request.
     package func requestWakeUp(for kind: FeedKind) {
         awaited.bitwiseOr(bit(kind), ordering: .sequentiallyConsistent)

@@ -47,7 +47,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.way = ring.presentWay
         report.versions = core.versions
         if schemas.isTyped { report.schema = schemas.keeper?.report ?? SchemaReport() }
+        // In this order, since the second is known when the first ends.
         report.isCopyingFeeds = feeds.keeper?.isCopying == true
+        report.lacksHeldEntries = feeds.keeper?.lacksHeld == true
         report.epoch = core.epochs.current.epoch
         report.round = core.election.currentBallot.round
         if let sequencer = core.sequencer {

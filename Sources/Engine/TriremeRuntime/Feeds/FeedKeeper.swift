@@ -9,6 +9,8 @@ public protocol FeedKeeper: AnyObject {
     var hasWork: Bool { get }
     /// Whether the replica lacks entries that another member may still give.
     var isCopying: Bool { get }
+    /// Whether it lacks held entries that it cannot get now, since its disk is full or a member does not answer.
+    var lacksHeld: Bool { get }
     /// Takes a pull or a piece.
     func take(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, from member: ReplicaID, now: UInt64)
     func turn(now: UInt64, donors: FeedDonors, send: Send)

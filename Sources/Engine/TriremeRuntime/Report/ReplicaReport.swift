@@ -144,6 +144,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var isRefusing = false
     public var resyncs = Resync.Counts()
     public var schema = SchemaReport()
+    /// It lacks held entries that it cannot get now, since its disk is full or a member does not answer.
+    public var lacksHeldEntries: Bool = false
     /// It lacks kept events or commands that another member may still give.
     public var isCopyingFeeds: Bool = false
     /// The newest roles that this replica knows of.

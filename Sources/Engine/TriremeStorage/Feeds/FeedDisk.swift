@@ -5,7 +5,7 @@ import Glibc
 /// A crash may undo or tear what ``sync(_:)`` and ``syncNames()`` have not made durable.
 package protocol FeedDisk: AnyObject {
     /// For messages.
-    var path: String { get }
+    func path(of name: String) -> String
     var freeBytes: Int { get }
     func names() throws(StorageError) -> [String]
     /// At offset 0 this makes a new file.
@@ -18,14 +18,24 @@ package protocol FeedDisk: AnyObject {
     func syncNames() throws(StorageError)
 }
 
-/// The first write makes the folder.
+/// The first write makes the folder. Each name begins with a tag of the cluster, so another cluster's files are never read.
 package final class FeedFolder: FeedDisk {
     static var name: String { "feeds" }
 
-    package let path: String
+    private let folder: String
     private var held: [String: Int32] = [:]
 
-    package init(in dataDirectory: String) { path = "\(dataDirectory)/\(Self.name)" }
+    private let prefix: String
+
+    package init(in dataDirectory: String, cluster: (low: UInt64, high: UInt64)) {
+        folder = "\(dataDirectory)/\(Self.name)"
+        let tag = String(
+            withUnsafeBytes(of: cluster) { trm_crc32c(0, $0.baseAddress.unsafelyUnwrapped, 16) }, radix: 16)
+        prefix = String(repeating: "0", count: 8 - tag.count) + tag + "-"
+    }
+    convenience init(in dataDirectory: String, of owner: LogIdentity) {
+        self.init(in: dataDirectory, cluster: (owner.clusterLow, owner.clusterHigh))
+    }
     deinit { for descriptor in held.values { close(descriptor) } }
 
     /// Keeps a file readable under this name, even if its replica renames or removes it.
@@ -33,13 +43,18 @@ package final class FeedFolder: FeedDisk {
 
     package var freeBytes: Int {
         var free: UInt64 = 0
-        return trm_free_bytes(path, &free) == 0 ? Int(clamping: free) : .max
+        return trm_free_bytes(folder, &free) == 0 ? Int(clamping: free) : .max
     }
 
-    package func names() throws(StorageError) -> [String] { try DirectoryEntries.names(in: path) ?? [] }
+    package func names() throws(StorageError) -> [String] {
+        try DirectoryEntries.names(in: folder)?.filter { $0.hasPrefix(prefix) }.map {
+            String($0.dropFirst(prefix.count))
+        } ?? []
+    }
+    package func path(of name: String) -> String { "\(folder)/\(prefix)\(name)" }
 
     package func write(_ name: String, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(StorageError) {
-        if offset == 0, try DirectoryEntries.makeDirectory(path) { try DirectoryEntries.sync(path + "/..") }
+        if offset == 0, try DirectoryEntries.makeDirectory(folder) { try DirectoryEntries.sync(folder + "/..") }
         let descriptor = try open(name, offset == 0 ? O_WRONLY | O_CREAT | O_TRUNC : O_WRONLY)
         defer { close(descriptor) }
         var done = 0
@@ -71,21 +86,21 @@ package final class FeedFolder: FeedDisk {
     }
 
     package func rename(_ name: String, to new: String) throws(StorageError) {
-        guard Glibc.rename("\(path)/\(name)", "\(path)/\(new)") == 0 else {
+        guard Glibc.rename(path(of: name), path(of: new)) == 0 else {
             throw failure(name, "cannot be renamed", errno)
         }
     }
-    package func remove(_ name: String) throws(StorageError) { try DirectoryEntries.remove("\(path)/\(name)") }
-    package func syncNames() throws(StorageError) { if access(path, F_OK) == 0 { try DirectoryEntries.sync(path) } }
+    package func remove(_ name: String) throws(StorageError) { try DirectoryEntries.remove(path(of: name)) }
+    package func syncNames() throws(StorageError) { if access(folder, F_OK) == 0 { try DirectoryEntries.sync(folder) } }
 
     private func open(_ name: String, _ flags: Int32) throws(StorageError) -> Int32 {
-        let descriptor = Glibc.open("\(path)/\(name)", flags | O_CLOEXEC, 0o600)
+        let descriptor = Glibc.open(path(of: name), flags | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw failure(name, "cannot be opened", errno) }
         return descriptor
     }
     private func failure(_ name: String, _ what: String, _ error: Int32) -> StorageError {
         let code: StorageError.Code =
             [ENOSPC, EDQUOT].contains(error) ? .full : [ENOENT, ENODATA, EIO, EBADMSG].contains(error) ? .damaged : .io
-        return StorageError(code, "\(path)/\(name) \(what) (\(error == ENODATA ? "it ends early" : reason(-error)))")
+        return StorageError(code, "\(path(of: name)) \(what) (\(error == ENODATA ? "it ends early" : reason(-error)))")
     }
 }

@@ -149,8 +149,8 @@ package final class FeedFiles {
     ///
     /// - Parameter repairs: whether a damaged block is removed. A damaged header takes the rest of its file along.
     package func block(after position: UInt128, repairs: Bool) throws(StorageError) -> FeedBlock? {
-        guard let place = all.firstIndex(where: { $0.span.continues(position) }) else { return nil }
-        let file = all[place]
+        guard let found = all.firstIndex(where: { $0.span.continues(position) }) else { return nil }
+        let file = all[found]
         var walk = Walk(passed: file.span.after)
         if position > file.span.after, let offset = offsets[position] { walk = Walk(passed: position, offset: offset) }
         do throws(StorageError) {
@@ -164,8 +164,10 @@ package final class FeedFiles {
             return block
         } catch {
             guard repairs, error.code == .damaged else { throw error }
-            all.remove(at: place)
+            all.remove(at: found)
             try? rescue(after: walk, of: file)
+            // A rescue that fails may remove other files.
+            let place = all.firstIndex { $0.span.after > file.span.after } ?? all.count
             all.insert(file, at: place)
             // A file that the disk will not change is still never read again.
             if (try? cut(place, after: walk.passed)) == nil { leftovers.append(all.remove(at: place).name) }
@@ -209,6 +211,6 @@ package final class FeedFiles {
     }
 
     private func damage(of file: File, at offset: Int) -> StorageError {
-        StorageError(.damaged, "\(disk.path)/\(file.name) has a damaged block at byte \(offset)")
+        StorageError(.damaged, "\(disk.path(of: file.name.description)) has a damaged block at byte \(offset)")
     }
 }

@@ -39,7 +39,7 @@ public enum Backup {
             throw snapshot.unreadableHeader
         }
         // After the superblock, so that the files have the entries up to its snapshot.
-        let feeds = try BackupFeeds(of: directory, through: snapshot.slot)
+        let feeds = try BackupFeeds(of: directory, owner: superblock.identity, through: snapshot.slot)
         let (header, writer) = (BackupHeader(source, superblock, hasFeeds: feeds != nil), try BackupWriter(place))
         try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
             try device.readNow(.snapshot(snapshot.file), at: offset, into: into)
@@ -127,7 +127,7 @@ public enum Backup {
             }
         }
         var feeds: BackupFeeds?
-        if let directory { feeds = try BackupFeeds(of: directory, through: slot) }
+        if let directory { feeds = try BackupFeeds(of: directory, owner: superblock.identity, through: slot) }
         try feeds?.write(to: target, at: writer.file.end, skipsDamage: true) {}
         let header = BackupHeader(writer.file, superblock, hasFeeds: feeds != nil)
         try target.write(header)
@@ -217,7 +217,7 @@ public enum Backup {
             try source.report(block, to: progress)
         }
         if header.hasFeeds {
-            try BackupFeeds.restore(from: reader, to: path) { () throws(StorageError) in
+            try BackupFeeds.restore(from: reader, to: path, owner: identity) { () throws(StorageError) in
                 try source.reportAll(to: progress)
             }
         }

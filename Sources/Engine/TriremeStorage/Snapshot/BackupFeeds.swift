@@ -12,11 +12,11 @@ struct BackupFeeds {
     private let limit: UInt128
 
     /// Returns `nil` where no file has entries up to this slot.
-    init?(of dataDirectory: String, through slot: UInt64) throws(StorageError) {
+    init?(of dataDirectory: String, owner: LogIdentity, through slot: UInt64) throws(StorageError) {
         limit = UInt128(slot + 1) << 64
         var (found, attempts) = ([FeedFiles](), 0)
         while found.isEmpty {
-            let folder = FeedFolder(in: dataDirectory)
+            let folder = FeedFolder(in: dataDirectory, of: owner)
             let names = try folder.names()
             found = [try FeedFiles(feed: 0, on: folder), try FeedFiles(feed: 1, on: folder)]
             attempts += 1
@@ -55,6 +55,25 @@ struct BackupFeeds {
         try Self.write([Self.end(after: blocks).bytes], to: writer, at: &offset)
     }
 
+    /// Reads every block. Returns one sentence for each damaged file.
+    func damage() throws(StorageError) -> [String] {
+        var found: [String] = []
+        for files in feeds {
+            for file in files.all {
+                var position = file.span.after
+                do {
+                    while position < file.span.last, let block = try files.block(after: position, repairs: false) {
+                        position = block.header.span.last
+                    }
+                } catch {
+                    guard error.code == .damaged else { throw error }
+                    found.append(error.message)
+                }
+            }
+        }
+        return found
+    }
+
     private static func block(after position: UInt128, of files: FeedFiles, skipsDamage: Bool) throws(StorageError)
         -> FeedBlock?
     {
@@ -63,8 +82,8 @@ struct BackupFeeds {
             if skipsDamage { return nil }
             throw StorageError(
                 .io,
-                "\(error), so the backup would lack kept events: back up another replica, or delete that file and restart this one, "
-                    + "which then copies the events from the others")
+                "\(error), so the backup would lack kept events: back up another replica, or let a consumer read them here, "
+                    + "so that this one copies them again")
         }
     }
 
@@ -92,10 +111,12 @@ struct BackupFeeds {
     }
 
     /// Makes the files of a new data directory.
-    static func restore(from reader: BackupReader, to dataDirectory: String, goesOn: () throws(StorageError) -> Void)
+    static func restore(
+        from reader: BackupReader, to dataDirectory: String, owner: LogIdentity, goesOn: () throws(StorageError) -> Void
+    )
         throws(StorageError)
     {
-        let folder = FeedFolder(in: dataDirectory)
+        let folder = FeedFolder(in: dataDirectory, of: owner)
         let feeds = [try FeedFiles(feed: 0, on: folder), try FeedFiles(feed: 1, on: folder)]
         try forEachBlock(of: reader) { (block) throws(StorageError) in
             try block.entries.span.bytes.withUnsafeBytes { (entries) throws(StorageError) in
@@ -121,5 +142,12 @@ struct BackupFeeds {
             try body(block)
             blocks += 1
         }
+    }
+}
+
+extension Superblock {
+    /// Reads the feeds' files of this superblock's data directory. Returns one sentence for each damaged one.
+    package func damagedFeedFiles(in dataDirectory: String) throws(StorageError) -> [String] {
+        try BackupFeeds(of: dataDirectory, owner: identity, through: .max - 1)?.damage() ?? []
     }
 }

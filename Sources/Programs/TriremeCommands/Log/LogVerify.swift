@@ -22,13 +22,20 @@ struct LogVerify: ParsableCommand {
         var (result, superblock, layout, isInUse) = try look()
         // A running replica recycles segments and rewrites the superblock under our eyes: then once more.
         for _ in 0..<3 where isInUse && !result.isWhole { (result, superblock, layout, isInUse) = try look() }
+        let feeds = try superblock.damagedFeedFiles(in: target.directory)
         if target.json {
-            Terminal.say(json(result, superblock, layout, isInUse).text)
+            Terminal.say(json(result, superblock, layout, isInUse, feeds).text)
         } else {
-            lines(result, superblock, layout, isInUse).forEach(Terminal.say)
+            var lines = lines(result, superblock, layout, isInUse)
+            lines.insert(contentsOf: feeds.map { "DAMAGED \($0)" }, at: lines.count - 1)
+            if result.isWhole, !feeds.isEmpty {
+                lines[lines.count - 1] =
+                    "damaged: kept events; a start goes on, and copies them from other members when they are read"
+            }
+            lines.forEach(Terminal.say)
         }
         if case .refuses = result.verdict { throw ExitCode(2) }
-        if !result.isWhole { throw ExitCode(1) }
+        if !result.isWhole || !feeds.isEmpty { throw ExitCode(1) }
     }
     private func look() throws -> (LogVerification, Superblock, DeviceLayout?, isInUse: Bool) {
         try target.look("verify") { inspection in
@@ -113,7 +120,9 @@ struct LogVerify: ParsableCommand {
         return lines
     }
 
-    private func json(_ result: LogVerification, _ superblock: Superblock, _ layout: DeviceLayout?, _ isInUse: Bool)
+    private func json(
+        _ result: LogVerification, _ superblock: Superblock, _ layout: DeviceLayout?, _ isInUse: Bool, _ feeds: [String]
+    )
         -> JSON
     {
         let verdict: JSON =
@@ -131,7 +140,8 @@ struct LogVerify: ParsableCommand {
             }
         return .members([
             "schema": "trireme-log-verify/1", "log": LogText.json(target.directory, superblock, isInUse: isInUse),
-            "isWhole": .bool(result.isWhole), "records": .unsigned(result.statistics.total.records),
+            "isWhole": .bool(result.isWhole && feeds.isEmpty), "damagedFeedFiles": .array(feeds.map(JSON.string)),
+            "records": .unsigned(result.statistics.total.records),
             "bytes": .unsigned(result.statistics.total.bytes), "durableMark": .unsigned(result.durableMark),
             "end": result.end.map {
                 .members(["offset": .unsigned($0.offset), "state": .string($0.end.rawValue)])

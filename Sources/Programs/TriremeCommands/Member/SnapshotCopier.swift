@@ -20,11 +20,15 @@ struct SnapshotCopier {
                 usleep(20_000)
             }
         }
-        if !allowsStale, let barrier = try beginBarrier(replica) {
+        func checkIsCurrent() throws {
+            guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
             try wait("barrier-passed \(barrier)", "waiting for a quorum, and for the replica to catch up")
         }
+        try checkIsCurrent()
         let request = try replica.ask("snapshot")
         try wait("snapshot-taken \(request)", "waiting for the replica's snapshot")
+        // The replica may have found meanwhile that it lacks held events.
+        if !request.hasPrefix("image ") { try checkIsCurrent() }
         // A file with a name of its own is removed before this process ends.
         if place.stream == nil { Interruption.hold() }
         let image = request.hasPrefix("image ") ? request.dropFirst(6) : nil

@@ -96,14 +96,17 @@ package final class FeedArchive: Sendable {
     }
 
     /// Writes a sealed chunk that its journal still lists.
-    func store(_ chunk: JournalChunk, of kind: FeedKind) -> Ticket {
+    ///
+    /// - Parameter evicts: whether the oldest file gives way on a full disk.
+    func store(_ chunk: JournalChunk, of kind: FeedKind, evicts: Bool) -> Ticket {
         guard chunk.pin() else { fatalError("a journal has handed over a chunk that it had dropped") }
         let bytes = chunk.filled
         addBacklog(bytes, of: kind)
         return change(kind) { shelf in
             let entries = UnsafeRawBufferPointer(rebasing: chunk.memory[..<bytes])
             let span = FeedSpan(after: chunk.after.number128, last: chunk.last.number128)
-            return shelf.store(FeedBlock.Header(feed: kind.number, span: span, entries: entries), entries)
+            return shelf.store(
+                FeedBlock.Header(feed: kind.number, span: span, entries: entries), entries, evicts: evicts)
         } finally: { [self] in
             chunk.unpin()
             addBacklog(-bytes, of: kind)

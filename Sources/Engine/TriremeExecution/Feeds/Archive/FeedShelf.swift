@@ -32,10 +32,11 @@ final class FeedShelf {
         var gaps: [FeedGap] = []
         /// The disk has refused entries, or files have given way. The shelf wants to look again now and then.
         var lacksRoom: Bool = false
+        /// The gaps for which some member has not answered yet.
+        var doubtful: [FeedSpan] = []
+        /// A hold covers one of those, or entries that this disk has had no room for.
+        var lacksHeld: Bool = false
     }
-
-    /// Files beyond this size leave an eighth of their own free, for the snapshots of other shards on the same disk.
-    private static var modestBytes: Int { 64 << 20 }
 
     private let kind: FeedKind
     private let disk: any FeedDisk
@@ -47,14 +48,13 @@ final class FeedShelf {
     /// `nil` below the cluster version of files.
     private var needs: FeedNeeds?
     private var floor: UInt128 = 0
-    /// The ends of the gaps that no member fills at present.
-    private var hopeless: Set<UInt128> = []
+    /// By their ends, the gaps that no member fills at present. Of a lost one, all members have said that they have nothing.
+    private var hopeless: [UInt128: (after: UInt128, isLost: Bool)] = [:]
     private var waiting: [BlockLoad] = []
     private var isFailing: Bool = false
     /// While the disk refuses entries, no gap is filled or awaited.
     private var isPaused: Bool = false
-    /// What has given way to snapshots. It is copied again once the disk has ample room.
-    private var yielded: (through: UInt128, bytes: Int) = (0, 0)
+    private var room: FeedRoom = FeedRoom()
     private(set) var view: View = View()
 
     init(_ kind: FeedKind, on disk: any FeedDisk, tell: @escaping @Sendable (LogLine) -> Void) {
@@ -92,24 +92,43 @@ final class FeedShelf {
 
     func cut(after place: FeedPlace) {
         (pendingCut, floor) = (min(pendingCut ?? .max, place.number128), min(floor, place.number128))
-        hopeless = []
+        hopeless = [:]
         change { _ in }
     }
 
-    func store(_ header: FeedBlock.Header, _ entries: UnsafeRawBufferPointer) -> Bool {
-        let keptBytes = max(needs?.limitBytes ?? 0, needs?.memoryBytes ?? 0)
+    /// - Parameter evicts: whether the oldest file gives way where the disk has no room. Otherwise memory can keep the entries for now.
+    func store(_ header: FeedBlock.Header, _ entries: UnsafeRawBufferPointer, evicts: Bool) -> Bool {
         let isStored = change { (files) throws(StorageError) in
-            let reserve = files.bytes > Self.modestBytes ? min(files.bytes / 8, 4 << 30) : 0
-            guard reserve == 0 || disk.freeBytes >= reserve else {
-                throw StorageError(
-                    .full, "\(disk.path) has to leave \(reserve >> 20) MiB of its disk free for snapshots")
+            do throws(StorageError) {
+                try append(header, entries, to: files)
+            } catch {
+                guard error.code == .full, evicts || room.isEvicting,
+                    files.all.first?.span.last ?? .max < header.span.after,
+                    let bytes = room.beginEviction(
+                        blockBytes: entries.count, fileBytes: files.bytes, freeBytes: disk.freeBytes)
+                else { throw error }
+                try yield(bytes, of: files)
+                try append(header, entries, to: files)
             }
-            try files.append(header, entries, keptBytes: keptBytes)
-
         }
-        if isStored { isPaused = false }
-        if isStored, exchange(&isFailing, with: false) { tell(.info("feeds: the disk takes the kept \(kind) again")) }
-        return isStored
+        guard isStored else { return false }
+        isPaused = false
+        room.noteStored()
+        if exchange(&isFailing, with: false), !room.isEvicting {
+            tell(.info("feeds: the disk takes the kept \(kind) again"))
+        }
+        return true
+    }
+
+    private func append(_ header: FeedBlock.Header, _ entries: UnsafeRawBufferPointer, to files: FeedFiles)
+        throws(StorageError)
+    {
+        let reserve = room.reserve(besideFileBytes: files.bytes)
+        guard reserve == 0 || disk.freeBytes >= reserve else {
+            throw StorageError(
+                .full, "the feeds' files have to leave \(reserve >> 20) MiB of the disk free for snapshots")
+        }
+        try files.append(header, entries, keptBytes: max(needs?.limitBytes ?? 0, needs?.memoryBytes ?? 0))
     }
 
     func commit() { change { (files) throws(StorageError) in try files.commit() } }
@@ -118,8 +137,9 @@ final class FeedShelf {
         self.needs = needs
         floor = max(floor, needs.floor.number128)
         holds.replace(by: needs.holds)
-        if view.lacksRoom, disk.freeBytes >= 2 * (yielded.bytes + Self.modestBytes) {
-            (isPaused, yielded) = (false, (0, 0))
+        let wanted = needs.holds.reduce(needs.limitBytes) { max($0, $1.boundBytes) }
+        if view.lacksRoom, room.recover(fileBytes: view.bytes, freeBytes: disk.freeBytes, wantedBytes: wanted) {
+            isPaused = false
         }
         change { (files) throws(StorageError) in
             var rest = countedBytes(of: files, needs)
@@ -142,22 +162,28 @@ final class FeedShelf {
     /// A snapshot has no room. The oldest files give way, so that no consumer stops the cluster.
     func giveWay(bytes: Int) {
         change { (files) throws(StorageError) in
-            var freed = 0
-            while freed < bytes, let oldest = files.all.first {
-                try files.removeOldest()
-                freed += oldest.bytes
-                yielded = (max(yielded.through, oldest.span.last), yielded.bytes + oldest.bytes)
-            }
-            guard freed > 0 else { return }
-            tell(
-                .warning(
-                    "feeds: the disk has no room for a snapshot, so this replica has dropped the oldest \(freed) bytes of kept \(kind), and "
-                        + "their consumers get the error trimmed: free disk space, or advance or release the holds"))
+            guard !files.all.isEmpty else { return }
+            try yield(room.noteRefusedSnapshot(leastBytes: bytes, freeBytes: disk.freeBytes), of: files)
         }
     }
+    func noteDurableSnapshot() { room.noteDurableSnapshot() }
 
-    func note(_ gap: FeedGap, isHopeless: Bool) {
-        if isHopeless { hopeless.insert(gap.span.last) } else { hopeless.remove(gap.span.last) }
+    private func yield(_ bytes: Int, of files: FeedFiles) throws(StorageError) {
+        let former = room.yielded.bytes
+        while room.yielded.bytes - former < bytes, let oldest = files.all.first {
+            try files.removeOldest()
+            room.noteYielded(through: oldest.span.last, bytes: oldest.bytes)
+        }
+        guard former == 0 else { return }
+        tell(
+            .warning(
+                "feeds: the disk is full, so this replica drops its oldest kept \(kind), and their consumers get the error trimmed: "
+                    + "free disk space, or advance or release the holds"))
+    }
+
+    func note(_ gap: FeedGap, isHopeless: Bool, isLost: Bool) {
+        let wasLost = hopeless[gap.span.last]?.isLost == true
+        hopeless[gap.span.last] = isHopeless ? (gap.span.after, isLost || wasLost) : nil
     }
 
     // MARK: Loads
@@ -193,7 +219,7 @@ final class FeedShelf {
             look()
             return outcome(of: load, isClosed: false)
         }
-        if view.gaps.contains(where: { $0.span.continues(position) && !hopeless.contains($0.span.last) }) {
+        if view.gaps.contains(where: { $0.span.continues(position) && hopeless[$0.span.last] == nil }) {
             return isClosed ? .closed : nil
         }
         return .missing(until: view.spans.first { $0.after > position }?.after ?? .max)
@@ -210,7 +236,7 @@ final class FeedShelf {
     }
 
     private func look() {
-        view = View(lacksRoom: isPaused || yielded.bytes > 0)
+        view = View(lacksRoom: isPaused || room.yielded.bytes > 0)
         guard let files, pendingCut == nil else { return }
         view.bytes = files.bytes
         for file in files.all {
@@ -220,7 +246,12 @@ final class FeedShelf {
                 view.spans.append(file.span)
             }
         }
-        guard let needs, !isPaused else { return }
+        guard let needs else { return }
+        view.lacksHeld = needs.holds.contains { isPaused && isFailing || $0.place.number128 < room.yielded.through }
+        guard !isPaused else {
+            hopeless = [:]
+            return
+        }
         var (end, later) = (needs.memoryAfter.number128, needs.memoryBytes)
         for file in files.all.reversed() where file.span.after < end {
             addGap(FeedSpan(after: file.span.last, last: end), laterBytes: later, needs)
@@ -228,7 +259,13 @@ final class FeedShelf {
             end = file.span.after
         }
         addGap(FeedSpan(after: 0, last: end), laterBytes: later, needs)
-        hopeless.formIntersection(view.gaps.map(\.span.last))
+        // A gap that has grown at its start is a new one.
+        hopeless = hopeless.filter { end, known in
+            view.gaps.contains { $0.span.last == end && $0.span.after >= known.after }
+        }
+        view.doubtful = view.gaps.map(\.span).filter { hopeless[$0.last]?.isLost == false }
+        view.lacksHeld =
+            view.lacksHeld || view.doubtful.contains { gap in needs.holds.contains { $0.place.number128 < gap.last } }
     }
 
     private func addGap(_ span: FeedSpan, laterBytes: Int, _ needs: FeedNeeds) {
@@ -236,7 +273,7 @@ final class FeedShelf {
         wants.append((0, needs.limitBytes))
         wants.removeAll { $0.after >= span.last || $0.bytes <= laterBytes }
         guard let after = wants.map(\.after).min(), let bytes = wants.map(\.bytes).max() else { return }
-        let wanted = span.clipped(to: FeedSpan(after: max(after, floor, yielded.through), last: .max))
+        let wanted = span.clipped(to: FeedSpan(after: max(after, floor, room.yielded.through), last: .max))
         if !wanted.isEmpty { view.gaps.append(FeedGap(kind: kind, span: wanted, bytes: bytes - laterBytes)) }
     }
 }

@@ -22,6 +22,8 @@ final class JournalOutlet {
     /// Whether execution has to wait for the disk.
     var isBackedUp: Bool { archive.backlogBytes(of: kind) > backlogBytesMaximum + inheritedBytes }
     var hasHanded: Bool { !handed.isEmpty }
+    /// Whether memory has entries that the disk has refused.
+    var hasRefused: Bool { handed.contains { $0.ticket.state == .failed } }
     var hasStored: Bool { handed.first?.ticket.state == .done }
     var fileBytes: Int { archive.view(of: kind).bytes }
 
@@ -61,9 +63,11 @@ final class JournalOutlet {
     /// Hands over the sealed chunks that memory has no room for, or all of them.
     func handOver(from oldest: JournalChunk?, keptBytes: Int, isAll: Bool) {
         guard isOpen else { return }
+        // Memory rides out a short lack of room, as long as it is half empty.
+        let hasFailed = handed.first?.ticket.state == .failed && keptBytes > backlogBytesMaximum / 2
         var next = handed.isEmpty ? oldest : handed.last?.chunk.next?.takeUnretainedValue()
         while let chunk = next, chunk.isSealed, isAll || keptBytes - handedBytes - chunk.filled >= archive.memoryBytes {
-            handed.append((chunk, archive.store(chunk, of: kind)))
+            handed.append((chunk, archive.store(chunk, of: kind, evicts: isAll || hasFailed)))
             (handedBytes, hasUncommitted) = (handedBytes + chunk.filled, true)
             next = chunk.next?.takeUnretainedValue()
         }
@@ -71,7 +75,7 @@ final class JournalOutlet {
 
     func retryFailed() {
         for place in handed.indices where handed[place].ticket.state == .failed {
-            handed[place].ticket = archive.store(handed[place].chunk, of: kind)
+            handed[place].ticket = archive.store(handed[place].chunk, of: kind, evicts: true)
             hasUncommitted = true
         }
     }

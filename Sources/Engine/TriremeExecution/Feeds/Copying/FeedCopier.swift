@@ -21,6 +21,8 @@ struct FeedCopier {
     }
     private struct Search {
         let since: UInt64
+        /// Where the gap began when the search did.
+        let after: UInt128
         var asked: MemberSet = MemberSet()
         /// Those of them that have not answered, and how often they were asked again.
         var silent: (members: MemberSet, rounds: Int) = (MemberSet(), 1)
@@ -37,7 +39,8 @@ struct FeedCopier {
     private var pace: FeedDownload.Pace = FeedDownload.Pace()
     /// Since the copier was last idle.
     private var copiedBytes: Int = 0
-    private var lastCommit: FeedArchive.Ticket?
+    /// Of the last commit or verdict. Until it is done, the archive does not show it.
+    private var lastJob: FeedArchive.Ticket?
 
     init(_ archive: FeedArchive, tell: @escaping @Sendable (LogLine) -> Void) {
         (self.archive, self.tell) = (archive, tell)
@@ -45,7 +48,7 @@ struct FeedCopier {
 
     var hasWork: Bool { archive.hasGaps || !searches.isEmpty || download != nil || copiedBytes > 0 }
     /// Whether the replica lacks entries that a member may still give, or has not made them durable yet.
-    var isCopying: Bool { copiedBytes > 0 || lastCommit?.state == .pending || hasHope }
+    var isCopying: Bool { copiedBytes > 0 || lastJob?.state == .pending || hasHope }
     private var hasHope: Bool { archive.gaps.contains { searches[Key($0)]?.isHopeless != true } }
     var wantsTurns: Bool { download != nil || isCopying }
 
@@ -60,7 +63,7 @@ struct FeedCopier {
         endDownload(now: now)
         guard storing == nil else { return }
         let gaps = archive.gaps
-        searches = searches.filter { key, _ in gaps.contains { Key($0) == key } }
+        searches = searches.filter { key, search in gaps.contains { Key($0) == key && $0.span.after >= search.after } }
         for gap in gaps {
             guard let donor = review(gap, now: now, donors: donors), download == nil else { continue }
             download = FeedDownload(gap, from: donor, pace: pace, now: now)
@@ -71,9 +74,11 @@ struct FeedCopier {
 
     /// Returns the member to ask next.
     private mutating func review(_ gap: FeedGap, now: UInt64, donors: FeedDonors) -> ReplicaID? {
-        var search = searches[Key(gap)] ?? Search(since: now)
+        var search = searches[Key(gap)] ?? Search(since: now, after: gap.span.after)
         defer { searches[Key(gap)] = search }
-        if now >= search.retry.at { (search.asked, search.retry.at) = (MemberSet(), .max) }
+        if now >= search.retry.at {
+            (search.asked, search.silent.members, search.retry.at) = (MemberSet(), MemberSet(), .max)
+        }
         if donors.heard.isSubset(of: search.asked), !search.silent.members.isEmpty,
             search.silent.rounds < Self.roundsMaximum
         {
@@ -85,15 +90,16 @@ struct FeedCopier {
         guard search.retry.at == .max, left.isEmpty || now - search.since >= Self.graceNanoseconds else { return nil }
         search.retry = (now + search.retry.after, min(2 * search.retry.after, Self.retryNanoseconds.upperBound))
         search.isHopeless = true
-        note(gap, isHopeless: true)
+        note(gap, isHopeless: true, isLost: left.isEmpty && search.silent.members.isEmpty)
         return nil
     }
 
-    private func note(_ gap: FeedGap, isHopeless: Bool) {
-        archive.change(gap.kind) { shelf in
-            shelf.note(gap, isHopeless: isHopeless)
+    private mutating func note(_ gap: FeedGap, isHopeless: Bool, isLost: Bool = false) {
+        let ticket = archive.change(gap.kind) { shelf in
+            shelf.note(gap, isHopeless: isHopeless, isLost: isLost)
             return true
         }
+        if searches[Key(gap)]?.isHopeless != true { lastJob = ticket }
     }
 
     private mutating func endDownload(now: UInt64) {
@@ -101,7 +107,8 @@ struct FeedCopier {
         let key = Key(current.gap)
         if storing == nil, current.isWhole, let header = current.header {
             storing = archive.change(current.gap.kind) { [entries = current.entries] shelf in
-                FeedBlock(header, entries: entries)?.entries.withUnsafeBytes { shelf.store(header, $0) } ?? false
+                FeedBlock(header, entries: entries)?.entries.withUnsafeBytes { shelf.store(header, $0, evicts: false) }
+                    ?? false
             }
         }
         guard storing.map({ $0.state != .pending }) ?? current.hasFailed(now: now) else { return }
@@ -111,7 +118,12 @@ struct FeedCopier {
             }
             copiedBytes += current.entries.count
             if searches[key]?.isHopeless == true { note(current.gap, isHopeless: false) }
-            searches[key] = Search(since: now, asked: searches[key]?.asked ?? MemberSet())
+            // Members that have refused or were silent are asked again only when this donor has no more.
+            var search = Search(since: now, after: current.gap.span.after)
+            if let former = searches[key] {
+                (search.asked, search.silent.members) = (former.asked, former.silent.members)
+            }
+            searches[key] = search
         } else {
             searches[key]?.asked.insert(current.donor)
             if !current.isRefused { searches[key]?.silent.members.insert(current.donor) }
@@ -125,7 +137,7 @@ struct FeedCopier {
             "feeds: this replica has copied \(exchange(&copiedBytes, with: 0)) bytes, and has all that the others could give"
         )
         for kind in FeedKind.allCases {
-            lastCommit = archive.change(kind) { [tell] shelf in
+            lastJob = archive.change(kind) { [tell] shelf in
                 shelf.commit()
                 if kind == FeedKind.allCases.last { tell(line) }
                 return true

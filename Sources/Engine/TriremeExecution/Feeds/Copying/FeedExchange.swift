@@ -18,6 +18,12 @@ final class FeedExchange: FeedKeeper {
     /// Whether it waits for the archive's thread, or for a short timeout.
     var wantsTurns: Bool { archive.isBusy || hasWork && (copier.wantsTurns || donor.owesAnswer) }
     var isCopying: Bool { copier.isCopying }
+    var lacksHeld: Bool {
+        [feeds.events, feeds.commands].contains { journal in
+            archive.view(of: journal.kind).lacksHeld
+                || journal.outlet?.hasRefused == true && feeds.facts.holds.contains { $0.kind == journal.kind }
+        }
+    }
 
     func take(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, from member: ReplicaID, now: UInt64) {
         if kind == .feedPiece, let piece = FeedPiece.decode(body) {
@@ -47,6 +53,15 @@ final class FeedExchange: FeedKeeper {
         for kind in FeedKind.allCases {
             archive.change(kind) { shelf in
                 shelf.giveWay(bytes: Int(clamping: bytes))
+                return true
+            }
+        }
+    }
+
+    func noteDurableSnapshot() {
+        for kind in FeedKind.allCases where archive.view(of: kind).lacksRoom {
+            archive.change(kind) { shelf in
+                shelf.noteDurableSnapshot()
                 return true
             }
         }
