@@ -156,8 +156,8 @@ example: setup
 	Examples/Ledger/run
 
 # docs/start.md, followed in an empty folder.
-embedding-test: test-setup
-	Tests/Embedding/run --examples
+embedding-test: test-setup build
+	Tests/Embedding/run
 
 # The files of Tuning under the tools that read them; sets nothing.
 tuning-test: simulator library test-setup

@@ -4,9 +4,11 @@ from stage import Load, Stage
 
 HOUR = 3600
 SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-testing"
+# Idle replicas poll, so many tests at once take three times as long.
+FEW_AT_ONCE = "SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=8"
 MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
-SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest"
+SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf"
 WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 
@@ -28,13 +30,12 @@ REGULAR: list[Stage] = [
     *scripts("cluster reads bench", "processes", Load.TIMED),
     *scripts("switched-off paths encryption ending", "networks", Load.TIMED),
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
-    Stage("replicas", rf"{SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
+    Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network daemons faults strangers", "networks"),
-    *scripts("languages log device files settings compression resp budgets redis-cluster access catchup announced watching remote backup "
-             "recover returning replacing growing shards moves comparing c-library container simulator", "processes"),
+    *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
+             "recover returning replacing shards moves comparing c-library container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
-    Stage("embedding", "Tests/Embedding/run", needs=("build",)),
     Stage("models", f"{SUITES} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-suites",), "suites"),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
@@ -47,13 +48,15 @@ LONG: list[Stage] = [
     # Only from this release does the cluster version rise.
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
+    slow("growing", "Tests/EndToEnd/growing.sh", "build"),
+    slow("budgets", "Tests/EndToEnd/budgets.sh", "build"),
     slow("busy-poll", "Tests/EndToEnd/busy-poll.sh", "build"),
     slow("counts", "make bench-check"),
     slow("shim-checked", "make -j2 shim-test"),
     slow("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
     slow("sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
     slow("more-seeds", "make simulate SEEDS=50"),
-    slow("examples", "make embedding-test"),
+    slow("examples", "make embedding-test", "build"),
     slow("small-bench", "Tests/EndToEnd/small-bench.sh"),
     slow("reference", "make docs"),
     slow("install", "make install-test"),
