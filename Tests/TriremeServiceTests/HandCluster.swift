@@ -17,6 +17,7 @@ final class HandCluster: @unchecked Sendable {
 
     /// By host. The others are ready.
     var answers: [Int: Answer] = [:]
+    let late = LateReplies()
     private(set) var probes: Int = 0
     private(set) var harness: RespHarness!
     private(set) var client: RespHarness.Client!
@@ -43,6 +44,7 @@ final class HandCluster: @unchecked Sendable {
             case .timeout: return eventLoop.scheduleTask(in: .seconds(1)) { nil }.futureResult
             }
         }
+        host.lateReplies = { [late] _ in late }
         var settings = RespConfiguration()
         settings.node = host.node(of: 0) { RespNodeState(isReady: true, epoch: 1, hosts: [0, 1, 2]) }
         (settings.access, settings.cluster) = (access, try file.ofShard(0).clusterID)

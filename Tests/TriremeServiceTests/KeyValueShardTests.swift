@@ -1,25 +1,31 @@
 // The key-value store as a shard: transactions and moves, step by step without a cluster.
+import Synchronization
 import Testing
 import Trireme
 import TriremeClient
 import TriremeKeyValue
 
 private final class Shard {
-    var machine = KeyValueShard()
+    let signal = ShardSignal()
+    var machine: KeyValueShard
+    var version = 5
     /// In milliseconds.
     var now: UInt64 = 1_000
 
-    func apply(_ bytes: [UInt8], version: Int = 5) -> [UInt8] {
+    init() { machine = KeyValueShard(signal: signal) }
+
+    func apply(_ bytes: [UInt8], version: Int? = nil, session: UInt64? = nil) -> [UInt8] {
+        let version = version ?? self.version
         if machine.nextTimer ?? .max <= now * 1_000 {
             machine.fire(at: Moment(timestamp: now * 1_000, version: version))
         }
-        let batch = CommandBatch([bytes], timestamp: now * 1_000, version: version)
+        let batch = CommandBatch([bytes], timestamp: now * 1_000, version: version, session: session)
         var replies = ReplyWriter(for: batch)
         machine.apply(batch, replies: &replies)
         return replies.all[0]
     }
     func read(_ bytes: [UInt8]) -> [UInt8] {
-        let batch = CommandBatch([bytes], timestamp: now * 1_000, version: 5)
+        let batch = CommandBatch([bytes], timestamp: now * 1_000, version: version)
         var replies = ReplyWriter(for: batch)
         machine.answer(queries: batch, replies: &replies)
         return replies.all[0]
@@ -34,6 +40,18 @@ private final class Shard {
         try TransactionCoding.standings.decode(apply(TransactionCoding.Encoder().encode(step)))
     }
 
+    /// What has become of the command or read that got this reply.
+    func late(_ reply: String) -> String {
+        guard case .waiting(let ticket) = Array(reply.utf8).withUnsafeBytes(KeyValueRefusal.init(reply:)) else {
+            return "not waiting: \(reply)"
+        }
+        let heard = Mutex("still waiting")
+        let isKnown = signal.lateReplies.listen(to: ticket) { bytes in
+            heard.withLock { $0 = bytes.map { String(decoding: $0, as: UTF8.self) } ?? "lost" }
+        }
+        return isKnown ? heard.withLock { $0 } : "unknown"
+    }
+
     var snapshot: [UInt8] {
         get throws {
             var writer = SnapshotWriter(version: 5)
@@ -46,7 +64,7 @@ private final class Shard {
     /// Goes on in a new machine, from a snapshot in small pieces.
     func restart() throws {
         let (bytes, digest) = (try snapshot, machine.digest)
-        machine = KeyValueShard()
+        machine = KeyValueShard(signal: signal)
         try machine.beginRestore()
         var (start, end) = (0, 0)
         while end < bytes.count {
@@ -138,6 +156,120 @@ private final class Shard {
         shards[1].now += 1
         let header = header(commands: 2)
         _ = try decide(header, (0..<2).map { .handOver(header, member: $0, move) }, between: between)
+    }
+
+    // MARK: Queues
+
+    private func useQueues() -> Shard {
+        for shard in shards { shard.version = 6 }
+        return shards[0]
+    }
+
+    @Test func commandsAndReadsWaitForALockInTheirOrder() throws {
+        let shard = useQueues()
+        var replies: [String] = []
+        _ = try spread(encode(.setMany, ["bar", "1", "foo", "1"])) {
+            replies = [
+                shard.run(.get, ["bar"]), shard.run(.append, ["bar", "2"]),
+                shard.run(.setMany, ["bar", "3", "hello", "3"]),
+                shard.run(.append, ["hello", "4"]),
+                String(decoding: shard.apply(encode(.get, ["hello"])), as: UTF8.self),
+            ]
+            #expect(shard.run(.get, ["hello"]) == "$-1\r\n" && shard.signal.figures.waiters == 4)
+        }
+        #expect(replies.map(shard.late) == ["$1\r\n1\r\n", ":2\r\n", "+OK\r\n", ":2\r\n", "$2\r\n34\r\n"])
+    }
+
+    @Test func readersShareTheirKeysAndAWriterStopsNewOnes() throws {
+        let (shard, both) = (useQueues(), encode(.getMany, ["bar", "foo"]))
+        var write = ""
+        let first = try spread(both) {
+            let second = try spread(both)
+            #expect(second == "*2\r\n$-1\r\n$-1\r\n" && shard.run(.get, ["bar"]) == "$-1\r\n")
+            write = shard.run(.set, ["bar", "1"])
+            #expect(try spread(both) == ":0\r\n")
+        }
+        #expect(first == "*2\r\n$-1\r\n$-1\r\n" && shard.late(write) == "+OK\r\n")
+    }
+
+    @Test func aSessionFindsItsLateReplyAfterARestore() throws {
+        let shard = useQueues()
+        var (own, plain) = ("", "")
+        _ = try spread(encode(.setMany, ["bar", "1", "foo", "1"])) {
+            own = String(decoding: shard.apply(encode(.append, ["bar", "2"]), session: 7), as: UTF8.self)
+            plain = shard.run(.append, ["bar", "3"])
+            try shard.restart()
+        }
+        #expect(shard.late(own) == ":2\r\n" && shard.late(plain) == "unknown")
+        try shard.restart()
+        #expect(shard.late(own) == ":2\r\n" && shard.run(.get, ["bar"]) == "$3\r\n123\r\n")
+    }
+
+    @Test func nothingWaitsLongForALockThatStays() throws {
+        let shard = useQueues()
+        _ = try spread(encode(.setMany, ["bar", "1", "foo", "1"])) {
+            let waiting = [shard.run(.set, ["bar", "2"]), shard.run(.removeAll)]
+            shard.now += 10_001
+            let overdue = String(decoding: KeyValueRefusal.overdue.reply, as: UTF8.self)
+            #expect(shard.run(.set, ["bar", "3"]) == overdue && shard.run(.get, ["bar"]) == overdue)
+            #expect(waiting.map(shard.late) == [overdue, overdue])
+        }
+        #expect(shard.run(.get, ["bar"]) == "$1\r\n1\r\n")
+    }
+
+    @Test func aWriteThatComesAsAQueryOrOutlivesItsSessionIsNeverExecuted() throws {
+        let shard = useQueues()
+        _ = try spread(encode(.setMany, ["bar", "1", "foo", "1"])) {
+            _ = shard.read(encode(.append, ["bar", "2"]))
+            _ = shard.apply(encode(.append, ["bar", "3"]), session: 7)
+            _ = shard.apply(encode(.append, ["bar", "4"]), session: 8)
+            shard.machine.sessionEnded(7, reason: .closed, at: Moment(timestamp: shard.now * 1_000, version: 6))
+        }
+        #expect(shard.run(.get, ["bar"]) == "$2\r\n14\r\n")
+    }
+
+    @Test func oneCommitMakesOnlySoManyBytesOfLateReplies() throws {
+        let shard = useQueues()
+        var reads: [String] = []
+        _ = try spread(encode(.setMany, ["bar", String(repeating: "v", count: 1 << 20), "foo", "1"])) {
+            reads = (0..<100).map { _ in shard.run(.get, ["bar"]) }
+        }
+        #expect(reads.count { shard.late($0).hasPrefix("$") } == 64)
+    }
+
+    @Test func shardsOfVersionsFiveAndSixShareTransactions() throws {
+        shards[0].version = 6
+        #expect(try spread(encode(.setMany, ["bar", "1", "foo", "1"])) == "+OK\r\n")
+    }
+
+    @Test func aFullQueueRefuses() throws {
+        let shard = useQueues()
+        _ = try spread(encode(.setMany, ["bar", "0", "foo", "1"])) {
+            for _ in 0...LockQueue.waitersMaximum { shard.run(.add, ["bar"], amount: 1) }
+        }
+        #expect(shard.run(.get, ["bar"]) == "$5\r\n16384\r\n" && shard.signal.figures.timeouts == 1)
+    }
+
+    @Test func writesToAFrozenRangeWaitAndLearnWhereItWent() throws {
+        let shard = useQueues()
+        let move = try freeze(["bar"])
+        let write = shard.run(.set, ["bar", "1"])
+        try finish(move)
+        #expect(shard.late(write) == "-TRYAGAIN trireme-shard 5061 1\r\n")
+    }
+
+    @Test func aLockKeepsOnlyItsOwnKeyFromExpiring() throws {
+        let shard = useQueues()
+        shard.run(.setUntil, ["bar", "1"], amount: 50)
+        let reply = try spread(encode(.getMany, ["bar", "foo"])) {
+            for key in 0..<100 { shard.run(.setUntil, ["{hello}\(key)", "1"], amount: 60) }
+            try shard.restart()
+            shard.now += 300
+            shard.run(.set, ["hello", "1"])
+            let (count, next) = (shard.machine.store.count, shard.machine.nextTimer)
+            #expect(count == 2 && next == (shard.now + 100) * 1_000)
+        }
+        #expect(reply == "*2\r\n$1\r\n1\r\n$-1\r\n")
     }
 
     // MARK: Transactions

@@ -55,6 +55,43 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         #expect(try cluster.ask("MULTI\r\nSET bar 1\r\nEXEC").contains("-EXECABORT"))
     }
 
+    @Test func laterRepliesStayBehindACommandThatWaits() throws {
+        cluster.late.expect(7, isKept: false)
+        #expect(
+            try ask("INCR bar", refusedWith: "waiting 7") == "" && cluster.client.ask("SET hello 1\r\nPING\r\n") == "")
+        cluster.late.deliver(Array(":1\r\n".utf8), to: 7)
+        cluster.wait(milliseconds: 1)
+        #expect(try cluster.client.received() == ":1\r\n+OK\r\n+PONG\r\n")
+    }
+
+    @Test func aWaitThatNobodyEndsHasAnUnknownOutcome() throws {
+        cluster.late.expect(7, isKept: false)
+        #expect(try ask("INCR bar", refusedWith: "waiting 7") == "")
+        cluster.wait(milliseconds: 13_000)
+        #expect(try cluster.client.received().hasPrefix("-UNKNOWN ") && !cluster.late.isExpected(7))
+    }
+
+    @Test func noLibraryRepeatsARefusedWriteBehindItsPipeline() throws {
+        #expect(try ask("SET bar 1\r\nSET bar 2", refusedWith: "overdue").hasPrefix("-LOCKED "))
+        #expect(try ask("MSET bar 1 hello 1\r\nSET bar 2", refusedWith: "split").contains("-CROSSSLOT "))
+    }
+
+    @Test func aReadOfAllKeysStaysBehindAWriteThatWaits() throws {
+        cluster.late.expect(7, isKept: false)
+        #expect(try ask("SET bar 1\r\nDBSIZE", refusedWith: "waiting 7") == "" && sink.pending.isEmpty)
+        cluster.late.deliver(Array("+OK\r\n".utf8), to: 7)
+        #expect(try cluster.ask("PING") == "+OK\r\n:0\r\n+PONG\r\n")
+    }
+
+    @Test(arguments: ["MGET bar hello", "FLUSHALL"]) func noWritePassesACommandThatWaitsOutsideOfItsKeysQueue(
+        _ command: String
+    ) throws {
+        cluster.late.expect(7, isKept: false)
+        #expect(try ask(command + "\r\nSET hello 1", refusedWith: "waiting 7") == "" && sink.pending.isEmpty)
+        cluster.late.deliver(Array("+late\r\n".utf8), to: 7)
+        #expect(try cluster.ask("PING") == "+late\r\n+OK\r\n+PONG\r\n")
+    }
+
     @Test func keysThatAMoveHasSeparatedEndASessionsRetries() throws {
         #expect(try ask("MGET bar hello", refusedWith: "split").hasPrefix("-TRYAGAIN "))
         #expect(try ask("SESSION.RUN \(session) 0 0 MGET bar hello", refusedWith: "split").hasPrefix("-CROSSSLOT "))

@@ -21,7 +21,9 @@ package struct VoteCount: Sendable {
         switch (standings[member], standing) {
         case (_, .executed(let replies, let own)):
             (standings[member], outputs) = (.committed(replies: replies), outputs + own)
-        case (_, .done), (_, .frozen), (_, .named), (.committed, _), (.refused, _), (.prepared, .forgotten): break
+        case (_, .done), (_, .waiting), (_, .frozen), (_, .named), (.committed, _), (.refused, _),
+            (.prepared, .forgotten):
+            break
         default: standings[member] = standing
         }
     }
@@ -38,7 +40,7 @@ package struct VoteCount: Sendable {
             case .prepared(let replies, let version):
                 (parts, votes) = (parts + replies, votes + 1)
                 versions.insert(version)
-            case .forgotten, .done, .executed, .frozen, .named, nil: break
+            case .forgotten, .done, .waiting, .executed, .frozen, .named, nil: break
             }
         }
         if let refusal { return refusal }

@@ -15,12 +15,12 @@ final class FrozenService<Service: ReplicatedService>: FrozenState {
     private let hasDefaultDigest: Bool
     private let size: StateSize
     /// The thread that uses it also frees it.
-    private var parts: (service: Service, timers: Timers, participant: TypedParticipant.Stored?)?
+    private var parts: (service: Service, timers: Timers, participant: TypedParticipant.Copy?)?
 
     init(_ service: Service, _ runtime: ServiceRuntime<Service>, size: StateSize, hasDefaultDigest: Bool) {
         self.size = size
         (wire, self.hasDefaultDigest) = (runtime.wires.state, hasDefaultDigest)
-        parts = (service, runtime.timers, runtime.participant.stored)
+        parts = (service, runtime.timers, runtime.participant.copy)
     }
 
     var isLarge: Bool {

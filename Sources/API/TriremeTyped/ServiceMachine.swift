@@ -62,7 +62,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public func snapshot(to writer: inout SnapshotWriter) throws {
         try runtime.wires.state.write(service, to: &writer)
         try runtime.timers.write(to: &writer)
-        try TypedParticipant.write(runtime.participant.stored, to: &writer)
+        try TypedParticipant.write(runtime.participant.copy, to: &writer)
     }
     /// Replaces the whole state.
     public mutating func restore(from reader: inout SnapshotReader) throws {
@@ -97,7 +97,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public var schemaLink: AnyObject? { runtime }
     /// Covers the service, its timers and its transactions.
     public var digest: UInt64 {
-        service.digest &+ runtime.timers.digest &+ TypedParticipant.digest(of: runtime.participant.stored)
+        service.digest &+ runtime.timers.digest &+ TypedParticipant.digest(of: runtime.participant.copy)
     }
     /// `nil` where the state has a class, which a copy would share.
     @_documentation(visibility: internal)

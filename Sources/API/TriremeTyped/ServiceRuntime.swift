@@ -25,6 +25,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     }
 
     package func obey(_ rules: SchemaRules?) { self.rules = rules }
+    package func allow(queues: Bool) { participant.hasQueues = queues }
 
     /// What became of a command.
     @usableFromInline enum Outcome {

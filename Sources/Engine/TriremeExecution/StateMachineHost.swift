@@ -333,6 +333,10 @@ package final class StateMachineHost: Application {
     package func use(version: UInt16) { schemas.raisedVersion = Int(version) }
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
+        if (level >= Versions.schemaLevel) != (envelopes.level >= Versions.schemaLevel) {
+            drain()
+            for follower in state.followers { follower.allow(queues: level >= Versions.schemaLevel) }
+        }
         envelopes.level = level
         if level >= Versions.feedFileLevel { feeds.useFiles() }
     }
@@ -396,6 +400,7 @@ package final class StateMachineHost: Application {
         report.timersFired = account.timersFired
         report.envelopes = envelopes.counts
         report.feeds = feeds.counts
+        if let figures = state.shardSignal?.figures { report.locks = LockCounts(figures) }
         return report
     }
 

@@ -11,6 +11,15 @@ package struct StateMachines {
     /// Told after each batch that was executed, on the reactor's thread: for benchmarks.
     package var afterBatch: (() -> Void)?
     private(set) var tidying: Tidying?
+    /// Of a shard with locks.
+    private(set) var shardSignal: ShardSignal?
+
+    /// The replica's counters then show the shard's locks.
+    package func showing(_ signal: ShardSignal?) -> Self {
+        var machines = self
+        machines.shardSignal = signal
+        return machines
+    }
 
     package init<Machine: StateMachine & ~Copyable>(_ machine: consuming Machine) {
         machines = [AnyStateMachine.make(machine)]

@@ -127,6 +127,7 @@ public struct ExecutionReport: Sendable, Equatable {
     public var timersFired: UInt64 = 0
     public var envelopes = EnvelopeCounts()
     public var feeds = FeedCounts()
+    public var locks: LockCounts = LockCounts()
     public init() {}
 }
 

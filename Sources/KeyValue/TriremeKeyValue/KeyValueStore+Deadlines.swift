@@ -9,13 +9,12 @@ extension KeyValueStore {
     /// A running snapshot copies what is removed, so the timer counts bytes, too.
     private static var bytesForEachTimer: Int { 4 << 20 }
     /// An expired key is absent at once, and only its memory waits for the timer. So an idle cluster need not write every millisecond.
-    private static var timerStepMilliseconds: UInt64 { 100 }
+    static var timerStepMilliseconds: UInt64 { 100 }
 
+    package var nextTimer: UInt64? { deadlines.next < keepsDeadlinesFrom ? firstExpiry : nil }
     /// The first step after the earliest deadline.
-    package var nextTimer: UInt64? {
-        guard hasTimer, deadlines.next < min(keepsDeadlinesFrom, .max / 1_000 - Self.timerStepMilliseconds) else {
-            return nil
-        }
+    var firstExpiry: UInt64? {
+        guard hasTimer, deadlines.next < .max / 1_000 - Self.timerStepMilliseconds else { return nil }
         return (deadlines.next / Self.timerStepMilliseconds + 1) * Self.timerStepMilliseconds * 1_000
     }
     package mutating func fire(at time: Moment) {
@@ -23,6 +22,28 @@ extension KeyValueStore {
         moment.begin(timestamp: time.timestamp, version: time.version, limits: limits)
         removeExpired(Self.expiredForEachTimer, bytes: Self.bytesForEachTimer)
         tellFigures()
+    }
+
+    /// Removes some of what has expired since the oldest lock, and leaves the locked keys ◆. Returns whether no other is left.
+    mutating func removeExpired(at time: Moment, sparing isLocked: (UnsafeRawBufferPointer) -> Bool) -> Bool {
+        moment.begin(timestamp: time.timestamp, version: time.version, limits: limits)
+        var (left, leftBytes) = (Self.expiredForEachTick, Self.bytesForEachTimer)
+        var spared: [(record: KeyValueRecord, hash: UInt64)] = []
+        while left > 0, leftBytes > 0, deadlines.next < now, let (record, hash) = deadlines.first {
+            guard !isLocked(record.key) else {
+                spared.append((record, hash))
+                deadlines.remove(at: 0)
+                continue
+            }
+            guard let place = table.find(record.key, hash) else { preconditionFailure("a deadline of no record") }
+            (left, leftBytes) = (left - 1, leftBytes - record.valueBytes)
+            remove(place, hash)
+        }
+        let isDone = deadlines.next >= now
+        // A removal leaves the other records where they are.
+        for (record, hash) in spared { deadlines.insert(record, hash) }
+        tellFigures()
+        return isDone
     }
 
     /// Before each command.

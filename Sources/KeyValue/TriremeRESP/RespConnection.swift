@@ -332,7 +332,11 @@ package final class RespConnection: ChannelInboundHandler {
         // A query has to fit into a batch. A longer one goes as a command.
         let isLarge = bytes > loop.queryBytesMaximum
         let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !isLarge && sessions.current == nil)
-        let way = route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
+        // ◆ A read of all keys would pass a write of this connection that waits for a lock.
+        let isWide = loop.hasShards && !loop.encoder.operation.hasOneKey
+        let way =
+            isWide && [.count, .scan, .keys, .anyKey].contains(loop.encoder.operation) && route.hasLogged
+            ? .later : route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
         waiting.hasCommandsBefore = way == .later
         let refusal: CommandOutcome.Refusal? =
             switch way {
@@ -342,6 +346,9 @@ package final class RespConnection: ChannelInboundHandler {
             }
         if isLarge, refusal == .overloaded, !loop.hasEarlierWaiters {
             backoff.begin(commandBytes: bytes, now: loop.eventLoop.now)
+        }
+        if isWide, refusal == nil {
+            setFence(way, removesAll: estimate?.removesAll == true)
         }
         return finishSubmitting(refusal, way, isRead: isRead)
     }
@@ -362,6 +369,9 @@ package final class RespConnection: ChannelInboundHandler {
 
     /// A command's outcome.
     func complete(_ number: UInt32, _ outcome: CommandOutcome) {
+        if loop.hasShards, case .waiting(let ticket) = outcome.reply.flatMap(KeyValueRefusal.init) {
+            return loop.awaitReply(ticket, to: number, ofConnection: index)
+        }
         guard number == completed else { return early.keep(outcome, of: number) }
         completeNext(outcome)
         while !early.isEmpty, let (outcome, reply) = early.take(completed) {

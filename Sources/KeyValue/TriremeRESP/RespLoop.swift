@@ -254,6 +254,11 @@ package final class RespLoop: @unchecked Sendable {
             connection.completeNext(.refused(.overloaded), error: refusal.text)
         }
         connection.isPaused = false
+        goOn(with: connection)
+    }
+
+    /// The connection has got an outcome that has not come from the replica's client.
+    func goOn(with connection: RespConnection) {
         if connection.isClosed { forget(connection) } else if !isClosed { connection.resume() }
         if !isClosed { replyRoom.serve() }
     }

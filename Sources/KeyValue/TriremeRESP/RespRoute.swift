@@ -20,9 +20,14 @@ struct RespRoute {
     /// The last read, while it has no outcome. Local and linearizable reads have separate queues, so one could overtake the other.
     private var lastRead: (number: UInt32, isLocal: Bool)?
 
+    /// A command that may wait for a lock outside of its keys' queues, while it has no outcome. Nothing may pass it ◆.
+    var fence: UInt32?
+    var hasLogged: Bool { lastLogged != nil }
+
     /// - Parameter mayUseLog: whether the replica can answer a read that needs the present time.
     @inline(__always)
     func way(isRead: Bool, mayUseLog: Bool) -> Way {
+        guard fence == nil else { return .later }
         guard isRead else { return .log }
         guard lastLogged == nil else { return loggedReads < Self.loggedReadsMaximum || !mayUseLog ? .log : .later }
         if let lastRead, lastRead.isLocal != isLocal { return .later }
@@ -40,11 +45,12 @@ struct RespRoute {
     @inline(__always)
     mutating func noteCompleted(_ number: UInt32) {
         if lastLogged == number { lastLogged = nil }
+        if fence == number { fence = nil }
         if lastRead?.number == number { lastRead = nil }
     }
 }
 
-/// Outcomes that came before their turn. That is rare: a command may be refused while a read before it still waits.
+/// Outcomes that came before their turn. That is rare: one before them waits for a lock, or a command is refused while a read still waits.
 struct RespEarlyOutcomes {
     private var outcomes: [UInt32: (outcome: CommandOutcome, reply: [UInt8]?)] = [:]
     var isEmpty: Bool { outcomes.isEmpty }

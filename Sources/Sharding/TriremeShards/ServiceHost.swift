@@ -60,7 +60,8 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
                 directory: shard.part.directory, coder.wires,
                 initialDigest: services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1) },
                 role: shard.part.configuration.member(shard.part.member)?.role, logger: shard.logger)
-            let replica = try await shard.replica(machine(services, coder.wires, signals[shard.id]))
+            let replica = try await shard.replica(
+                machine(services, coder.wires, signals[shard.id]).showing(signals[shard.id]))
             history.noteStart(logger: shard.logger)
             return replica
         }

@@ -20,6 +20,23 @@ import Testing
         #expect(ModelSearch(model).failure != nil)
     }
 
+    @Test func queuesNeverDeadlockAndKeepTheirOrder() {
+        let search = ModelSearch(QueueModel())
+        #expect(search.failure == nil)
+        #expect(search.states.contains { $0.shards[0].holders.count == 2 && $0.shards[0].queue.count == 3 })
+    }
+
+    @Test(
+        arguments: [
+            \QueueRules.shardsRise, \.firstAttemptNeverWaits, \.transactionsStandBack, \.commandsKeepTheirOrder,
+            \.onlyReadersShare,
+        ] as [WritableKeyPath<QueueRules, Bool> & Sendable])
+    func aQueueNeedsEachRule(_ rule: WritableKeyPath<QueueRules, Bool> & Sendable) {
+        var model = QueueModel()
+        model.rules[keyPath: rule] = false
+        #expect(ModelSearch(model).failure != nil)
+    }
+
     @Test func aMoveLosesNoWriteInAnyState() {
         let search = ModelSearch(MoveModel(freezes: 2, writes: 2))
         #expect(search.failure == nil)

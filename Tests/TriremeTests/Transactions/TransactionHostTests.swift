@@ -113,6 +113,33 @@ extension ShardHostTests {
             #expect(refusal?.code == .expired)
         }
 
+        @Test func everyCallerOfOneHotKeyGetsItsTurn() async throws {
+            let cluster = try Hosts(1, shards: [[0], [0]])
+            let host = try await start(cluster)[0]
+            let (a, b) = (host.account(in: 0), host.account(in: 1))
+            try await eventually {
+                try await TransactionRounds(host.raw.router, .init()).ask(.queues, of: 1, timeout: nil) == [1]
+            }
+            try await withThrowingDiscardingTaskGroup { group in
+                for caller in 0..<12 {
+                    group.addTask {
+                        for _ in 0..<10 {
+                            switch caller % 4 {
+                            case 0: _ = try await host.transact(transfer(1, from: a, to: b), timeout: .seconds(60))
+                            case 1: _ = try await host.transact(transfer(1, from: b, to: a), timeout: .seconds(60))
+                            case 2: try await host.submit(.init(account: a, action: .add(1)), timeout: .seconds(60))
+                            default: _ = try await host.query(b, timeout: .seconds(60))
+                            }
+                        }
+                    }
+                }
+            }
+            #expect(try await host.balances([a, b]) == [130, 100])
+            try await eventually {
+                host.raw.replicas[0]?.metrics.first { $0.name.contains("lock_waits") }?.samples.first?.value ?? 0 > 0
+            }
+        }
+
         @Test func rivalTransfersKeepTheSumAndLeaveNoRecords() async throws {
             let cluster = try Hosts(3, shards: [[0, 1], [1, 2], [2]])
             let hosts = try await start(cluster)

@@ -13,6 +13,8 @@ struct Vault: MovableService, TimedService, Sendable {
         case schedule(at: UInt64)
         case cancel
         case novelty
+        /// Only reads.
+        case look
     }
     struct Command: Equatable {
         var account: Int
@@ -41,6 +43,7 @@ struct Vault: MovableService, TimedService, Sendable {
     static func version(of command: Command) -> Int { command.action == .novelty ? 4 : 1 }
     static func key(of command: Command) -> ShardKey { ShardKey(command.account) }
     static func key(ofQuery account: Int) -> ShardKey { ShardKey(account) }
+    static func isReadOnly(_ command: Command, version: Int) -> Bool { command.action == .look }
     func keys(ofTimer timer: UInt64) -> [ShardKey]? { timer < 100 ? [ShardKey(timer)] : nil }
     func keys(ofSession session: UInt64) -> [ShardKey]? {
         session < 100 ? [ShardKey(session), ShardKey(session + 1)] : nil
@@ -53,6 +56,7 @@ struct Vault: MovableService, TimedService, Sendable {
         return .yes(reply)
     }
     mutating func commit(_ command: Command, replies: [Reply], in context: inout Context) {
+        guard command.action != .look else { return }
         if case .copy(let index) = command.action {
             accounts[command.account, default: .init()].balance = replies[index].balance
         }
@@ -66,7 +70,7 @@ struct Vault: MovableService, TimedService, Sendable {
         case .add(let amount): accounts[command.account]?.balance += amount
         case .schedule(let time): context.schedule(UInt64(command.account), at: time)
         case .cancel: context.cancel(UInt64(command.account))
-        case .copy, .reply, .novelty: break
+        case .copy, .reply, .novelty, .look: break
         }
         return before
     }
@@ -93,6 +97,7 @@ final class LoneShard {
     var now: UInt64 = 1_000_000
     var version: Int = 2
     var events: [Vault.Event] = []
+    var hasQueues = false { didSet { (machine.schemaLink as? any SchemaFollower)?.allow(queues: hasQueues) } }
     private let coder: ServiceCoder<Vault>
 
     init() throws {
@@ -156,6 +161,7 @@ final class LoneShard {
         let (bytes, digest) = (try snapshot, machine.digest)
         var reader = SnapshotReader(bytes)
         machine = try ServiceMachine(Vault())
+        (machine.schemaLink as? any SchemaFollower)?.allow(queues: hasQueues)
         try machine.restore(from: &reader)
         let (left, restored) = (reader.leftBytes, machine.digest)
         #expect(left == 0 && restored == digest)

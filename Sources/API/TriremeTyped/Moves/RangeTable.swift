@@ -222,6 +222,10 @@ struct RangeTable {
 
     func isSource(of move: RangeMove) -> Bool { stored.own == move.request.source }
 
+    var movingCount: Int {
+        stored.arrivals.values.reduce(stored.departure?.request.ranges.count ?? 0) { $0 + $1.move.request.ranges.count }
+    }
+
     var undecided: KeyRanges { KeyRanges(gates.indices.filter { gates[$0] == .prepared }) }
 
     var view: RangeView {

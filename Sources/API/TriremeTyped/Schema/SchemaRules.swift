@@ -65,6 +65,8 @@ package protocol SchemaFollower: AnyObject {
     var initialDigest: UInt64 { get }
     /// No batch is being executed meanwhile.
     func obey(_ rules: SchemaRules?)
+    /// Says whether the cluster version lets locks have queues and readers. No batch is being executed meanwhile.
+    func allow(queues: Bool)
 }
 
 /// A service's types, for code that is not generic.

@@ -17,6 +17,10 @@ package final class Participant {
     private var pauses: Pauses = Pauses()
     private var ranges: RangeTable = RangeTable()
     private var usage: UsageTable = UsageTable()
+    private var queue: LockQueue = LockQueue()
+    private var figures: LockFigures = LockFigures()
+    /// A freeze counts as a lock.
+    package private(set) var oldestLockTime: UInt64?
     private let signal: ShardSignal?
     private var toldChanges: Int?
 
@@ -24,8 +28,15 @@ package final class Participant {
         self.signal = signal
         publish()
     }
-    private func publish() {
-        hasObstacles = votes.hasLocks || !ranges.isAllOpen
+    /// - Parameter now: the shard's time; `nil` where it is unknown.
+    private func publish(at now: UInt64? = nil) {
+        hasObstacles = hasLocks || !ranges.isAllOpen
+        let votedAt = hasLocks ? votes.preparedVotes.lazy.map { $0.since }.min() : nil
+        oldestLockTime = [votedAt, ranges.stored.departure?.move?.frozenAt].compactMap(\.self).min()
+        (figures.lockedKeys, figures.waiters) = (votes.lockCount + queue.sharedKeys.count, queue.count)
+        figures.movingRanges = ranges.movingCount
+        figures.lockedSince = oldestLockTime.map { .now - .microseconds(max($0, now ?? 0) - $0) }
+        signal?.figures = figures
         signal?.hasRecords = !votes.isEmpty || ranges.stored.departure != nil || !ranges.stored.arrivals.isEmpty
         if exchange(&toldChanges, with: ranges.changes) != ranges.changes { signal?.tell(ranges.view) }
     }
@@ -36,23 +47,27 @@ package final class Participant {
     package func obstacle(to key: ShardKey, writes: Bool) -> ShardNotice? {
         let gate = ranges[key.range]
         if gate == .gone, let run = ranges.stored.places[key.range] { return .moved(run) }
-        return gate >= (writes ? .frozen : .prepared) || votes.isLocked(key.lock) ? .locked : nil
+        return isHeld(KeyLock(key.lock, isShared: !writes)) ? .locked : nil
     }
+    private func isHeld(_ lock: KeyLock) -> Bool {
+        let gate = ranges[KeyRange.of(lock: lock.key)]
+        return gate != .gone && gate >= (lock.isShared ? .prepared : .frozen) || isLocked(lock)
+    }
+    private func isLocked(_ lock: KeyLock) -> Bool {
+        votes.isLocked(lock.key) || !lock.isShared && queue.isShared(lock.key)
+    }
+    private var hasLocks: Bool { votes.hasLocks || queue.hasReaders }
     /// Whether some key must not change.
-    package var holdsKeys: Bool { votes.hasLocks || ranges.isFrozen }
+    package var holdsKeys: Bool { hasLocks || ranges.isFrozen }
     package var expectsKeys: Bool { ranges.hasPreparedArrival }
-    func holds(_ lock: UInt64) -> Bool {
-        votes.isLocked(lock) || [.frozen, .prepared].contains(ranges[KeyRange.of(lock: lock)])
-    }
+    package func holds(_ lock: UInt64) -> Bool { isHeld(KeyLock(lock, isShared: false)) }
     /// In an order that differs between replicas.
     package var preparedCommands: [TransactionPart] { votes.preparedCommands }
-    /// A freeze counts as a lock.
-    package var oldestLockTime: UInt64? {
-        [votes.oldestLockTime, ranges.stored.departure?.move?.frozenAt].compactMap(\.self).min()
-    }
 
     /// - Parameter hasSurveyed: whether the service knows where the keys of these ranges are.
-    package func answer(_ inquiry: ShardInquiry, takesSteps: Bool, canMove: Bool, hasSurveyed: (KeyRanges) -> Bool)
+    package func answer(
+        _ inquiry: ShardInquiry, takesSteps: Bool, canMove: Bool, hasQueues: Bool, hasSurveyed: (KeyRanges) -> Bool
+    )
         -> [UInt8]
     {
         switch inquiry {
@@ -67,13 +82,22 @@ package final class Participant {
         case .surveyed(let wanted): return wanted.isWellFormed && !hasSurveyed(wanted) ? [] : ShardInquiry.yes
         case .piece(let move, let index): return ranges.piece(index, of: move) ?? []
         case .wishes: return TransactionCoding.wishes.encode(usage.wishes)
+        case .queues: return takesSteps && hasQueues ? ShardInquiry.yes : []
+        case .standing(let id): return TransactionCoding.standings.encode(standing(of: id) ?? .done)
         }
     }
 
     // MARK: Steps
 
     package func execute(_ step: TransactionStep, on contents: some ShardContents) -> TransactionStanding {
-        defer { publish() }
+        let standing = perform(step, on: contents)
+        queue.forgetRefusals(at: contents.now)
+        if step.mayFreeKeys || queue.dueAt <= contents.now { serveWaiters(contents) }
+        publish(at: contents.now)
+        return standing
+    }
+
+    private func perform(_ step: TransactionStep, on contents: some ShardContents) -> TransactionStanding {
         let now = contents.now
         do throws(TransactionRefusal) {
             switch step {
@@ -86,11 +110,21 @@ package final class Participant {
             case .handOver(let header, let member, let move):
                 if let standing = votes.standing(of: header.id) { return standing }
                 return try handOver(header, member, move, contents)
-            case .ask(let id, let deadline): return votes.ask(id, deadline: deadline, at: now)
+            case .prepareInTurn(let header, let member, let commands):
+                if let standing = standing(of: header.id) { return standing }
+                return try prepareInTurn(header, member, commands, contents)
+            case .claim(let id, let lock): return try claim(id, lock, at: now)
+            case .withdraw(let id): if case .claim = queue[id]?.work { queue.prolong(id, until: 0) }
+            case .ask(let id, let deadline):
+                queue.prolong(id, until: 0)
+                return votes.ask(id, deadline: deadline, at: now)
             case .commit(let id, let replies): return commit(id, replies, contents)
             case .abort(let id, let deadline):
                 if let move = votes[prepared: id]?.move { ranges.abort(move) }
+                if votes[prepared: id] != nil { figures.aborts += 1 }
                 let standing = votes.abort(id, deadline: deadline, at: now)
+                queue.release(id)
+                queue.prolong(id, until: 0)
                 contents.noteRelease()
                 return standing
             case .forget(let sweep): votes.forget(sweep, at: now)
@@ -121,16 +155,20 @@ package final class Participant {
         guard (1...header.commandCount).contains(commands.count),
             header.members.count > 1 || commands.count == header.commandCount
         else { throw .malformed }
-        let locks = try contents.locks(of: commands)
+        let needed = try contents.locks(of: commands)
+        let locks = needed.map(\.key)
         let touched = locks.map(KeyRange.of(lock:))
         if let refusal = ranges.refusal(ofDeparted: touched) { throw refusal }
         guard touched.allSatisfy({ ranges[$0] == .open }) else { throw .locked }
-        guard !locks.contains(where: votes.isLocked) else { throw .locked }
+        guard !needed.contains(where: isLocked) else { throw .locked }
+        guard !queue.holdsBackTransaction(needed) else { throw .locked }
         let replies = try contents.vote(on: commands, locks: locks, of: header)
         votes.add(
             .init(
-                header: header, member: member, commands: commands, replies: replies, locks: locks,
+                header: header, member: member, commands: commands, replies: replies,
+                locks: needed.filter { !$0.isShared }.map(\.key),
                 version: contents.version, since: contents.now))
+        queue.share(needed.filter(\.isShared).map(\.key), with: header.id)
         return .prepared(replies: replies, version: contents.version)
     }
 
@@ -141,8 +179,141 @@ package final class Participant {
         guard let outputs = vote.move.map({ commit($0, replies, contents) }) ?? contents.commit(vote, replies: replies)
         else { return .done }
         votes.finish(id, replies: replies)
+        queue.release(id)
+        figures.commits += 1
         contents.noteRelease()
         return outputs.isEmpty ? .committed(replies: replies) : .executed(replies: replies, outputs: outputs)
+    }
+
+    // MARK: Waiting
+
+    /// When a waiter's time is up.
+    package var waitersDueAt: UInt64 { queue.dueAt }
+    /// Whether a command has to stay behind one that waits ◆.
+    package func followsWaiter(_ lock: KeyLock) -> Bool { queue.holdsBackCommand(lock) }
+
+    /// Whether one of the locks has been held for too long to wait for it. No lock stands for all.
+    package func isStuck(_ locks: [KeyLock], at now: UInt64) -> Bool {
+        let limit = now - min(now, LockQueue.timeoutMicroseconds)
+        guard oldestLockTime ?? .max < limit || ranges.hasPreparedArrival else { return false }
+        let keys = Set(locks.map(\.key))
+        return votes.preparedVotes.contains { vote in
+            guard vote.since < limit else { return false }
+            let moving = vote.move?.request.ranges
+            return keys.isEmpty || (vote.locks + queue.sharedKeys(of: vote.header.id)).contains(where: keys.contains)
+                || keys.contains { moving?.contains(range: KeyRange.of(lock: $0)) == true }
+        }
+    }
+
+    /// Keeps a command that has met a lock, for ``ShardContents/resume(_:isOverdue:audience:)``.
+    ///
+    /// - Parameter locks: none where it needs all keys.
+    /// - Returns: the ticket under which ``LateReplies`` gets its reply; `nil` where it cannot wait.
+    package func enqueue(
+        _ command: UnsafeRawBufferPointer, locks: [KeyLock], session: UInt64?, wantsReply: Bool, at now: UInt64
+    ) -> UInt64? {
+        defer { publish(at: now) }
+        guard queue.hasRoom, !isStuck(locks, at: now) else {
+            figures.timeouts += 1
+            return nil
+        }
+        let ticket = queue.nextTicket()
+        let work = LockQueue.Waiter.Work.command(ticket: ticket, bytes: Array(command), session: session)
+        add(.init(work: work, locks: locks, until: now + LockQueue.timeoutMicroseconds))
+        if wantsReply || session != nil { signal?.lateReplies.expect(ticket, isKept: session != nil) }
+        return ticket
+    }
+
+    /// Refuses the waiters whose time is up.
+    package func expireWaiters(_ contents: some ShardContents) {
+        guard queue.dueAt <= contents.now else { return }
+        serveWaiters(contents)
+        publish(at: contents.now)
+    }
+
+    package func hasWaiter(of session: UInt64) -> Bool { queue.hasWaiter(of: session) }
+    /// The session has ended.
+    package func dropWaiters(of session: UInt64, replying reply: [UInt8], _ contents: some ShardContents) {
+        for waiter in queue.takeAll() {
+            guard case .command(let ticket, _, session) = waiter.work else {
+                queue.keep(waiter)
+                continue
+            }
+            signal?.lateReplies.deliver(reply, to: ticket)
+            signal?.lateReplies.forget(ticket)
+        }
+        serveWaiters(contents)
+        publish(at: contents.now)
+    }
+
+    private func add(_ waiter: LockQueue.Waiter) {
+        queue.keep(waiter)
+        figures.waits += 1
+    }
+
+    /// `nil` where the shard knows nothing of it.
+    private func standing(of id: TransactionHeader.ID) -> TransactionStanding? {
+        if let standing = votes.standing(of: id) ?? queue.refusal(of: id).map({ .refused($0) }) { return standing }
+        guard let waiter = queue[id] else { return nil }
+        guard case .claim = waiter.work else { return .waiting }
+        return waiter.locks.contains(where: isHeld) ? .waiting : .done
+    }
+
+    private func prepareInTurn(
+        _ header: TransactionHeader, _ member: Int, _ commands: [TransactionPart], _ contents: some ShardContents
+    ) throws(TransactionRefusal) -> TransactionStanding {
+        do { return try prepare(header, member, commands, contents) } catch {
+            guard error == .locked, queue.hasRoom else { throw error }
+        }
+        let locks = try contents.locks(of: commands)
+        guard !isStuck(locks, at: contents.now) else { throw .locked }
+        add(
+            .init(
+                work: .prepare(header, member: member, commands: commands), locks: locks,
+                until: header.members[member].deadline))
+        return .waiting
+    }
+
+    private func claim(_ id: TransactionHeader.ID, _ lock: KeyLock, at now: UInt64) throws(TransactionRefusal)
+        -> TransactionStanding
+    {
+        let until = now + LockQueue.claimMicroseconds
+        if case .claim = queue[id]?.work {
+            queue.prolong(id, until: until)
+        } else {
+            guard queue.hasRoom, queue[id] == nil else { throw .full }
+            add(.init(work: .claim(id), locks: [lock], until: until))
+        }
+        return isHeld(lock) ? .waiting : .done
+    }
+
+    private func serveWaiters(_ contents: some ShardContents) {
+        guard queue.count > 0 else { return }
+        for waiter in queue.takeAll() where !serve(waiter, contents) { queue.keep(waiter) }
+    }
+
+    /// Returns whether the waiter is done. The queue has only those before it that still wait.
+    private func serve(_ waiter: LockQueue.Waiter, _ contents: some ShardContents) -> Bool {
+        let (isOverdue, late) = (waiter.until <= contents.now, signal?.lateReplies)
+        switch waiter.work {
+        case .claim: return isOverdue
+        case .prepare(let header, let member, let commands):
+            // ◆ A shard that was asked has said no.
+            guard !isOverdue else { return true }
+            do { _ = try prepare(header, member, commands, contents) } catch {
+                guard error != .locked else { return false }
+                queue.keep(.init(id: header.id, reason: error, until: waiter.until))
+            }
+        case .command(let ticket, let bytes, let session):
+            let isBlocked = waiter.locks.contains { isHeld($0) || followsWaiter($0) }
+            guard isOverdue || !isBlocked else { return false }
+            if isBlocked { figures.timeouts += 1 }
+            let audience: ReplyAudience = session != nil ? .session : late?.isExpected(ticket) == true ? .own : .nobody
+            guard let reply = contents.resume(bytes, isOverdue: isOverdue, audience: audience) else { return false }
+            late?.deliver(reply, to: ticket)
+            for old in session != nil ? queue.keep(.init(ticket: ticket, bytes: reply)) : [] { late?.forget(old) }
+        }
+        return true
     }
 
     // MARK: Moves
@@ -174,6 +345,9 @@ package final class Participant {
         if let move = ranges.stored.departure?.move { return move }
         // ◆ A commit would change what the move has taken.
         guard !votes.hasLock(in: request.ranges) else { throw .locked }
+        guard !queue.sharedKeys.contains(where: { request.ranges.contains(range: KeyRange.of(lock: $0)) }) else {
+            throw .locked
+        }
         let limit = request.ranges.count == 1 ? RangeMove.bytesMaximum : RangeMove.sharedBytesMaximum
         do throws(TransactionRefusal) {
             let bytes = try contents.export(request.ranges, bytesMaximum: limit)
@@ -217,6 +391,7 @@ package final class Participant {
         } else {
             contents.insert(bytes, sourceTime: (try? Self.times.decode(replies[0])) ?? move.frozenAt)
         }
+        figures.movedRanges += UInt64(move.request.ranges.count)
         usage.noteMove(of: move.request.ranges, at: contents.now)
         return []
     }
@@ -227,12 +402,28 @@ package final class Participant {
     package var stored: Stored? {
         let votes = votes.stored
         return votes.finishedCount == 0 && votes.prepared.isEmpty && pauses.isEmpty && ranges.isUnused
+            && queue.stored == nil
             ? nil : Stored(votes: votes, pauses: pauses, ranges: ranges.isUnused ? nil : ranges.stored)
     }
 
-    package func restore(_ stored: Stored?) {
+    /// It follows ``stored``.
+    package var storedQueue: LockQueue.Stored? { queue.stored }
+
+    package func restore(_ stored: Stored?, queue waiting: LockQueue.Stored?) {
+        queue = LockQueue(waiting)
+        signal?.lateReplies.reset(to: waiting)
         (votes, pauses) = (VoteTable(stored?.votes ?? .init()), stored?.pauses ?? Pauses())
         (ranges, usage, toldChanges) = (RangeTable(stored?.ranges ?? .init()), UsageTable(), nil)
         publish()
+    }
+}
+
+extension TransactionStep {
+    /// Whether a waiter may go on after it. A prepare for one shard commits at once, but it only takes free keys.
+    fileprivate var mayFreeKeys: Bool {
+        switch self {
+        case .commit, .abort, .move(.abandon), .move(.freeze): true
+        default: false
+        }
     }
 }

@@ -9,7 +9,7 @@ package protocol ShardContents {
     var canMove: Bool { get }
 
     /// The locks that the commands need.
-    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64]
+    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [KeyLock]
     /// Returns one reply for each command, or throws a no. It changes nothing of the service.
     func vote(on commands: [TransactionPart], locks: [UInt64], of header: TransactionHeader) throws(TransactionRefusal)
         -> [TransactionPart]
@@ -19,6 +19,10 @@ package protocol ShardContents {
     func commit(_ vote: PreparedVote, replies: [[UInt8]]) -> [TransactionPart]?
     /// Some locks or frozen ranges may be free now.
     func noteRelease()
+    /// Executes a command that has waited, and returns its reply.
+    ///
+    /// - Parameter isOverdue: its time is up, so it is refused if it would have to go on waiting. Otherwise the result is `nil` then.
+    func resume(_ command: [UInt8], isOverdue: Bool, audience: ReplyAudience) -> [UInt8]?
 
     /// Does a small part of the work that ``export(_:bytesMaximum:)`` would have to do for these ranges.
     func survey(_ ranges: KeyRanges)
@@ -30,12 +34,22 @@ package protocol ShardContents {
     func insert(_ contents: [UInt8], sourceTime: UInt64)
 }
 
+/// Who gets the reply to a command that has waited.
+package enum ReplyAudience {
+    case nobody
+    /// A client of this replica.
+    case own
+    /// The reply is replicated state.
+    case session
+}
+
 /// A yes that is not finished.
 package struct PreparedVote {
     let header: TransactionHeader
     let member: Int
     package let commands: [TransactionPart]
     let replies: [TransactionPart]
+    /// Those that it shares with nobody.
     let locks: [UInt64]
     package let version: Int
     package let since: UInt64

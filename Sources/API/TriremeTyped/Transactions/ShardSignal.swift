@@ -3,6 +3,8 @@ import Synchronization
 
 package final class ShardSignal: Sendable {
     private let work: Atomic<Bool> = Atomic(false)
+    private let shown: Mutex<LockFigures> = Mutex(LockFigures())
+    package let lateReplies: LateReplies = LateReplies()
     private let onRanges: @Sendable (RangeView) -> Void
 
     /// - Parameter onRanges: called on the thread that executes, so it must not wait.
@@ -12,6 +14,10 @@ package final class ShardSignal: Sendable {
     package internal(set) var hasRecords: Bool {
         get { work.load(ordering: .relaxed) }
         set { work.store(newValue, ordering: .relaxed) }
+    }
+    package internal(set) var figures: LockFigures {
+        get { shown.withLock { $0 } }
+        set { shown.withLock { $0 = newValue } }
     }
     func tell(_ view: RangeView) { onRanges(view) }
 }

@@ -16,6 +16,10 @@ package enum ShardInquiry: Sendable {
     case piece(RangeMove, index: Int)
     /// For the ranges that each site has won.
     case wishes
+    /// Whether the shard takes the steps that wait.
+    case queues
+    /// For the ``TransactionStanding`` of a prepare or a claim that has waited. `done`: the claim's key is free, or the replica knows of neither.
+    case standing(TransactionHeader.ID)
 
     package static let yes: [UInt8] = [1]
 }

@@ -52,6 +52,19 @@ package enum TransactionStep: Sendable, Equatable {
     /// The prepare of the transaction that gives ranges another owner.
     case handOver(TransactionHeader, member: Int, RangeMove)
     case move(MoveStep)
+    /// A prepare that waits for its locks. Send these one at a time, by rising shard ◆.
+    case prepareInTurn(TransactionHeader, member: Int, commands: [TransactionPart])
+    case claim(TransactionHeader.ID, KeyLock)
+    /// Ends a claim.
+    case withdraw(TransactionHeader.ID)
+
+    /// Until all members know such a step, it is no step.
+    package var needsQueues: Bool {
+        switch self {
+        case .prepareInTurn, .claim, .withdraw: true
+        default: false
+        }
+    }
 }
 
 /// A shard's answer to a step.
@@ -70,6 +83,8 @@ package enum TransactionStanding: Sendable, Equatable {
     case forgotten
     /// The answer to the steps that ask nothing.
     case done
+    /// The prepare or the claim is in the queue. ``ShardInquiry/standing(_:)`` tells what becomes of it.
+    case waiting
 }
 
 package enum TransactionRefusal: Error, Equatable {

@@ -19,6 +19,12 @@ public protocol TransactionalService: ShardedService {
     /// - Parameter replies: of all commands, in the transaction's order. So one command can use what another has read.
     mutating func commit(_ command: Command, replies: [Reply], in context: inout Context)
 
+    /// Whether a command of a transaction only reads: its ``commit(_:replies:in:)`` changes nothing. Such commands share their key with each
+    /// other and with queries. The default is false.
+    ///
+    /// - Parameter version: the one in force. All members must agree, so a running service says true only from a new version on.
+    static func isReadOnly(_ command: Command, version: Int) -> Bool
+
     /// The keys that a timer touches. It waits while one of them is locked. With the default, `nil`, it waits until no key is.
     func keys(ofTimer timer: UInt64) -> [ShardKey]?
     /// The same for the end of a session.
@@ -48,6 +54,8 @@ extension TransactionOutcome: Sendable where Reply: Sendable {}
 extension TransactionOutcome: Equatable where Reply: Equatable {}
 
 extension TransactionalService {
+    /// Every command may write.
+    public static func isReadOnly(_ command: Command, version: Int) -> Bool { false }
     /// A timer may touch any key.
     public func keys(ofTimer timer: UInt64) -> [ShardKey]? {
         DefaultedHooks.note("func keys(ofTimer timer: UInt64) -> [ShardKey]?")

@@ -42,10 +42,14 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
         grammar.map { bytes.withUnsafeBytes($0.trimmed) ?? [] } ?? bytes
     }
 
-    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64] {
-        let locks = try commands.map(decode).map { Service.key(of: $0).lock }
+    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [KeyLock] {
+        let locks = try commands.map(decode).map {
+            KeyLock(
+                Service.key(of: $0).lock,
+                isShared: runtime.participant.hasQueues && Service.isReadOnly($0, version: version))
+        }
         // The second vote on a key would not see the effect of the first.
-        guard Set(locks).count == locks.count else { throw .malformed }
+        guard Set(locks.map(\.key)).count == locks.count else { throw .malformed }
         return locks
     }
 
@@ -103,6 +107,9 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
             runtime.deliver(item, to: &service.pointee, at: moment, events: &events.pointee)
         }
     }
+
+    /// A typed command waits at its sender, under a claim. So it has its own position, session and deadline when it is executed.
+    func resume(_ command: [UInt8], isOverdue: Bool, audience: ReplyAudience) -> [UInt8]? { [] }
 
     // MARK: Moves
 

@@ -11,14 +11,22 @@ import TriremeWire
         /// Once the shard has taken part in a move.
         var movesVersion: Int?
     }
+    /// All of its state. The queue follows the rest in a snapshot, where there is one.
+    struct Copy {
+        let stored: Stored
+        let queue: LockQueue.Stored?
+    }
     private struct OtherVersion: Error, CustomStringConvertible { let description: String }
     private static let storedWire: Wire<Stored> = TransactionCoding.wire()
+    private static let queueWire: Wire<LockQueue.Stored> = TransactionCoding.wire()
 
     @usableFromInline @exclusivity(unchecked) private(set) var hasObstacles: Bool = false
     let core: Participant
     var waiting: WaitingWork = WaitingWork()
     /// The commands that the present step has committed, for the feed.
     var committed: [[UInt8]] = []
+    /// Whether the cluster version has queues and shared locks.
+    var hasQueues: Bool = false
     private let transactionsVersion: Int?
     private let movesVersion: Int?
 
@@ -39,7 +47,8 @@ import TriremeWire
     @usableFromInline func answer(inquiry bytes: UnsafeRawBufferPointer, version: Int) -> [UInt8] {
         guard let inquiry = TransactionCoding.inquiry(from: bytes) else { return [] }
         return core.answer(
-            inquiry, takesSteps: version >= transactionsVersion ?? .max, canMove: canMove(version: version)
+            inquiry, takesSteps: version >= transactionsVersion ?? .max, canMove: canMove(version: version),
+            hasQueues: hasQueues
         ) { _ in true }
     }
 
@@ -47,7 +56,9 @@ import TriremeWire
     @usableFromInline func execute<Service: TransactionalService>(
         step bytes: UnsafeRawBufferPointer, of service: inout Service, in context: borrowing ServiceContext<Service>
     ) -> [UInt8] {
-        guard context.version >= Service.transactionsVersion, let step = TransactionCoding.step(from: bytes) else {
+        guard context.version >= Service.transactionsVersion, let step = TransactionCoding.step(from: bytes),
+            hasQueues || !step.needsQueues
+        else {
             return []
         }
         let standing = withUnsafeMutablePointer(to: &service) { core.execute(step, on: TypedContents($0, context)) }
@@ -63,20 +74,26 @@ import TriremeWire
 
     // MARK: Snapshots
 
-    var stored: Stored? {
+    var copy: Copy? {
         core.stored.map {
-            Stored(
+            let stored = Stored(
                 core: $0, waiting: waiting, transactionsVersion: transactionsVersion ?? 0,
                 movesVersion: $0.ranges == nil ? nil : movesVersion)
+            return Copy(stored: stored, queue: core.storedQueue)
         }
     }
-    static func digest(of stored: Stored?) -> UInt64 { stored.map(storedWire.digest) ?? 0 }
-    static func isLonger(_ stored: Stored?, than bytes: Int) -> Bool {
-        stored.map { storedWire.isLonger($0, than: bytes) } ?? false
+    static func digest(of copy: Copy?) -> UInt64 {
+        copy.map { storedWire.digest(of: $0.stored) &+ ($0.queue.map(queueWire.digest) ?? 0) } ?? 0
+    }
+    static func isLonger(_ copy: Copy?, than bytes: Int) -> Bool {
+        guard let copy else { return false }
+        return storedWire.isLonger(copy.stored, than: bytes)
+            || copy.queue.map { queueWire.isLonger($0, than: bytes) } == true
     }
 
-    static func write(_ stored: Stored?, to writer: inout SnapshotWriter) throws {
-        if let stored { try storedWire.write(stored, to: &writer) }
+    static func write(_ copy: Copy?, to writer: inout SnapshotWriter) throws {
+        if let copy { try storedWire.write(copy.stored, to: &writer) }
+        if let queue = copy?.queue { try queueWire.write(queue, to: &writer) }
     }
 
     /// Reads the rest of the snapshot. A service without transactions leaves it unread, so the replica refuses the snapshot.
@@ -93,7 +110,7 @@ import TriremeWire
                     "the snapshot has \(feature) since version \(found), and this program's \(feature)Version is \(own.map(String.init) ?? "missing"): set it to \(found)"
             )
         }
-        core.restore(stored?.core)
+        core.restore(stored?.core, queue: reader.leftBytes == 0 ? nil : try Self.queueWire.read(from: &reader))
         (waiting, hasObstacles) = (stored?.waiting ?? WaitingWork(), core.hasObstacles)
     }
 }

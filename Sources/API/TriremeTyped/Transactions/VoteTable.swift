@@ -42,7 +42,8 @@ struct VoteTable {
     var isEmpty: Bool { prepared.isEmpty && finished.isEmpty }
     func isLocked(_ lock: UInt64) -> Bool { locks.contains(lock) }
     func hasLock(in ranges: KeyRanges) -> Bool { locks.contains { ranges.contains(range: KeyRange.of(lock: $0)) } }
-    var oldestLockTime: UInt64? { hasLocks ? prepared.values.lazy.map { $0.since }.min() : nil }
+    var lockCount: Int { locks.count }
+    var preparedVotes: some Collection<Prepared> { prepared.values }
     subscript(prepared id: TransactionHeader.ID) -> Prepared? { prepared[id] }
 
     /// `nil` where the shard has no record.

@@ -101,6 +101,33 @@ extension CounterRow {
         CounterRow("copyingFeeds", "1 while this replica copies kept events or commands from other members.", .gauge) {
             $0.execution.feeds.isCopying ? 1 : 0
         },
+        CounterRow("lockedKeys", "Keys or tags that transactions have locked in this shard.", .gauge) {
+            $0.execution.locks.lockedKeys
+        },
+        CounterRow("oldestLockMilliseconds", "Age of the oldest lock or frozen range; 0 without one.", .gauge) {
+            $0.execution.locks.oldestMilliseconds
+        },
+        CounterRow("lockWaiters", "Commands and transactions that wait for a lock or a frozen range.", .gauge) {
+            $0.execution.locks.waiters
+        },
+        CounterRow("lockWaits", "Commands and transactions that have had to wait for a lock or a frozen range.") {
+            $0.execution.locks.waits
+        },
+        CounterRow("lockTimeouts", "Commands that were refused, since a lock stayed too long or its queue was full.") {
+            $0.execution.locks.timeouts
+        },
+        CounterRow("transactionsCommitted", "Transactions and moves that this shard has committed.") {
+            $0.execution.locks.commits
+        },
+        CounterRow("transactionsAborted", "Transactions and moves that were aborted after this shard had said yes.") {
+            $0.execution.locks.aborts
+        },
+        CounterRow("movingRanges", "Ranges that are leaving this shard or arriving there.", .gauge) {
+            $0.execution.locks.movingRanges
+        },
+        CounterRow("movedRanges", "Ranges that have left this shard or arrived there.") {
+            $0.execution.locks.movedRanges
+        },
         CounterRow("sessions", "Sessions that are open in the cluster.", .gauge) { $0.execution.envelopes.sessions },
         CounterRow("sessionReplyBytes", "Bytes of the replies that sessions keep for retries.", .gauge) {
             $0.execution.envelopes.keptReplyBytes

@@ -1,4 +1,5 @@
 // Which keys an encoded command touches.
+import Trireme
 
 extension KeyValueCommand {
     /// Goes through the keys, also through those of a transaction's commands.
@@ -23,6 +24,23 @@ extension KeyValueCommand {
         while let part = all.take() {
             if let part = KeyValueCommand(part), part.operation != .transaction { body(part) }
         }
+    }
+
+    package var needsSeveralLocks: Bool {
+        var (first, hasOther) = (UInt64?.none, false)
+        visitKeys { key in
+            guard !hasOther else { return }
+            let lock = ShardKey(key).lock
+            hasOther = exchange(&first, with: lock) ?? lock != lock
+        }
+        return hasOther
+    }
+
+    /// The locks that it has to wait for; none where it needs all keys.
+    var locks: [KeyLock] {
+        var locks: [KeyLock] = []
+        if !removesAll { visitKeys { locks.append(KeyLock(ShardKey($0).lock, isShared: operation.isRead)) } }
+        return locks
     }
 
     /// Whether it is FLUSHALL, or a transaction with it.

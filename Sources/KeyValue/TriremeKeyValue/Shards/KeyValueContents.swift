@@ -4,22 +4,46 @@ import Trireme
 /// A vote only locks the keys and checks WATCH. The commit executes the commands at the time of the vote, and their replies are its outputs.
 struct KeyValueContents: ShardContents {
     let now: UInt64
-    let version: Int
+    let storeVersion: Int
     let store: UnsafeMutablePointer<KeyValueStore>
     let index: KeyValueRangeIndex
     let participant: Participant
+    let reads: KeyValueWaitingReads
     /// Whether somebody waits for the outputs.
     let isWanted: Bool
 
+    private let lateBytes: LateBytes = LateBytes()
+
+    /// Of the replies that this step has made for waiters. Those of sessions are state, so they count apart from those of one replica.
+    private final class LateBytes {
+        var own: Int = 0
+        var ofSessions: Int = 0
+    }
+    private static var lateBytesMaximum: Int { 64 << 20 }
+
+    init(
+        now: UInt64, storeVersion: Int, store: UnsafeMutablePointer<KeyValueStore>, index: KeyValueRangeIndex,
+        participant: Participant, reads: KeyValueWaitingReads, isWanted: Bool
+    ) {
+        (self.now, self.storeVersion, self.store, self.index) = (now, storeVersion, store, index)
+        (self.participant, self.reads, self.isWanted) = (participant, reads, isWanted)
+    }
+
     var canMove: Bool { true }
+    /// Later versions vote and move alike, so shards work together during that upgrade.
+    var version: Int { min(storeVersion, KeyValueShard.stepsVersion) }
 
     // MARK: Transactions
 
-    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [UInt64] {
-        var locks: [UInt64] = []
+    func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [KeyLock] {
+        var locks: [KeyLock] = []
         for part in commands {
             let before = locks.count
-            part.withCommand { if $0.operation != .transaction { $0.visitKeys { locks.append(ShardKey($0).lock) } } }
+            part.withCommand { command in
+                guard command.operation != .transaction else { return }
+                let isShared = command.operation.isRead && storeVersion >= KeyValueShard.queuesVersion
+                command.visitKeys { locks.append(KeyLock(ShardKey($0).lock, isShared: isShared)) }
+            }
             guard locks.count > before else { throw .unknownCommand(index: part.index) }
         }
         return locks
@@ -54,7 +78,7 @@ struct KeyValueContents: ShardContents {
     func commit(_ vote: PreparedVote, replies: [[UInt8]]) -> [TransactionPart]? {
         // ◆ A key that was alive at the vote has not expired for these commands.
         store.pointee.moment.begin(timestamp: vote.since, version: vote.version, limits: store.pointee.limits)
-        defer { store.pointee.moment.begin(timestamp: now, version: version, limits: store.pointee.limits) }
+        defer { store.pointee.moment.begin(timestamp: now, version: storeVersion, limits: store.pointee.limits) }
         var writer = ReplyWriter(capacity: 4_096)
         var (outputs, room) = ([TransactionPart](), store.pointee.limits.replyBytes)
         for part in vote.commands {
@@ -90,7 +114,37 @@ struct KeyValueContents: ShardContents {
         }
     }
 
-    func noteRelease() {}
+    // MARK: Waiting
+
+    /// The reads come first, since a write that waits may have followed them on their connection ◆.
+    func noteRelease() { reads.review { reply(to: $0, isLogged: false, isOverdue: false, audience: .own) } }
+
+    func resume(_ command: [UInt8], isOverdue: Bool, audience: ReplyAudience) -> [UInt8]? {
+        reply(to: command, isLogged: true, isOverdue: isOverdue, audience: audience)
+    }
+
+    /// `nil` where the command has to go on waiting.
+    private func reply(to bytes: [UInt8], isLogged: Bool, isOverdue: Bool, audience: ReplyAudience) -> [UInt8]? {
+        bytes.withUnsafeBytes { bytes in
+            guard let command = KeyValueCommand(bytes) else { return [] }
+            if let refusal = KeyValueRefusal(command, at: participant, isLogged: isLogged) {
+                return refusal != .locked ? refusal.reply : isOverdue ? KeyValueRefusal.overdue.reply : nil
+            }
+            let isRead = command.operation.isRead
+            guard audience != .nobody || !isRead else { return [] }
+            // No budget of replies has counted these, and the commit may have made them long.
+            let hasRoom = (audience == .session ? lateBytes.ofSessions : lateBytes.own) < Self.lateBytesMaximum
+            guard hasRoom || !isRead else { return KeyValueRefusal.overdue.reply }
+            if index.isActive, !isRead { command.visitKeys { index.note($0, in: store.pointee) } }
+            var writer = ReplyWriter(capacity: 64)
+            writer.beginBatch(count: 1, isWanted: audience != .nobody)
+            withUnsafePointer(to: store) { KeyValueStores($0, count: 1).run(command, &writer) }
+            writer.finish()
+            let reply = writer.all.first ?? []
+            if audience == .session { lateBytes.ofSessions += reply.count } else { lateBytes.own += reply.count }
+            return hasRoom || reply.count <= 1_024 ? reply : Self.longWrite
+        }
+    }
 
     // MARK: Moves
 

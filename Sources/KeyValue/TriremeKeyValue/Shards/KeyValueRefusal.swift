@@ -1,4 +1,4 @@
-// What a shard replies in place of executing a command. The front end puts it into words, since only that knows addresses.
+// What a shard replies in place of executing a command now. The front end puts it into words, since only that knows addresses.
 import Trireme
 
 package enum KeyValueRefusal: Equatable {
@@ -6,6 +6,18 @@ package enum KeyValueRefusal: Equatable {
     case moved(range: Int, shard: Int)
     /// A move has put its keys into different shards.
     case split
+    /// No refusal: the command waits for a lock, and ``LateReplies`` gets its reply under this ticket.
+    case waiting(ticket: UInt64)
+    /// The command has waited in vain, or could not wait. Later ones of its connection may still be executed.
+    case overdue
+    /// The front end's own: this replica does not learn the reply to a waiting command, or has forgotten it.
+    case lost, forgotten
+
+    /// Later tickets are those of reads outside of the log.
+    package static var readTicketsAfter: UInt64 { 1 << 62 }
+    private static let plain: [Substring: Self] = [
+        "split": .split, "overdue": .overdue, "lost": .lost, "forgotten": .forgotten,
+    ]
 
     /// No other reply begins so, and it is too long to be the fingerprints of a WATCH by chance.
     private static let mark: [UInt8] = Array("-TRYAGAIN trireme-shard ".utf8)
@@ -24,7 +36,30 @@ package enum KeyValueRefusal: Equatable {
         let words = String(decoding: reply.dropFirst(Self.mark.count), as: UTF8.self).split(
             whereSeparator: \.isWhitespace)
         let numbers = words.compactMap { Int($0) }
-        self = numbers.count == 2 ? .moved(range: numbers[0], shard: numbers[1]) : words == ["split"] ? .split : .locked
+        self =
+            switch numbers.count {
+            case 2: .moved(range: numbers[0], shard: numbers[1])
+            case 1: .waiting(ticket: UInt64(clamping: numbers[0]))
+            default: words.first.flatMap { Self.plain[$0] } ?? .locked
+            }
+    }
+
+    /// Why a command or a read cannot be executed now ◆; `nil` where it can.
+    ///
+    /// - Parameter isLogged: it is in the log, so it stays behind the commands that wait for its keys.
+    init?(_ command: KeyValueCommand, at participant: Participant, isLogged: Bool) {
+        var refusal: Self? = command.removesAll && (participant.holdsKeys || participant.expectsKeys) ? .locked : nil
+        var isFirst = refusal == nil
+        command.visitKeys { bytes in
+            let (key, writes) = (ShardKey(bytes), !command.operation.isRead)
+            var found = Self(participant.obstacle(to: key, writes: writes), range: key.range)
+            if found == nil, isLogged, participant.followsWaiter(KeyLock(key.lock, isShared: !writes)) {
+                found = .locked
+            }
+            refusal = exchange(&isFirst, with: false) ? found : Self.joining(refusal, found)
+        }
+        guard let refusal else { return nil }
+        self = refusal
     }
 
     /// What holds for a command whose keys have these two.
@@ -34,12 +69,13 @@ package enum KeyValueRefusal: Equatable {
 
     private var shard: Int? { if case .moved(_, let shard) = self { shard } else { nil } }
 
-    func write(to replies: inout ReplyWriter) {
-        guard replies.isWanted else { return }
+    package var reply: [UInt8] {
         let words =
-            if case .moved(let range, let shard) = self { "\(range) \(shard)" } else {
-                self == .split ? "split" : "locked"
+            switch self {
+            case .moved(let range, let shard): "\(range) \(shard)"
+            case .waiting(let ticket): "waiting \(ticket)"
+            default: String(Self.plain.first { $0.value == self }?.key ?? "locked")
             }
-        replies.write(Self.mark + "\(words)\r\n".utf8)
+        return Self.mark + "\(words)\r\n".utf8
     }
 }

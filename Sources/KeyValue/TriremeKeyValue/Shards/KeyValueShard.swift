@@ -4,25 +4,75 @@ import Trireme
 /// Until its first transaction or move, it behaves as its store does, and writes the same snapshots.
 package struct KeyValueShard: StateMachine, ~Copyable {
     /// It adds steps and nothing else, so a cluster without shards stays at the store's version.
-    private static var stepsVersion: Int { 5 }
+    static var stepsVersion: Int { 5 }
+    /// Locks have queues and readers, and stop the expiry of their own keys alone.
+    static var queuesVersion: Int { 6 }
     /// The participant's state, followed by a snapshot of the store.
     private static var snapshotFormat: UInt32 { 4 }
     private static let storedWire: Wire<Participant.Stored> = TransactionCoding.wire()
+    /// ``Queued``, followed by a snapshot of the store.
+    private static var queuedFormat: UInt32 { 6 }
+    private static let queuedWire: Wire<Queued> = TransactionCoding.wire()
+
+    private struct Queued {
+        var participant: Participant.Stored?
+        var queue: LockQueue.Stored?
+        var sweepsAt: UInt64
+    }
 
     package private(set) var store: KeyValueStore
     private let participant: Participant
     private let index: KeyValueRangeIndex = KeyValueRangeIndex()
+    private let reads: KeyValueWaitingReads
+    /// When expired keys beside the locked ones may be removed next; 0 without a lock.
+    private var sweepsAt: UInt64 = 0
     private var hasReadPrefix: Bool = false
 
     package init(figures: KeyValueFigures? = nil, signal: ShardSignal? = nil) {
         store = KeyValueStore(figures: figures)
         participant = Participant(signal: signal)
+        reads = KeyValueWaitingReads(signal?.lateReplies)
     }
 
-    package var newestVersion: Int { Self.stepsVersion }
-    package var digest: UInt64 { store.digest &+ (participant.stored.map(Self.storedWire.digest) ?? 0) }
-    package var nextTimer: UInt64? { store.nextTimer }
-    package mutating func fire(at moment: Moment) { store.fire(at: moment) }
+    package var newestVersion: Int { Self.queuesVersion }
+    package var digest: UInt64 {
+        store.digest &+ (queued.map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0)
+    }
+    /// `nil` where the state is as an earlier program has it.
+    private var queued: Queued? {
+        let queue = participant.storedQueue
+        return queue == nil && sweepsAt == 0
+            ? nil : Queued(participant: participant.stored, queue: queue, sweepsAt: sweepsAt)
+    }
+
+    package var nextTimer: UInt64? {
+        guard participant.hasObstacles else { return store.nextTimer }
+        let next = min(store.nextTimer ?? .max, participant.waitersDueAt, sweepDueAt)
+        return next == .max ? nil : next
+    }
+    private var sweepDueAt: UInt64 { sweepsAt == 0 ? .max : max(sweepsAt, store.firstExpiry ?? .max) }
+
+    package mutating func fire(at moment: Moment) {
+        if store.nextTimer ?? .max <= moment.timestamp || sweepsAt == 0 { store.fire(at: moment) }
+        if sweepDueAt <= moment.timestamp {
+            let isDone = store.removeExpired(at: moment) { [participant] in participant.holds(ShardKey($0).lock) }
+            if isDone { sweepsAt = moment.timestamp + KeyValueStore.timerStepMilliseconds * 1_000 }
+        }
+        guard participant.waitersDueAt <= moment.timestamp else { return }
+        store.moment.begin(timestamp: moment.timestamp, version: moment.version, limits: store.limits)
+        withContents(at: moment.timestamp, isWanted: false) { $0.participant.expireWaiters($0) }
+        keepLockedKeys()
+    }
+
+    /// Nothing of a session is executed after its end ◆.
+    package mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+        guard participant.hasWaiter(of: session) else { return }
+        store.moment.begin(timestamp: moment.timestamp, version: moment.version, limits: store.limits)
+        withContents(at: moment.timestamp, isWanted: false) {
+            $0.participant.dropWaiters(of: session, replying: KeyValueRefusal.overdue.reply, $0)
+        }
+        keepLockedKeys()
+    }
 
     package mutating func tidy() -> Bool { store.tidy() }
 
@@ -37,12 +87,19 @@ package struct KeyValueShard: StateMachine, ~Copyable {
             var commands = batch.commands
             var originals = batch.commands
             var lookahead = KeyValueLookahead($0, skipsReads: !replies.isWanted)
+            var number = -1
             while let entry = lookahead.next(from: &commands, store), let original = originals.next() {
+                number &+= 1
                 if let command = entry.command {
-                    if participant.hasObstacles, refuses(command, &replies) { continue }
+                    if participant.hasObstacles,
+                        original.withUnsafeBytes({ defers(command, $0, number, of: batch, &replies) })
+                    {
+                        continue
+                    }
                     if index.isActive, !command.operation.isRead { command.visitKeys { index.note($0, in: store) } }
                 } else if batch.version >= Self.stepsVersion,
-                    let step = original.withUnsafeBytes(TransactionCoding.step)
+                    let step = original.withUnsafeBytes(TransactionCoding.step),
+                    !step.needsQueues || batch.version >= Self.queuesVersion
                 {
                     execute(step, at: batch.timestamp, &replies)
                     hasSteps = true
@@ -57,20 +114,29 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     @inline(never)
     private mutating func execute(_ step: TransactionStep, at now: UInt64, _ replies: inout ReplyWriter) {
-        let (participant, index, isWanted) = (participant, index, replies.isWanted)
-        let standing = withUnsafeMutablePointer(to: &store) {
-            participant.execute(
-                step,
-                on: KeyValueContents(
-                    now: now, version: $0.pointee.version, store: $0, index: index, participant: participant,
-                    isWanted: isWanted)
-            )
+        let standing = withContents(at: now, isWanted: replies.isWanted) { $0.participant.execute(step, on: $0) }
+        if replies.isWanted { replies.write(TransactionCoding.standings.encode(standing)) }
+    }
+
+    private mutating func withContents<Value>(at now: UInt64, isWanted: Bool, _ body: (KeyValueContents) -> Value)
+        -> Value
+    {
+        let (participant, index, reads) = (participant, index, reads)
+        return withUnsafeMutablePointer(to: &store) {
+            body(
+                KeyValueContents(
+                    now: now, storeVersion: $0.pointee.version, store: $0, index: index, participant: participant,
+                    reads: reads,
+                    isWanted: isWanted))
         }
-        if isWanted { replies.write(TransactionCoding.standings.encode(standing)) }
     }
 
     private mutating func keepLockedKeys() {
-        store.keepsDeadlinesFrom = participant.oldestLockTime.map { $0 / 1_000 } ?? .max
+        let since = participant.oldestLockTime
+        store.keepsDeadlinesFrom = since.map { $0 / 1_000 } ?? .max
+        // Most locks are gone before that.
+        let earliest = since.map { $0 + KeyValueStore.timerStepMilliseconds * 1_000 }
+        sweepsAt = store.version >= Self.queuesVersion ? earliest.map { max($0, sweepsAt) } ?? 0 : 0
     }
 
     package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
@@ -82,11 +148,16 @@ package struct KeyValueShard: StateMachine, ~Copyable {
             var lookahead = KeyValueLookahead($0, skipsReads: false)
             while let entry = lookahead.next(from: &commands, store), let original = originals.next() {
                 if let query = entry.command {
-                    if participant.hasObstacles, refuses(query, &replies) { continue }
+                    if participant.hasObstacles,
+                        original.withUnsafeBytes({ defers(read: query, $0, of: queries, &replies) })
+                    {
+                        continue
+                    }
                 } else if let inquiry = original.withUnsafeBytes(TransactionCoding.inquiry) {
                     replies.write(
                         participant.answer(
-                            inquiry, takesSteps: takesSteps, canMove: takesSteps, hasSurveyed: index.isComplete))
+                            inquiry, takesSteps: takesSteps, canMove: takesSteps,
+                            hasQueues: queries.version >= Self.queuesVersion, hasSurveyed: index.isComplete))
                     continue
                 }
                 store.answer(entry, &replies)
@@ -95,25 +166,49 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         replies.expires(at: store.moment.expiresAt)
     }
 
-    /// Answers a command that meets a lock or a range that is elsewhere ◆. Returns whether it has.
+    /// Answers a command that meets a lock or a range that is elsewhere ◆, or lets it wait. Returns whether it has.
     @inline(never)
-    private func refuses(_ command: KeyValueCommand, _ replies: inout ReplyWriter) -> Bool {
-        var refusal: KeyValueRefusal? =
-            command.removesAll && (participant.holdsKeys || participant.expectsKeys) ? .locked : nil
-        var isFirst = refusal == nil
-        command.visitKeys { bytes in
-            let key = ShardKey(bytes)
-            let found = KeyValueRefusal(
-                participant.obstacle(to: key, writes: !command.operation.isRead), range: key.range)
-            refusal = exchange(&isFirst, with: false) ? found : KeyValueRefusal.joining(refusal, found)
+    private func defers(
+        _ command: KeyValueCommand, _ bytes: UnsafeRawBufferPointer, _ number: Int, of batch: borrowing CommandBatch,
+        _ replies: inout ReplyWriter
+    ) -> Bool {
+        guard var refusal = KeyValueRefusal(command, at: participant, isLogged: true) else { return false }
+        if refusal == .locked, batch.version >= Self.queuesVersion {
+            let ticket = participant.enqueue(
+                bytes, locks: command.locks, session: batch.context(of: number).session,
+                wantsReply: batch.isOwn && replies.isWanted, at: batch.timestamp)
+            refusal = ticket.map { .waiting(ticket: $0) } ?? .overdue
         }
-        refusal?.write(to: &replies)
-        return refusal != nil
+        if replies.isWanted { replies.write(refusal.reply) }
+        return true
+    }
+
+    @inline(never)
+    private func defers(
+        read query: KeyValueCommand, _ bytes: UnsafeRawBufferPointer, of batch: borrowing CommandBatch,
+        _ replies: inout ReplyWriter
+    ) -> Bool {
+        // ◆ A write that came as a query would be executed at this replica alone.
+        guard query.operation.isRead, var refusal = KeyValueRefusal(query, at: participant, isLogged: false) else {
+            return false
+        }
+        // A read that is postponed comes again.
+        guard replies.isWanted else { return true }
+        if refusal == .locked, batch.version >= Self.queuesVersion {
+            let ticket = participant.isStuck(query.locks, at: batch.timestamp) ? nil : reads.keep(bytes)
+            refusal = ticket.map { .waiting(ticket: $0) } ?? .overdue
+        }
+        replies.write(refusal.reply)
+        return true
     }
 
     // MARK: Snapshots
 
     private func writePrefix(to writer: inout SnapshotWriter) throws {
+        if let queued {
+            try writer.write(Self.queuedFormat)
+            return try writer.write(Self.queuedWire.encode(queued))
+        }
         guard let stored = participant.stored else { return }
         try writer.write(Self.snapshotFormat)
         try writer.write(Self.storedWire.encode(stored))
@@ -154,17 +249,22 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     /// Returns false and reads nothing where the piece ends too early.
     private mutating func readPrefix(_ reader: inout SnapshotReader) throws -> Bool {
         guard reader.leftBytes >= 12 || reader.isLast else { return false }
-        var stored: Participant.Stored?
-        if reader.peek(UInt32.self) == Self.snapshotFormat {
+        var stored = Queued(sweepsAt: 0)
+        if [Self.snapshotFormat, Self.queuedFormat].contains(reader.peek(UInt32.self)) {
             guard
                 reader.isLast
                     || reader.unread.loadUnaligned(fromByteOffset: 4, as: UInt64.self) <= reader.leftBytes - 12
             else { return false }
-            _ = try reader.read(UInt32.self)
-            stored = try Self.storedWire.decode(try reader.read([UInt8].self))
+            let (format, bytes) = (try reader.read(UInt32.self), try reader.read([UInt8].self))
+            stored =
+                format == Self.queuedFormat
+                ? try Self.queuedWire.decode(bytes)
+                : Queued(participant: try Self.storedWire.decode(bytes), sweepsAt: 0)
         }
-        participant.restore(stored)
+        participant.restore(stored.participant, queue: stored.queue)
+        reads.removeAll()
         keepLockedKeys()
+        sweepsAt = stored.sweepsAt
         hasReadPrefix = true
         return true
     }

@@ -19,6 +19,7 @@ package final class RespClusterHost: Sendable {
         var reach: Reach = .none("send one command for each")
         var usage: UsageCounter?
         var catchUp: (@Sendable (Int) async -> Bool)?
+        var lateReplies: @Sendable (Int) -> LateReplies = { _ in LateReplies() }
         var isStopped: Bool = false
     }
     let id: Int
@@ -84,6 +85,11 @@ package final class RespClusterHost: Sendable {
     package var catchUp: (@Sendable (Int) async -> Bool)? {
         get { state.withLock { $0.catchUp } }
         set { state.withLock { $0.catchUp = newValue } }
+    }
+    /// Of each shard's replica on this host. Set it before the first node is made.
+    package var lateReplies: @Sendable (Int) -> LateReplies {
+        get { state.withLock { $0.lateReplies } }
+        set { state.withLock { $0.lateReplies = newValue } }
     }
     /// Set it before the first node is made.
     package var usage: UsageCounter? {
@@ -153,6 +159,7 @@ package final class RespClusterHost: Sendable {
         prober.note(runsHere: true, at: place)
         return RespClusterNode(
             host: self, place: place, shard: shard, cluster: prober.view(place).cluster, ranges: ranges(of: shard),
+            lateReplies: lateReplies(shard),
             eventLoop: servers.next(), state: state)
     }
 
@@ -176,6 +183,7 @@ package struct RespClusterNode: Sendable {
     /// The shard's.
     let cluster: ClusterID
     let ranges: RespOwnRanges
+    let lateReplies: LateReplies
     /// Other nodes may share it.
     let eventLoop: any EventLoop
     let state: @Sendable () -> RespNodeState

@@ -92,9 +92,26 @@ extension RespConnection {
     @inline(__always)
     func shardError(in reply: UnsafeRawBufferPointer?, of number: UInt32) -> String? {
         guard let refusal = reply.flatMap(KeyValueRefusal.init), let node = loop.configuration.node else { return nil }
-        if case .moved(let range, let shard) = refusal { return node.redirection(of: range, to: shard) }
-        guard refusal == .locked else { return sessions.isRunning(number) ? RespError.splitInSession : RespError.split }
-        return sessions.isRunning(number) ? RespError.lockedInSession : RespError.locked
+        var isPipelined: Bool { outstanding > 1 || hasInput }
+        switch refusal {
+        case .moved(let range, let shard): return node.redirection(of: range, to: shard)
+        case .split where sessions.isRunning(number): return RespError.splitInSession
+        case .lost, .waiting: return RespError.lostWaiter
+        case .forgotten: return sessions.isRunning(number) ? RespError.forgottenWaiter : RespError.lostWaiter
+        case _ where sessions.isRunning(number): return RespError.lockedInSession
+        // ◆ A library would repeat it after the later commands of its pipeline.
+        case .overdue where isPipelined: return RespError.lockedInPipeline
+        case .split: return isPipelined ? RespError.splitInPipeline : RespError.split
+        case .locked, .overdue: return RespError.locked
+        }
+    }
+
+    /// The command in the encoder has no single key, and is being sent. FLUSHALL waits in no key's queue, and nor does a read outside of the log.
+    func setFence(_ way: RespRoute.Way, removesAll: Bool) {
+        guard removesAll || way != .log && KeyValueCommand(loop.encoder.command)?.needsSeveralLocks == true else {
+            return
+        }
+        route.fence = submitted
     }
 
     /// Runs the command in the encoder as a transaction if one of its keys is in another shard. Nothing else of this connection is in flight
@@ -220,6 +237,14 @@ extension RespError {
     /// Not `TRYAGAIN`: a library would send the same number again, and get this stored reply for ever.
     fileprivate static let lockedInSession: String =
         "-LOCKED a transaction or a move has locked the key, and the command was not executed: send it again under a new number\r\n"
+    fileprivate static let lockedInPipeline: String =
+        "-LOCKED a key has stayed locked for too long, and the command was not executed, though later ones may be: check that all shards run\r\n"
+    fileprivate static let splitInPipeline: String =
+        "-CROSSSLOT some of the keys have just moved to another shard, and the command was not executed, though later ones may be: send it again\r\n"
+    fileprivate static let lostWaiter: String =
+        "-UNKNOWN the command has waited for a lock, and this replica has not learnt its outcome: read the keys, or retry in a session\r\n"
+    fileprivate static let forgottenWaiter: String =
+        "-ERR the command has waited for a lock long ago, and its outcome is forgotten: read the keys to learn it\r\n"
     static let fixedCluster: String =
         "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, MYID and MYSHARDID are served: the cluster file lists the shards, 'trireme shard' moves their ranges, and 'trireme member' changes their members\r\n"
 

@@ -10,6 +10,7 @@ function row(shard) {
   const kind = { ready: "good", elsewhere: "" }[shard.state] ?? "bad";
   const state = element("td");
   state.append(element("div", shard.state === "ready" ? "ready" : shard.summary.replace(/^is /, ""), kind));
+  if (shard.locks) state.append(element("div", shard.locks));
   state.append(...shard.warnings.map((warning) => element("div", warning, "bad")));
   const figure = (value) => element("td", value === null ? "" : whole(value));
   line.append(

@@ -59,6 +59,8 @@ package struct ShardStatus: Decodable, Sendable {
     package var executedSlot: UInt64?
     package var executedCommands: UInt64?
     package var executedCommandsPerSecond: Double?
+    /// The shard's locks, waiters and moving ranges in words; `nil` while it has none.
+    package var locks: String?
     package var warnings: [String] = []
     /// Where the shard's live page is.
     package var page: String?
@@ -85,6 +87,23 @@ package struct ShardStatus: Decodable, Sendable {
         executedSlot = report.executedSlot
         executedCommands = page?["executedCommands"]
         warnings = ReportText.alarms(report) + (page.map { $0.warnings + $0.accessWarnings + $0.storeWarnings } ?? [])
+        if let page { take(locksOf: page) }
+    }
+
+    private mutating func take(locksOf page: StatusPage) {
+        func count(_ name: String, _ words: String) -> String? {
+            page[name] == 0 ? nil : "\(words): \(Format.grouped(page[name]))"
+        }
+        let parts = [
+            count("lockedKeys", "locked keys"), count("oldestLockMilliseconds", "ms since the oldest lock"),
+            count("lockWaiters", "waiting"), count("movingRanges", "moving ranges"),
+        ].compactMap(\.self)
+        locks = parts.isEmpty ? nil : parts.joined(separator: ", ")
+        let age = page["oldestLockMilliseconds"]
+        guard age >= 3_000 else { return }
+        warnings.append(
+            "keys have been locked for \(age / 1_000) s, and stay so until all shards of their transaction or move answer: check the other shards"
+        )
     }
 
     package static func ended(_ shard: Int, ranges: String, because failure: String) -> ShardStatus {
@@ -97,7 +116,7 @@ package struct ShardStatus: Decodable, Sendable {
             line +=
                 "; replica \(replica) here, \(membersHeard) of \(members) heard, slot \(Format.grouped(executedSlot))"
         }
-        return line + " (ranges \(ranges))"
+        return line + " (ranges \(ranges))" + (locks.map { "; " + $0 } ?? "")
     }
 
     var json: JSON {
@@ -109,7 +128,8 @@ package struct ShardStatus: Decodable, Sendable {
             "executedSlot": executedSlot.map(JSON.unsigned) ?? .null,
             "executedCommands": executedCommands.map(JSON.unsigned) ?? .null,
             "executedCommandsPerSecond": executedCommandsPerSecond.map { .number($0.rounded()) } ?? .null,
-            "warnings": .array(warnings.map(JSON.string)), "page": page.map(JSON.string) ?? .null,
+            "locks": locks.map(JSON.string) ?? .null, "warnings": .array(warnings.map(JSON.string)),
+            "page": page.map(JSON.string) ?? .null,
         ])
     }
 }

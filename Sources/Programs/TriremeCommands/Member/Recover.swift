@@ -211,6 +211,6 @@ extension StateMachines {
         }
         return configuration.share == nil
             ? StateMachines(KeyValueStore(figures: figures?[0])).tidying(tidy(store:))
-            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal)).tidying(tidy(shard:))
+            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal)).tidying(tidy(shard:)).showing(signal)
     }
 }

@@ -36,6 +36,7 @@ final class ServedLinks: Sendable {
         signals = ShardSignals { [weak redis] in redis?.note($1, of: $0) }
         (self.redis, self.host, hasUser, self.logger) = (redis, host, user != nil, logger)
         redis.usage = links.usage
+        redis.lateReplies = { [signals] in signals[$0].lateReplies }
         if file.partitions == 1 {
             redis.catchUp = { [supervisor] shard in
                 (try? await supervisor.replica(of: shard)?.read(

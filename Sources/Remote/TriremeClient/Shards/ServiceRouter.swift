@@ -16,24 +16,28 @@ package final class ServiceRouter<Service: ShardedService>: Sendable {
     package func submit(_ command: Service.Command, deadline: Deadline?, timeout: Duration?) async throws(TriremeError)
         -> (reply: Service.Reply, position: CommandPosition)
     {
-        let (bytes, range) = (coder.wires.command.encode(command), Service.key(of: command).range)
+        let (bytes, key) = (coder.wires.command.encode(command), Service.key(of: command))
+        let range = key.range
         usage?.note(range)
         return try await coder.reply(to: bytes) { () throws(TriremeError) in
             try await router.submit(
-                bytes, range: range, deadline: deadline, timeout: timeout, notice: coder.wires.reply.notice)
+                bytes, range: range, deadline: deadline, timeout: timeout, notice: coder.wires.reply.notice,
+                claim: { KeyClaim(KeyLock(key.lock, isShared: false), through: coordinator) })
         }
     }
 
     package func query(_ query: Service.Query, _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError)
         -> (answer: Service.Answer, position: CommandPosition)
     {
-        let (bytes, range) = (coder.wires.query.encode(query), Service.key(ofQuery: query).range)
+        let (bytes, key) = (coder.wires.query.encode(query), Service.key(ofQuery: query))
+        let range = key.range
         usage?.note(range)
         return try await coder.answer(to: bytes) { () throws(TriremeError) in
             try await router.read(
                 bytes, range: range, strength, timeout: timeout,
                 mayHaveMoved: strength.position != nil && Service.self is any MovableService.Type,
-                notice: coder.wires.answer.notice)
+                notice: coder.wires.answer.notice,
+                claim: { KeyClaim(KeyLock(key.lock, isShared: true), through: coordinator) })
         }
     }
 

@@ -6,9 +6,10 @@ extension ShardRouter {
 
     /// The link repeats a command at its own shard until that one answers. Only a notice sends it to another one ◆.
     package func submit(
-        _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, notice: NoticeReader = { _ in nil }
+        _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, notice: NoticeReader = { _ in nil },
+        claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
-        try await following(timeout: timeout, notice) { (timeLeft) throws(TriremeError) in
+        try await following(range, timeout: timeout, notice, claim) { (timeLeft) throws(TriremeError) in
             try await link(to: atlas.move(ofRange: range)?.shard, of: range).submit(
                 command, deadline: deadline, timeout: timeLeft)
         }
@@ -18,9 +19,9 @@ extension ShardRouter {
     ///   has not heard of.
     package func read(
         _ query: [UInt8], range: Int, _ strength: ReadStrength, timeout: Duration?, mayHaveMoved: Bool = false,
-        notice: NoticeReader = { _ in nil }
+        notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
-        try await following(timeout: timeout, notice) { (timeLeft) throws(TriremeError) in
+        try await following(range, timeout: timeout, notice, claim) { (timeLeft) throws(TriremeError) in
             guard let move = atlas.move(ofRange: range) else {
                 let shard = atlas.founder(ofRange: range)
                 let isForeign = mayHaveMoved && strength.position.map { $0.cluster != atlas[shard]?.cluster } == true
@@ -36,10 +37,12 @@ extension ShardRouter {
     }
 
     private func following(
-        timeout: Duration?, _ readNotice: NoticeReader,
+        _ range: Int, timeout: Duration?, _ readNotice: NoticeReader, _ makeClaim: () -> KeyClaim?,
         attempt: (Duration?) async throws(TriremeError) -> ShardLink.Reply
     ) async throws(TriremeError) -> ShardLink.Reply {
         var retries = Retries(timeout: timeout)
+        var claim: KeyClaim?
+        defer { claim?.withdraw() }
         while true {
             let notice: ShardNotice
             do {
@@ -50,7 +53,12 @@ extension ShardRouter {
                 guard case .notice(let found) = error.refusal else { throw error }
                 notice = found
             }
+            if notice == .locked, claim == nil { claim = makeClaim() }
             if case .moved(let run) = notice, atlas.learn([run]), !Task.isCancelled {
+                retries.beginAttempt()
+            } else if notice == .locked,
+                await claim?.wait(at: atlas.owner(ofRange: range), until: retries.waitsUntil) == true
+            {
                 retries.beginAttempt()
             } else if await !retries.pause() {
                 throw TriremeError(.notice(notice))

@@ -13,7 +13,12 @@ final class OrderedShard {
 
     init(_ wires: ServiceWires<SimulatedBank>, now: UInt64) {
         (self.wires, self.now) = (wires, now)
-        machine = ServiceMachine(SimulatedBank(), wires: wires)
+        machine = Self.makeMachine(wires)
+    }
+    private static func makeMachine(_ wires: ServiceWires<SimulatedBank>) -> ServiceMachine<SimulatedBank> {
+        let machine = ServiceMachine(SimulatedBank(), wires: wires)
+        (machine.schemaLink as? any SchemaFollower)?.allow(queues: true)
+        return machine
     }
 
     func execute(_ bytes: [UInt8]) -> [UInt8] {
@@ -43,7 +48,7 @@ final class OrderedShard {
     /// Goes on from the last snapshot and the log, and takes another snapshot. Returns whether the state is as it was.
     func restart() throws -> Bool {
         let digest = machine.digest
-        machine = ServiceMachine(SimulatedBank(), wires: wires)
+        machine = Self.makeMachine(wires)
         if let snapshot {
             var reader = SnapshotReader(snapshot)
             try machine.restore(from: &reader)

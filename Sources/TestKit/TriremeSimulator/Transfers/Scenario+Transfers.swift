@@ -6,6 +6,7 @@ package struct TransferCounts: Sendable {
     var forgotten: Int = 0
     var finished: Int = 0
     var locked: Int = 0
+    var waits: Int = 0
     var redirected: Int = 0
     var moves: Int = 0
     var refusedMoves: Int = 0
@@ -22,7 +23,8 @@ extension Situations {
         ("commands at a lock", \.transfers.locked), ("commands redirected", \.transfers.redirected),
         ("moves", \.transfers.moves), ("hand-overs refused", \.transfers.refusedMoves),
         ("moves abandoned", \.transfers.abandonedMoves), ("shards restarted", \.transfers.kills),
-        ("shards cut off", \.transfers.partitions), ("backups in a pause", \.transfers.backups),
+        ("looks at a queue", \.transfers.waits), ("shards cut off", \.transfers.partitions),
+        ("backups in a pause", \.transfers.backups),
     ]
 }
 

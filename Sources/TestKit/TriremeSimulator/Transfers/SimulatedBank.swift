@@ -7,6 +7,7 @@ struct SimulatedBank: MovableService {
         var account: Int
         var amount: Int
         var author: Int
+        var onlyReads: Bool = false
     }
     struct Account: Equatable {
         var balance: Int = 100
@@ -24,6 +25,8 @@ struct SimulatedBank: MovableService {
     static func key(of change: Change) -> ShardKey { ShardKey(change.account) }
     static func key(ofQuery account: Int) -> ShardKey { ShardKey(account) }
 
+    static func isReadOnly(_ change: Change, version: Int) -> Bool { change.onlyReads }
+
     /// Replies and answers are the number of the account's earlier writes.
     func answer(_ account: Int) -> Int { accounts[account]?.authors.count ?? 0 }
 
@@ -31,7 +34,7 @@ struct SimulatedBank: MovableService {
         (accounts[change.account] ?? Account()).balance + change.amount < 0 ? .no(0) : .yes(answer(change.account))
     }
     mutating func commit(_ change: Change, replies: [Int], in context: inout Context) {
-        _ = execute(change, in: &context)
+        if !change.onlyReads { _ = execute(change, in: &context) }
     }
 
     mutating func execute(_ change: Change, in context: inout Context) -> Int {

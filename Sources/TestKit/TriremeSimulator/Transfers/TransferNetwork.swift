@@ -66,6 +66,30 @@ final class TransferNetwork {
         }
     }
 
+    /// Prepares one shard after the other. A coordinator that tires of a queue asks, and so leaves it.
+    func decideInTurn(
+        _ count: VoteCount, prepares: [TransactionStep], from member: Int = 0,
+        then: @escaping (VoteCount.Verdict) throws -> Void
+    ) {
+        let (header, shard) = (count.header, count.header.members[member].shard)
+        func note(_ standing: TransactionStanding) throws {
+            if standing == .waiting || standing == .done {
+                counts.waits += 1
+                guard draw(8) > 0 else { return send(count.question(for: member), to: shard, then: note) }
+                return request(
+                    shard, { try TransactionCoding.standings.decode($0.read(.standing(header.id))) }, then: note)
+            }
+            var count = count
+            count.note(standing, from: member)
+            guard let verdict = count.verdict else {
+                return decideInTurn(count, prepares: prepares, from: member + 1, then: then)
+            }
+            for (member, step) in count.lastSteps { send(step, to: header.members[member].shard) }
+            try then(verdict)
+        }
+        send(prepares[member], to: shard, then: note)
+    }
+
     /// The oldest message mostly stays behind.
     func deliverOne() throws {
         let open = pending.indices.filter { pending[$0].shard == nil || pending[$0].shard != isolated }

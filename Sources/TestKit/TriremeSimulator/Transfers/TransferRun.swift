@@ -1,5 +1,6 @@
 // One run of the transfers mix: clients, movers, finishers and backups take turns above the orders of three shards. A pure function of the seed.
 import TriremeConfiguration
+import TriremeRequests
 import TriremeTyped
 import TriremeWire
 
@@ -93,27 +94,32 @@ final class TransferRun {
         for account in (0..<3).map({ _ in network.draw(Self.ranges.count) }) where !accounts.contains(account) {
             accounts.append(account)
         }
+        let (onlyReads, isInTurn) = (network.draw(4) == 0, network.draw(2) == 0)
+        let written = onlyReads ? [] : accounts
         let (number, amount, owners) = (
-            history.operations.count, network.draw(60), accounts.map { owner(of: $0, by: router) }
+            history.operations.count, onlyReads ? 0 : network.draw(60), accounts.map { owner(of: $0, by: router) }
         )
         let commands = accounts.enumerated().map { index, account in
             let change = SimulatedBank.Change(
-                account: account, amount: index == 0 ? -amount * (accounts.count - 1) : amount, author: number)
+                account: account, amount: index == 0 ? -amount * (accounts.count - 1) : amount, author: number,
+                onlyReads: onlyReads)
             return TransactionPart(index: index, bytes: wires.command.encode(change))
         }
         let header = header(for: Set(owners).sorted(), commands: commands.count)
         let prepares = header.members.enumerated().map { place, member in
-            TransactionStep.prepare(
-                header, member: place, commands: commands.filter { owners[$0.index] == member.shard })
+            let own = commands.filter { owners[$0.index] == member.shard }
+            return isInTurn
+                ? TransactionStep.prepareInTurn(header, member: place, commands: own)
+                : .prepare(header, member: place, commands: own)
         }
-        history.operations.append(.init(begin: turn, written: accounts))
-        network.decide(header, prepares: prepares) { [unowned self] verdict in
+        history.operations.append(.init(begin: turn, written: written))
+        let then: (VoteCount.Verdict) throws -> Void = { [unowned self] verdict in
             switch verdict {
             case .commit(let replies):
                 network.counts.committed += 1
                 let seen = Dictionary(uniqueKeysWithValues: zip(accounts, try replies.map(wires.reply.decode)))
                 history.operations[number] = .init(
-                    begin: history.operations[number].begin, end: turn, written: accounts, seen: seen, hasEffect: true)
+                    begin: history.operations[number].begin, end: turn, written: written, seen: seen, hasEffect: true)
             case .abort(let refusal, _):
                 network.counts.aborted += 1
                 history.operations[number].hasEffect = false
@@ -121,6 +127,8 @@ final class TransferRun {
             case .forgotten: network.counts.forgotten += 1
             }
         }
+        guard isInTurn else { return network.decide(header, prepares: prepares, then: then) }
+        network.decideInTurn(VoteCount(header), prepares: prepares, then: then)
     }
 
     private func useOneAccount(by router: Int) {
@@ -138,7 +146,10 @@ final class TransferRun {
             let notice = wires.reply.notice(in: reply)
             history.operations[number].hasEffect = notice == nil
             switch notice {
-            case .locked: network.counts.locked += 1
+            case .locked:
+                network.counts.locked += 1
+                let claim = TransactionStep.claim(newID(), KeyLock(ShardKey(account).lock, isShared: !writes))
+                if network.draw(4) == 0 { network.send(claim, to: owner(of: account, by: router)) }
             case .moved(let run):
                 network.counts.redirected += 1
                 hints[router].merge([run])

@@ -26,6 +26,9 @@ package final class Coordinator: Sendable {
     /// The shards that have answered a probe, and every step since.
     private let proven: Mutex<Set<Int>> = Mutex([])
 
+    /// The shards whose locks have queues.
+    private let queuing: Mutex<Set<Int>> = Mutex([])
+
     package init(_ router: ShardRouter, _ encoder: TransactionCoding.Encoder) {
         rounds = TransactionRounds(router, encoder)
     }
@@ -34,13 +37,18 @@ package final class Coordinator: Sendable {
     package func transact(_ commands: [Command], timeout: Duration) async throws(TriremeError) -> Outcome {
         guard !commands.isEmpty else { return .committed(replies: [], outputs: []) }
         var retries = Retries(timeout: timeout)
+        // The first attempt prepares all shards at once, and waits nowhere.
+        var hasMetLock = false
         while true {
             let shares = try shares(of: commands)
             for share in shares { try await awaitShard(share.shard, &retries) }
             if shares.count > 1 { try admit(commands, at: shares.map(\.shard)) }
+            let isInTurn = hasMetLock ? await hasQueues(shares.map(\.shard), timeout: retries.timeLeft) : false
             let header = header(for: shares.map(\.shard), commandCount: commands.count)
             let prepares = shares.enumerated().map {
-                TransactionStep.prepare(header, member: $0, commands: $1.commands)
+                isInTurn
+                    ? TransactionStep.prepareInTurn(header, member: $0, commands: $1.commands)
+                    : .prepare(header, member: $0, commands: $1.commands)
             }
             switch try await decide(header, prepares, timeout: retries.timeLeft ?? timeout) {
             case .committed(let replies, let outputs): return .committed(replies: replies, outputs: outputs)
@@ -48,9 +56,20 @@ package final class Coordinator: Sendable {
             case .refused(let refusal, let shard):
                 if case .moved(let runs) = refusal { rounds.router.atlas.learn(runs) }
                 let (error, mayPass) = refusal.explanation(of: "the transaction", at: shard, commands: commands.count)
-                guard mayPass, await retries.pause() else { throw error }
+                if refusal == .locked, !exchange(&hasMetLock, with: true), retries.repeatAtOnce() { continue }
+                guard mayPass, await retries.pause(hasQueued: isInTurn) else { throw error }
             }
         }
+    }
+
+    func hasQueues(_ shards: [Int], timeout: Duration?) async -> Bool {
+        for shard in shards where !queuing.withLock({ $0.contains(shard) }) {
+            guard (try? await rounds.ask(.queues, of: shard, .local, timeout: timeout)) == ShardInquiry.yes else {
+                return false
+            }
+            queuing.withLock { _ = $0.insert(shard) }
+        }
+        return true
     }
 
     func header(for shards: [Int], commandCount: Int) -> TransactionHeader {
@@ -66,7 +85,10 @@ package final class Coordinator: Sendable {
         async throws(TriremeError) -> Decision
     {
         let clock = Self.wallClock
-        let result = await rounds.run(header, timeout: timeout, first: prepares)
+        let result =
+            prepares.contains(where: \.needsQueues)
+            ? await rounds.runInTurn(header, timeout: timeout, prepares: prepares)
+            : await rounds.run(header, timeout: timeout, first: prepares)
         switch result.verdict {
         case .commit(let replies): return .committed(replies: replies, outputs: result.outputs)
         case .abort(let refusal, let shard):

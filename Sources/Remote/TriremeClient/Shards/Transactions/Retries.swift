@@ -17,10 +17,23 @@ struct Retries {
 
     mutating func beginAttempt() { attemptBegin = .now }
 
+    /// Until then a caller may wait in a queue, and still has time for one attempt.
+    var waitsUntil: ContinuousClock.Instant { begin + (timeout ?? Self.lockTimeout) * 0.85 }
+
+    /// Returns whether to try again, without a pause.
+    mutating func repeatAtOnce() -> Bool {
+        let now = ContinuousClock.now
+        guard now + (attemptBegin ?? begin).duration(to: now) * 4 < waitsUntil, !Task.isCancelled else { return false }
+        beginAttempt()
+        return true
+    }
+
     /// Sleeps for a random time that grows with each attempt, so that rivals do not meet again. Returns whether to try again.
-    mutating func pause() async -> Bool {
+    ///
+    /// - Parameter hasQueued: the last attempt has waited in a queue, so its time says little about the next one's.
+    mutating func pause(hasQueued: Bool = false) async -> Bool {
         let (now, limit) = (ContinuousClock.now, timeout ?? Self.lockTimeout)
-        let last = (attemptBegin ?? begin).duration(to: now)
+        let last = min((attemptBegin ?? begin).duration(to: now), hasQueued ? Self.longestPause : limit)
         attempts += 1
         let pause = min(last * (1 << min(attempts, 12)), max(last, Self.longestPause)) * Double.random(in: 0...1)
         // An attempt that runs out of time would turn "no effect" into "unknown".

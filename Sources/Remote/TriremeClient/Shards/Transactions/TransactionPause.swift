@@ -53,7 +53,9 @@ package struct TransactionPause: Sendable {
         let end = ContinuousClock.now + stepTimeout
         while true {
             let answer = try await rounds.ask(.backlog, of: shard, timeout: stepTimeout)
-            if (try? TransactionCoding.backlogs.decode(answer))?.prepared.isEmpty == true { return }
+            let prepared = (try? TransactionCoding.backlogs.decode(answer))?.prepared
+            // A pause admits the transactions of one shard, and no copy can tear those.
+            if prepared?.allSatisfy({ $0.members.count == 1 }) == true { return }
             guard .now < end else {
                 throw TriremeError(
                     .unavailable,

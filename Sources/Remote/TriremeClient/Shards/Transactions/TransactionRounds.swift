@@ -6,6 +6,8 @@ package struct TransactionRounds: Sendable {
     private static let stepTimeout: Duration = .microseconds(TransactionHeader.lifeMicroseconds)
     /// The shards themselves finish what takes longer.
     private static let lastRoundTimeout: Duration = .seconds(1)
+    /// One attempt waits so long for its locks, well within its deadline.
+    private static let turnTimeout: Duration = .seconds(3)
     /// After these errors a step was not executed, and never will be ◆.
     private static let refusals: Set<TriremeError.Code> = [
         .unavailable, .overloaded, .commandTooLarge, .stopped, .notSubmitted, .diskFull, .damagedLog, .unauthenticated,
@@ -54,10 +56,64 @@ package struct TransactionRounds: Sendable {
                 if count.verdict != nil { group.cancelAll() }
             }
         }
+        return await conclude(count, failure: failure)
+    }
+
+    private func conclude(_ count: VoteCount, failure: TriremeError?) async -> Result {
         guard let verdict = count.verdict else { return Result(failure: failure) }
         // A caller that is cancelled still releases its locks.
-        let last = Task.isCancelled ? await Task { [count] in await lastRound(count) }.value : await lastRound(count)
+        let last = Task.isCancelled ? await Task { await lastRound(count) }.value : await lastRound(count)
         return Result(verdict: verdict == .forgotten ? last.verdict : verdict, failure: failure, outputs: last.outputs)
+    }
+
+    /// Prepares one shard after the other, and waits at each for its locks. All such transactions go by rising shard, so none deadlocks ◆.
+    ///
+    /// - Parameter prepares: each member's `prepareInTurn`.
+    func runInTurn(_ header: TransactionHeader, timeout: Duration, prepares: [TransactionStep]) async -> Result {
+        var (count, failure) = (VoteCount(header), TriremeError?.none)
+        let end = ContinuousClock.now + timeout
+        // The rest of the time is for leaving the queue.
+        let waitsUntil = ContinuousClock.now + min(Self.turnTimeout, timeout * 0.8)
+        var isOver = false
+        for (member, shard) in header.members.map(\.shard).enumerated() {
+            // A prepare that is never sent counts as a no.
+            guard !isOver else {
+                count.note(.refused(.abandoned), from: member)
+                continue
+            }
+            let question = count.question(for: member)
+            var (standing, error) = await vote(of: shard, prepares[member], then: question, until: end)
+            if standing == .waiting {
+                standing = await awaitTurn(of: header.id, at: shard, until: waitsUntil, isClaim: false) ?? .waiting
+            }
+            if standing == .waiting {
+                // In a task of its own, since a caller that is cancelled must still learn the vote.
+                (standing, error) = await Task { await vote(of: shard, question, then: question, until: end) }.value
+                if standing == .refused(.abandoned) { standing = .refused(.locked) }
+            }
+            standing.map { count.note($0, from: member) }
+            failure = error
+            if case .prepared = standing { continue }
+            isOver = true
+        }
+        return await conclude(count, failure: failure)
+    }
+
+    /// Looks at a waiter until it has had its turn. Returns `nil` if that takes too long.
+    func awaitTurn(of id: TransactionHeader.ID, at shard: Int, until end: ContinuousClock.Instant, isClaim: Bool) async
+        -> TransactionStanding?
+    {
+        let begin = ContinuousClock.now
+        while .now < end, !Task.isCancelled {
+            // So looking adds about a quarter to the wait.
+            try? await Task.sleep(for: min(max(begin.duration(to: .now) / 4, .microseconds(100)), .milliseconds(50)))
+            guard let answer = try? await ask(.standing(id), of: shard, .local, timeout: max(.zero, end - .now)),
+                let standing = try? TransactionCoding.standings.decode(answer)
+            else { continue }
+            // A replica that lags knows nothing of a prepare yet.
+            if standing != .waiting, isClaim || standing != .done { return standing }
+        }
+        return nil
     }
 
     /// Asks all participants, and ends the transaction as they say. Returns the error that has kept it from that.
