@@ -6,7 +6,7 @@ extension LockCounts {
     init(_ figures: LockFigures) {
         self.init()
         (lockedKeys, waiters) = (UInt64(figures.lockedKeys), UInt64(figures.waiters))
-        oldestMilliseconds = figures.lockedSince.map { UInt64(max(0, $0.duration(to: .now) / .milliseconds(1))) } ?? 0
+        oldestNanoseconds = figures.lockedSince.map { UInt64(max(0, $0.duration(to: .now) / .nanoseconds(1))) } ?? 0
         (waits, timeouts, commits, aborts) = (figures.waits, figures.timeouts, figures.commits, figures.aborts)
         (movingRanges, movedRanges) = (UInt64(figures.movingRanges), figures.movedRanges)
     }

@@ -2,7 +2,7 @@
 import TriremeConfiguration
 import TriremeWire
 
-package final class Participant {
+package final class Participant: LockKeeper {
     /// The replicated state, as snapshots have it.
     package struct Stored {
         var votes: VoteTable.Stored
@@ -17,7 +17,7 @@ package final class Participant {
     private var pauses: Pauses = Pauses()
     private var ranges: RangeTable = RangeTable()
     private var usage: UsageTable = UsageTable()
-    private var queue: LockQueue = LockQueue()
+    private let room: WaitingRoom
     private var figures: LockFigures = LockFigures()
     /// A freeze counts as a lock.
     package private(set) var oldestLockTime: UInt64?
@@ -25,7 +25,7 @@ package final class Participant {
     private var toldChanges: Int?
 
     package init(signal: ShardSignal?) {
-        self.signal = signal
+        (self.signal, room) = (signal, WaitingRoom(signal?.lateReplies))
         publish()
     }
     /// - Parameter now: the shard's time; `nil` where it is unknown.
@@ -34,7 +34,7 @@ package final class Participant {
         let votedAt = hasLocks ? votes.preparedVotes.lazy.map { $0.since }.min() : nil
         oldestLockTime = [votedAt, ranges.stored.departure?.move?.frozenAt].compactMap(\.self).min()
         (figures.lockedKeys, figures.waiters) = (votes.lockCount + queue.sharedKeys.count, queue.count)
-        figures.movingRanges = ranges.movingCount
+        (figures.movingRanges, figures.waits, figures.timeouts) = (ranges.movingCount, room.waits, room.timeouts)
         figures.lockedSince = oldestLockTime.map { .now - .microseconds(max($0, now ?? 0) - $0) }
         signal?.figures = figures
         signal?.hasRecords = !votes.isEmpty || ranges.stored.departure != nil || !ranges.stored.arrivals.isEmpty
@@ -49,7 +49,7 @@ package final class Participant {
         if gate == .gone, let run = ranges.stored.places[key.range] { return .moved(run) }
         return isHeld(KeyLock(key.lock, isShared: !writes)) ? .locked : nil
     }
-    private func isHeld(_ lock: KeyLock) -> Bool {
+    func isHeld(_ lock: KeyLock) -> Bool {
         let gate = ranges[KeyRange.of(lock: lock.key)]
         return gate != .gone && gate >= (lock.isShared ? .prepared : .frozen) || isLocked(lock)
     }
@@ -91,8 +91,7 @@ package final class Participant {
 
     package func execute(_ step: TransactionStep, on contents: some ShardContents) -> TransactionStanding {
         let standing = perform(step, on: contents)
-        queue.forgetRefusals(at: contents.now)
-        if step.mayFreeKeys || queue.dueAt <= contents.now { serveWaiters(contents) }
+        room.serve(contents, at: self, mayBeFree: step.mayFreeKeys)
         publish(at: contents.now)
         return standing
     }
@@ -112,19 +111,21 @@ package final class Participant {
                 return try handOver(header, member, move, contents)
             case .prepareInTurn(let header, let member, let commands):
                 if let standing = standing(of: header.id) { return standing }
-                return try prepareInTurn(header, member, commands, contents)
-            case .claim(let id, let lock): return try claim(id, lock, at: now)
-            case .withdraw(let id): if case .claim = queue[id]?.work { queue.prolong(id, until: 0) }
+                return try room.prepareInTurn(header, member, commands, contents, at: self)
+            case .claim(let id, let lock):
+                try room.claim(id, lock, at: now)
+                if isHeld(lock) { return .waiting }
+            case .withdraw(let id): room.withdraw(id)
             case .ask(let id, let deadline):
-                queue.prolong(id, until: 0)
+                room.cancel(id)
                 return votes.ask(id, deadline: deadline, at: now)
             case .commit(let id, let replies): return commit(id, replies, contents)
             case .abort(let id, let deadline):
                 if let move = votes[prepared: id]?.move { ranges.abort(move) }
                 if votes[prepared: id] != nil { figures.aborts += 1 }
                 let standing = votes.abort(id, deadline: deadline, at: now)
-                queue.release(id)
-                queue.prolong(id, until: 0)
+                room.release(id)
+                room.cancel(id)
                 contents.noteRelease()
                 return standing
             case .forget(let sweep): votes.forget(sweep, at: now)
@@ -146,7 +147,7 @@ package final class Participant {
         guard header.members.count == 1 || pauses.admits(at: now) else { throw .paused }
     }
 
-    private func prepare(
+    func prepare(
         _ header: TransactionHeader, _ member: Int, _ commands: [TransactionPart], _ contents: some ShardContents
     )
         throws(TransactionRefusal) -> TransactionStanding
@@ -168,7 +169,7 @@ package final class Participant {
                 header: header, member: member, commands: commands, replies: replies,
                 locks: needed.filter { !$0.isShared }.map(\.key),
                 version: contents.version, since: contents.now))
-        queue.share(needed.filter(\.isShared).map(\.key), with: header.id)
+        room.share(needed.filter(\.isShared).map(\.key), with: header.id)
         return .prepared(replies: replies, version: contents.version)
     }
 
@@ -179,7 +180,7 @@ package final class Participant {
         guard let outputs = vote.move.map({ commit($0, replies, contents) }) ?? contents.commit(vote, replies: replies)
         else { return .done }
         votes.finish(id, replies: replies)
-        queue.release(id)
+        room.release(id)
         figures.commits += 1
         contents.noteRelease()
         return outputs.isEmpty ? .committed(replies: replies) : .executed(replies: replies, outputs: outputs)
@@ -187,6 +188,7 @@ package final class Participant {
 
     // MARK: Waiting
 
+    private var queue: LockQueue { _read { yield room.queue } }
     /// When a waiter's time is up.
     package var waitersDueAt: UInt64 { queue.dueAt }
     /// Whether a command has to stay behind one that waits ◆.
@@ -213,107 +215,26 @@ package final class Participant {
         _ command: UnsafeRawBufferPointer, locks: [KeyLock], session: UInt64?, wantsReply: Bool, at now: UInt64
     ) -> UInt64? {
         defer { publish(at: now) }
-        guard queue.hasRoom, !isStuck(locks, at: now) else {
-            figures.timeouts += 1
-            return nil
-        }
-        let ticket = queue.nextTicket()
-        let work = LockQueue.Waiter.Work.command(ticket: ticket, bytes: Array(command), session: session)
-        add(.init(work: work, locks: locks, until: now + LockQueue.timeoutMicroseconds))
-        if wantsReply || session != nil { signal?.lateReplies.expect(ticket, isKept: session != nil) }
-        return ticket
+        return room.enqueue(command, locks: locks, session: session, wantsReply: wantsReply, at: now, self)
     }
 
     /// Refuses the waiters whose time is up.
     package func expireWaiters(_ contents: some ShardContents) {
-        guard queue.dueAt <= contents.now else { return }
-        serveWaiters(contents)
+        room.serve(contents, at: self, mayBeFree: false)
         publish(at: contents.now)
     }
 
     package func hasWaiter(of session: UInt64) -> Bool { queue.hasWaiter(of: session) }
     /// The session has ended.
     package func dropWaiters(of session: UInt64, replying reply: [UInt8], _ contents: some ShardContents) {
-        for waiter in queue.takeAll() {
-            guard case .command(let ticket, _, session) = waiter.work else {
-                queue.keep(waiter)
-                continue
-            }
-            signal?.lateReplies.deliver(reply, to: ticket)
-            signal?.lateReplies.forget(ticket)
-        }
-        serveWaiters(contents)
+        room.dropCommands(of: session, replying: reply)
+        room.serve(contents, at: self, mayBeFree: true)
         publish(at: contents.now)
-    }
-
-    private func add(_ waiter: LockQueue.Waiter) {
-        queue.keep(waiter)
-        figures.waits += 1
     }
 
     /// `nil` where the shard knows nothing of it.
     private func standing(of id: TransactionHeader.ID) -> TransactionStanding? {
-        if let standing = votes.standing(of: id) ?? queue.refusal(of: id).map({ .refused($0) }) { return standing }
-        guard let waiter = queue[id] else { return nil }
-        guard case .claim = waiter.work else { return .waiting }
-        return waiter.locks.contains(where: isHeld) ? .waiting : .done
-    }
-
-    private func prepareInTurn(
-        _ header: TransactionHeader, _ member: Int, _ commands: [TransactionPart], _ contents: some ShardContents
-    ) throws(TransactionRefusal) -> TransactionStanding {
-        do { return try prepare(header, member, commands, contents) } catch {
-            guard error == .locked, queue.hasRoom else { throw error }
-        }
-        let locks = try contents.locks(of: commands)
-        guard !isStuck(locks, at: contents.now) else { throw .locked }
-        add(
-            .init(
-                work: .prepare(header, member: member, commands: commands), locks: locks,
-                until: header.members[member].deadline))
-        return .waiting
-    }
-
-    private func claim(_ id: TransactionHeader.ID, _ lock: KeyLock, at now: UInt64) throws(TransactionRefusal)
-        -> TransactionStanding
-    {
-        let until = now + LockQueue.claimMicroseconds
-        if case .claim = queue[id]?.work {
-            queue.prolong(id, until: until)
-        } else {
-            guard queue.hasRoom, queue[id] == nil else { throw .full }
-            add(.init(work: .claim(id), locks: [lock], until: until))
-        }
-        return isHeld(lock) ? .waiting : .done
-    }
-
-    private func serveWaiters(_ contents: some ShardContents) {
-        guard queue.count > 0 else { return }
-        for waiter in queue.takeAll() where !serve(waiter, contents) { queue.keep(waiter) }
-    }
-
-    /// Returns whether the waiter is done. The queue has only those before it that still wait.
-    private func serve(_ waiter: LockQueue.Waiter, _ contents: some ShardContents) -> Bool {
-        let (isOverdue, late) = (waiter.until <= contents.now, signal?.lateReplies)
-        switch waiter.work {
-        case .claim: return isOverdue
-        case .prepare(let header, let member, let commands):
-            // ◆ A shard that was asked has said no.
-            guard !isOverdue else { return true }
-            do { _ = try prepare(header, member, commands, contents) } catch {
-                guard error != .locked else { return false }
-                queue.keep(.init(id: header.id, reason: error, until: waiter.until))
-            }
-        case .command(let ticket, let bytes, let session):
-            let isBlocked = waiter.locks.contains { isHeld($0) || followsWaiter($0) }
-            guard isOverdue || !isBlocked else { return false }
-            if isBlocked { figures.timeouts += 1 }
-            let audience: ReplyAudience = session != nil ? .session : late?.isExpected(ticket) == true ? .own : .nobody
-            guard let reply = contents.resume(bytes, isOverdue: isOverdue, audience: audience) else { return false }
-            late?.deliver(reply, to: ticket)
-            for old in session != nil ? queue.keep(.init(ticket: ticket, bytes: reply)) : [] { late?.forget(old) }
-        }
-        return true
+        votes.standing(of: id) ?? room.standing(of: id, at: self)
     }
 
     // MARK: Moves
@@ -410,8 +331,7 @@ package final class Participant {
     package var storedQueue: LockQueue.Stored? { queue.stored }
 
     package func restore(_ stored: Stored?, queue waiting: LockQueue.Stored?) {
-        queue = LockQueue(waiting)
-        signal?.lateReplies.reset(to: waiting)
+        room.restore(waiting)
         (votes, pauses) = (VoteTable(stored?.votes ?? .init()), stored?.pauses ?? Pauses())
         (ranges, usage, toldChanges) = (RangeTable(stored?.ranges ?? .init()), UsageTable(), nil)
         publish()

@@ -104,8 +104,8 @@ extension CounterRow {
         CounterRow("lockedKeys", "Keys or tags that transactions have locked in this shard.", .gauge) {
             $0.execution.locks.lockedKeys
         },
-        CounterRow("oldestLockMilliseconds", "Age of the oldest lock or frozen range; 0 without one.", .gauge) {
-            $0.execution.locks.oldestMilliseconds
+        CounterRow("oldestLockNanoseconds", "Age of the oldest lock or frozen range; 0 without one.", .gauge) {
+            $0.execution.locks.oldestNanoseconds
         },
         CounterRow("lockWaiters", "Commands and transactions that wait for a lock or a frozen range.", .gauge) {
             $0.execution.locks.waiters

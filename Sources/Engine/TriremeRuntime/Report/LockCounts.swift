@@ -2,7 +2,7 @@
 
 public struct LockCounts: Sendable, Equatable {
     public var lockedKeys: UInt64 = 0
-    public var oldestMilliseconds: UInt64 = 0
+    public var oldestNanoseconds: UInt64 = 0
     public var waiters: UInt64 = 0
     public var movingRanges: UInt64 = 0
 

@@ -91,15 +91,12 @@ package struct ShardStatus: Decodable, Sendable {
     }
 
     private mutating func take(locksOf page: StatusPage) {
-        func count(_ name: String, _ words: String) -> String? {
-            page[name] == 0 ? nil : "\(words): \(Format.grouped(page[name]))"
-        }
+        let age = page["oldestLockNanoseconds"] / 1_000_000
         let parts = [
-            count("lockedKeys", "locked keys"), count("oldestLockMilliseconds", "ms since the oldest lock"),
-            count("lockWaiters", "waiting"), count("movingRanges", "moving ranges"),
-        ].compactMap(\.self)
+            ("locked keys", page["lockedKeys"]), ("oldest lock in ms", age), ("waiting", page["lockWaiters"]),
+            ("moving ranges", page["movingRanges"]),
+        ].filter { $0.1 > 0 }.map { "\($0): \(Format.grouped($1))" }
         locks = parts.isEmpty ? nil : parts.joined(separator: ", ")
-        let age = page["oldestLockMilliseconds"]
         guard age >= 3_000 else { return }
         warnings.append(
             "keys have been locked for \(age / 1_000) s, and stay so until all shards of their transaction or move answer: check the other shards"
