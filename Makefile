@@ -99,11 +99,12 @@ quick: test-setup
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 # All at once, the slowed tests would run into their timeouts.
 FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
+# A digest is so slow here that replicas compare one only every few minutes, and SwapsItsDictionary waits for that.
 race-test: test-setup
 	TRIREME_RACES=1 Tools/build "the suites" --build-tests --scratch-path .build_thread
 	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
 	$(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
-	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce'
+	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary'
 # In three parts, since a test's time limit also runs while it waits for its turn.
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
