@@ -12,7 +12,7 @@ SEEDS ?= 200
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
 TYPED_PYTHON += Tests/links-in-docs.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
-TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
+TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py large_moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
@@ -51,7 +51,7 @@ bench: setup
 # The first seeds of each mix are among the unit tests.
 simulate: simulator
 	$(BINARY) simulate --mix all --seed 201 --seeds $(SEEDS)
-	$(BINARY) simulate --mix transfers --seeds $(or $(TRANSFER_SEEDS),1000)
+	$(BINARY) simulate --mix transfers --lists --seeds $(or $(TRANSFER_SEEDS),1000)
 
 # Every crash point of a small workload, every directed link set of three replicas and samples at five and seven.
 search: simulator

@@ -88,7 +88,9 @@ let remote = layer(
 /// A host with replicas of several shards.
 let sharding = layer(
     "Sources/Sharding",
-    module("TriremeShards", "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer", "TriremeWire", logging))
+    module(
+        "TriremeShards", "CTrireme", "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer", "TriremeWire",
+        logging))
 
 /// Keys, TLS and users. Only the trait Encryption builds them.
 let security = layer(
@@ -172,7 +174,7 @@ let tools = layer(
     "Tools",
     executable(
         "TriremeSimulatorCLI", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExplorer",
-        "TriremeRuntime", "TriremeSimulator", "TriremeTerminal", arguments),
+        "TriremeRuntime", "TriremeSimulator", "TriremeTerminal", "TriremeTesting", arguments),
     module("TriremeExplorer", "TriremeCore"),
     module(
         "TriremeHotPaths", "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeExecution", "TriremeRuntime",
@@ -229,7 +231,7 @@ let tests = layer(
         dependencies: ["TriremeCore", "TriremeReports", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
         resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
     suite("TriremeSimulatorCLITests", "TriremeSimulatorCLI"),
-    suite("TriremeTestingTests", "Trireme", "TriremeTesting"),
+    suite("TriremeTestingTests", "Trireme", "TriremeSimulator", "TriremeTesting"),
     suite("TriremeTuningTests", "TriremeCore", "TriremeTransport", "TriremeTuning"))
 
 let package = Package(

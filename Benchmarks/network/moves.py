@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""What a move of 1 MiB costs the writers of a durable local cluster with two shards, and what a key-value transaction takes.
+"""What moving a large range costs the writers and the memory of two durable shards, and what a key-value transaction takes.
 
-One range has 10,000 keys with 100 bytes each. It goes back and forth. One client writes to it, and one to another range of each shard.
+The range goes back and forth. One client writes to it, and one to another range of each shard.
 """
 
 import argparse
@@ -15,56 +15,25 @@ import sys
 import tempfile
 import time
 
+import large_moves
 import namespaces
 import resp
 
-MOVING, STAYING = "{b}", ["c", "a"]
-
-
-def write(node: resp.Address, key: str, end: float) -> list[tuple[float, float]]:
-    """When each write began and when it was acknowledged, with all its attempts."""
-    router, times = resp.Router(node), []
-    while (begin := time.monotonic()) < end:
-        router.insist("INCR", key)
-        times.append((begin, time.monotonic()))
-        time.sleep(0.001)
-    return times
-
-
-def fill(node: resp.Address, others: int) -> None:
-    connection = resp.Connection(node, 60)
-    own = (key for key in map("key:{}".format, range(4 * others + 1)) if resp.range_of(key) < 8192 and resp.range_of(key) != resp.range_of(MOVING))
-    keys = [f"{MOVING}{number}" for number in range(10_000)] + [key for _, key in zip(range(others), own)]
-    for first in range(0, len(keys), 400):
-        connection.ask("MSET", *(word for key in keys[first:first + 400] for word in (key, "v" * 100)))
+STAYING = ["c", "a"]
 
 
 def spread(values: list[float]) -> str:
     return f"{statistics.median(values):.2f} ({min(values):.2f} to {max(values):.2f})"
 
 
-def longest(times: list[tuple[float, float]], spans: list[tuple[float, float]]) -> list[float]:
-    return [1000 * max(end - begin for begin, end in times if begin < last and end > first) for first, last in spans]
-
-
-def measure_moves(node: resp.Address, data: pathlib.Path, rounds: int) -> None:
-    end = time.monotonic() + 3 * rounds + 2
-    moves: list[tuple[float, float]] = []
-    rests = []
-    with concurrent.futures.ProcessPoolExecutor(3) as pool:
-        writers = [pool.submit(write, node, key, end) for key in [MOVING, *STAYING]]
-        time.sleep(1)
-        while len(moves) < rounds and (begin := time.monotonic()) < end - 3:
-            subprocess.run([namespaces.TRIREME, "shard", "move", "--ranges", str(resp.range_of(MOVING)), "--to", str(1 - len(moves) % 2),
-                            "--data", data], check=True, capture_output=True)
-            took = time.monotonic() - begin
-            moves.append((begin, begin + took))
-            rests.append((begin + took + 0.2, begin + 2 * took + 0.2))
-            time.sleep(took + 0.4)
-        moving, *staying = [writer.result() for writer in writers]
-    print(f"| the longest write to the range that moves, ms | {spread(longest(moving, moves))} |")
-    print(f"| the longest write to another range meanwhile, ms | {spread(longest(staying[0] + staying[1], moves))} |")
-    print(f"| the same for as long without a move, ms | {spread(longest(staying[0] + staying[1], rests))} |")
+def measure_moves(rounds: int, replicas: int, names: list[str]) -> None:
+    print("| range | occupies, MiB | move, s | its longest write, ms | p99 of other ranges, in that without a move | that one, ms "
+          "| target's memory, in the range's | source's, MiB more |\n" + "| --- " * 8 + "|")
+    for case in [case for case in large_moves.CASES if case.name in names]:
+        with tempfile.TemporaryDirectory(prefix="trireme-moves-", dir="/var/tmp") as folder:
+            found = large_moves.measure(pathlib.Path(folder), case, rounds, replicas)
+        print(f"| {case.name} | {found.range_mebibytes:.0f} | {spread(found.seconds)} | {spread(found.longest_milliseconds)} | {spread(found.p99_ratios)} "
+              f"| {spread(found.calm_p99_milliseconds)} | {found.target_ratio:.2f} | {found.source_mebibytes:.0f} |", flush=True)
 
 
 def measure_transactions(node: resp.Address, rounds: int, where: str) -> None:
@@ -102,10 +71,15 @@ def measure_transactions_apart(folder: pathlib.Path, rounds: int) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=10, help="moves (10)")
-    parser.add_argument("--keys", type=int, default=500_000, help="other keys in the first shard (500000)")
+    names = [case.name for case in large_moves.CASES] + ["transactions"]
+    parser.add_argument("--rounds", type=int, default=5, help="of each figure (5)")
+    parser.add_argument("--replicas", type=int, default=1, choices=[1, 3], help="of each shard while ranges move (1)")
+    parser.add_argument("--only", nargs="+", default=names, choices=names, metavar="PART", help=", ".join(names))
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    measure_moves(options.rounds, options.replicas, options.only)
+    if "transactions" not in options.only:
+        return 0
     with tempfile.TemporaryDirectory(prefix="trireme-moves-", dir="/var/tmp") as folder:
         data = pathlib.Path(folder) / "cluster"
         with subprocess.Popen([namespaces.TRIREME, "cluster", "--shards", "2", "--data", data], stdout=subprocess.PIPE,
@@ -115,9 +89,7 @@ def main() -> int:
                     print("moves: trireme cluster does not start", file=sys.stderr)
                     return 1
                 node = ("127.0.0.1", json.loads((data / "cluster.json").read_text())["members"][0]["respPort"])
-                fill(node, options.keys)
-                print("| figure | median (range) |\n| --- | --- |")
-                measure_moves(node, data / "0", options.rounds)
+                print("\n| figure | median (range) |\n| --- | --- |")
                 measure_transactions(node, options.rounds, "durable on loopback")
             finally:
                 cluster.terminate()

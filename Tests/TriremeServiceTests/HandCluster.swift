@@ -17,6 +17,7 @@ final class HandCluster: @unchecked Sendable {
 
     /// By host. The others are ready.
     var answers: [Int: Answer] = [:]
+    var storeVersion = 5
     let late = LateReplies()
     private(set) var probes: Int = 0
     private(set) var harness: RespHarness!
@@ -46,7 +47,9 @@ final class HandCluster: @unchecked Sendable {
         }
         host.lateReplies = { [late] _ in late }
         var settings = RespConfiguration()
-        settings.node = host.node(of: 0) { RespNodeState(isReady: true, epoch: 1, hosts: [0, 1, 2]) }
+        settings.node = host.node(of: 0, storeVersion: { [unowned self] in storeVersion }) {
+            RespNodeState(isReady: true, epoch: 1, hosts: [0, 1, 2])
+        }
         (settings.access, settings.cluster) = (access, try file.ofShard(0).clusterID)
         harness = RespHarness(settings, eventLoop: eventLoop)
         harness.sink.takesEnvelopes = true

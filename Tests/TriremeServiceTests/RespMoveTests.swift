@@ -55,6 +55,55 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         #expect(try cluster.ask("MULTI\r\nSET bar 1\r\nEXEC").contains("-EXECABORT"))
     }
 
+    @Test func aRangeThatIsOnItsWayHereIsLeftToTheLog() throws {
+        var view = RangeView()
+        view.places.merge([.init(12_182...12_182, shard: 1, epoch: 0)])
+        view.expected = KeyRanges([12_182])
+        cluster.host.note(view, of: 0)
+        #expect(try cluster.ask("SET foo 1") == "+OK\r\n" && cluster.ask("SET a 1").hasPrefix("-MOVED"))
+    }
+
+    @Test func anotherShardsSessionComesAsAGuest() throws {
+        cluster.storeVersion = 6
+        let other = "\(SessionID(cluster: try cluster.configuration.ofShard(1).clusterID, number: 1))"
+        #expect(
+            try ask("SESSION.RUN \(other) 0 0 INCR bar", refusedWith: "stranger").hasPrefix(
+                "-ERR the session is of another shard"))
+        #expect(try ask("SESSION.RUN \(other) 0 0 INCR bar", refusedWith: "overdue").hasPrefix("-UNKNOWN "))
+        #expect(
+            try cluster.ask("SESSION.RUN \(other) 0 0 FLUSHALL").hasPrefix("-ERR the session is of shard 1,")
+                && sink.envelopes.isEmpty)
+    }
+
+    @Test func aStoredRedirectionDoesNotOutliveTheKeysReturn() throws {
+        cluster.storeVersion = 6
+        move("bar", to: 0, epoch: 2)
+        #expect(try ask("SESSION.RUN \(session) 0 0 INCR bar", refusedWith: "5061 1") == "")
+        #expect(sink.pending.count == 1 && sink.envelopes.count == 1)
+        sink.answer(Array(":7\r\n".utf8))
+        cluster.wait(milliseconds: 1)
+        #expect(try cluster.client.received() == ":7\r\n")
+    }
+
+    @Test func aSecondCopyNeverFollowsALaterCommand() throws {
+        cluster.storeVersion = 6
+        move("bar", to: 0, epoch: 2)
+        let pipeline = "SESSION.RUN \(session) 0 0 SET bar 1\r\nSESSION.RUN \(session) 1 0 SET bar 2"
+        #expect(try ask(pipeline, refusedWith: "overdue").hasPrefix("-UNKNOWN ") && sink.pending.count == 1)
+    }
+
+    @Test func theKeysOfASlotAreCountedAndListed() throws {
+        #expect(
+            try cluster.ask("MSET bar 1 {bar}2 2 hello 3") == "+OK\r\n"
+                && cluster.ask("CLUSTER COUNTKEYSINSLOT 5061") == ":2\r\n")
+        #expect(
+            try cluster.ask("CLUSTER GETKEYSINSLOT 866 5") == "*1\r\n$5\r\nhello\r\n"
+                && cluster.ask("CLUSTER GETKEYSINSLOT 5061 1").hasPrefix("*1\r\n"))
+        #expect(
+            try cluster.ask("CLUSTER COUNTKEYSINSLOT 16384") == "-ERR Invalid slot\r\n"
+                && cluster.ask("CLUSTER GETKEYSINSLOT 1 -1").hasPrefix("-ERR Invalid slot or"))
+    }
+
     @Test func laterRepliesStayBehindACommandThatWaits() throws {
         cluster.late.expect(7, isKept: false)
         #expect(

@@ -5,6 +5,7 @@ import TriremeCLISupport
 import TriremeRuntime
 import TriremeSimulator
 import TriremeTerminal
+import TriremeTesting
 
 struct Simulate: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -57,6 +58,10 @@ struct Simulate: ParsableCommand {
             "Give every run this fault profile: \(Circumstance.allCases.map(\.rawValue).joined(separator: ", ")).",
             valueName: "name"))
     var circumstance: String?
+    @Flag(
+        help:
+            "In the transfers mix, let a list stand for each shard's engines. That is much faster, and --soak does so.")
+    var lists = false
     @Flag(help: "Print what happens in the first seed, event by event.")
     var trace = false
     @Flag(help: "Print a hash of each run: equal as long as the engine does the same in it.")
@@ -118,7 +123,8 @@ struct Simulate: ParsableCommand {
             code |= SimulatorCommand.run(
                 seeds: seeds ?? (seed == nil ? 1_000 : 1), firstSeed: seed ?? 1, mix: each,
                 under: circumstance.flatMap(Circumstance.init), trace: trace, hashes: hashes, jobs: threads,
-                keepGoing: keepGoing, write: { Terminal.say($0) }, tell: Self.tell)
+                keepGoing: keepGoing, transferEngines: lists ? nil : EngineShard.maker, write: { Terminal.say($0) },
+                tell: Self.tell)
         }
         throw ExitCode(code)
     }

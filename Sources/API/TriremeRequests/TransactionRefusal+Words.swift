@@ -75,6 +75,42 @@ extension TransactionRefusal {
                     "the time of shard \(shard) is \(microseconds / 1_000) ms behind that of the ranges' owner: correct the clocks, and try again when it has caught up",
                     microseconds < 500_000
                 )
+            case .noRoom(let needed, let free):
+                (
+                    .overloaded,
+                    "it needs \((needed + 0xFFFFF) >> 20) MiB, and the limit of shard \(shard) leaves \(free >> 20): raise storeMebibytes, or move less",
+                    false
+                )
+            case .noMemory(let free):
+                (
+                    .overloaded,
+                    "a host of shard \(shard) has only \(free >> 20) MiB of free memory, and the ranges would use that up: give it more, or move less",
+                    false
+                )
+            case .outrun:
+                (
+                    .overloaded,
+                    "its keys in shard \(shard) change faster than they can be copied: try again when they get fewer writes",
+                    false
+                )
+            case .busy: (.conflict, "other ranges are leaving shard \(shard): try again when they have moved", true)
+            case .uncleared:
+                (
+                    .conflict,
+                    "shard \(shard) is still removing the keys that an earlier move has left there: try again", true
+                )
+            case .occupied:
+                (
+                    .invalidArgument,
+                    "shard \(shard) has keys of these ranges and does not own them: remove those through its clientPort, or restore a whole backup of all shards",
+                    false
+                )
+            case .unsortedParts:
+                (
+                    .invalidArgument,
+                    "parts(of:from:limit:) has given numbers in shard \(shard) that do not rise from the first one on: sort them",
+                    false
+                )
             }
         return (TriremeError(code, "\(subject) had no effect, since \(reason)"), mayPass)
     }

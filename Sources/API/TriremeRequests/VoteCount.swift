@@ -40,7 +40,7 @@ package struct VoteCount: Sendable {
             case .prepared(let replies, let version):
                 (parts, votes) = (parts + replies, votes + 1)
                 versions.insert(version)
-            case .forgotten, .done, .waiting, .executed, .frozen, .named, nil: break
+            case .forgotten, .done, .waiting, .executed, .frozen, .streaming, .named, nil: break
             }
         }
         if let refusal { return refusal }

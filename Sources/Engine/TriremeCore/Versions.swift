@@ -37,6 +37,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static let sessionDigestLevel: UInt8 = 13
     /// From this level on batches may be notes, a snapshot may have a schema, and the feed of commands omits refused ones (PROTOCOL §21).
     public static let schemaLevel: UInt8 = 14
+    /// From this level on a typed service's locks have queues, and its ranges may move in streams (PROTOCOL §19, §20).
+    public static var queueLevel: UInt8 { 14 }
     /// From this level on, more slots and batches may follow the snapshot of a large state.
     public static var growingIndexLevel: UInt8 { 14 }
     /// From this level on a replica with a disk keeps its feeds in files, and copies what it lacks from other members (PROTOCOL §17).

@@ -333,9 +333,9 @@ package final class StateMachineHost: Application {
     package func use(version: UInt16) { schemas.raisedVersion = Int(version) }
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
-        if (level >= Versions.schemaLevel) != (envelopes.level >= Versions.schemaLevel) {
+        if (level >= Versions.queueLevel) != (envelopes.level >= Versions.queueLevel) {
             drain()
-            for follower in state.followers { follower.allow(queues: level >= Versions.schemaLevel) }
+            for follower in state.followers { follower.allow(queues: level >= Versions.queueLevel) }
         }
         envelopes.level = level
         if level >= Versions.feedFileLevel { feeds.useFiles() }

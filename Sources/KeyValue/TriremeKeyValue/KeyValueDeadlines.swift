@@ -115,9 +115,10 @@ struct KeyValueDeadlines: ~Copyable {
         return first(from: 0)
     }
 
-    /// How many records have expired. Looks at no others, but for a few.
-    func count(before now: UInt64, from place: Int = 0) -> Int {
-        guard place < count, self[place].deadline < now else { return 0 }
-        return (1...4).reduce(1) { $0 + self.count(before: now, from: place * 4 + $1) }
+    /// Shows the records that have expired, in an order that differs between replicas. Looks at no others, but for a few.
+    func visit(before now: UInt64, from place: Int = 0, _ body: (KeyValueRecord) -> Void) {
+        guard place < count, self[place].deadline < now else { return }
+        body(self[place].record)
+        for child in 1...4 { visit(before: now, from: place * 4 + child, body) }
     }
 }

@@ -62,6 +62,9 @@ package final class KeyValueForecast {
             let whole = bound(command.first, isWhole: true) + growth
             return KeyValueListing(command).page.map { min(whole, Self.clamp($0.count, 1 << 20) * value) } ?? whole
         case .keys: return usedBytes + growth
+        case .scan where command.flags.contains(.ofRange):
+            return min(
+                usedBytes + growth, Self.clamp(KeyValueCommand.number(command.first, at: 8), 1 << 20) * limits.keyBytes)
         case .scan: return min(usedBytes + growth, 1 << 20)
         case .anyKey: return min(usedBytes + growth, limits.keyBytes)
         default: return 0

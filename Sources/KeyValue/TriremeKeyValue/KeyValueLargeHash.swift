@@ -6,8 +6,9 @@
 final class KeyValueLargeHash {
     private static var seed: UInt64 { 0x4649_454C_4453_5631 }
 
-    /// The hash of its present key.
+    /// The hash and the range of its present key.
     @exclusivity(unchecked) fileprivate(set) var keyHash: UInt64 = 0
+    @exclusivity(unchecked) fileprivate(set) var range: Int = 0
     @exclusivity(unchecked) private var index: KeyValueFieldIndex
     /// The sum of the fields' digests.
     @exclusivity(unchecked) private var sum: UInt64 = 0
@@ -140,8 +141,8 @@ struct KeyValueLargeHashes {
         return true
     }
 
-    mutating func add(_ hash: KeyValueLargeHash, keyHash: UInt64) {
-        hash.keyHash = keyHash
+    mutating func add(_ hash: KeyValueLargeHash, keyHash: UInt64, range: Int) {
+        (hash.keyHash, hash.range) = (keyHash, range)
         hash.place = all.count
         all.append(hash)
         if !memories.contains(where: { $0 === hash.memory }) { memories.append(hash.memory) }

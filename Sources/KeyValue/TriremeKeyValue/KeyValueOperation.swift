@@ -87,6 +87,11 @@ public enum KeyValueOperation: UInt8, Sendable {
         }
     }
 
+    /// Whether it reads keys that it does not name.
+    @inlinable @inline(__always) public var readsAllKeys: Bool {
+        self == .count || self == .scan || self == .keys || self == .anyKey
+    }
+
     /// The version of the state machine from which it is executed. A program that knows less would leave the state otherwise.
     var firstVersion: Int {
         if self == .limit { return KeyValueQuota.firstVersion }
@@ -158,6 +163,8 @@ public struct KeyValueFlags: OptionSet, Sendable {
     // Of `scan`.
     @inlinable public static var hasPattern: Self { Self(rawValue: 1) }
     @inlinable public static var hasType: Self { Self(rawValue: 2) }
+    /// The cursor is a range, and the reply has so many of its keys; with `short`, how many it has. An earlier release takes it for a read, too.
+    @inlinable public static var ofRange: Self { Self(rawValue: 4) }
     // Of `getFields` and `allFields`.
     @inlinable public static var single: Self { Self(rawValue: 1) }
     @inlinable public static var namesOnly: Self { Self(rawValue: 1) }

@@ -23,7 +23,7 @@ extension KeyValueStore {
         return record
     }
     private mutating func adopt(_ large: KeyValueLargeHash, _ record: KeyValueRecord, _ hash: UInt64) {
-        largeHashes.add(large, keyHash: hash)
+        largeHashes.add(large, keyHash: hash, range: KeyRange.of(record.key))
         record.point(to: large)
         recount(large, from: (0, 0), to: large.sizes)
         seal(record, hash)
@@ -33,6 +33,7 @@ extension KeyValueStore {
         _ large: KeyValueLargeHash, from old: KeyValueLargeHash.Sizes, to new: KeyValueLargeHash.Sizes
     ) {
         usedBytes += new.whole - old.whole
+        rangeSizes.change(large.range, keys: 0, bytes: new.whole - old.whole)
         sizes?.change(large.keyHash, from: old.field, to: new.field)
         sizes?.change(~large.keyHash, from: old.whole, to: new.whole)
     }
@@ -53,6 +54,7 @@ extension KeyValueStore {
     ) -> Bool {
         // Fields are freed faster than they are allocated, so waste does not pile up.
         if !waste.isEmpty { waste.releaseFields(2) }
+        note(.field, record.key, name)
         return change(large, record) { cursor in
             large.set(name, value) { cursor.setAside($0, of: large, number: $1) }
         }
@@ -61,7 +63,8 @@ extension KeyValueStore {
     mutating func removeField(
         _ name: UnsafeRawBufferPointer, of large: KeyValueLargeHash, _ record: KeyValueRecord
     ) -> Bool {
-        change(large, record) { cursor in large.remove(name) { cursor.setAside($0, of: large, number: $1) } }
+        note(.field, record.key, name)
+        return change(large, record) { cursor in large.remove(name) { cursor.setAside($0, of: large, number: $1) } }
     }
     @inline(__always)
     private mutating func change(

@@ -95,6 +95,8 @@ extension KeyValueStore {
         record.setValue(bytes: valueBytes, form)
         UnsafeMutableRawBufferPointer(start: record.keyStart, count: key.count).copyMemory(from: key)
         usedBytes += Self.cost(key.count, valueBytes, form)
+        rangeSizes.change(KeyRange.of(key), keys: 1, bytes: Self.cost(key.count, valueBytes, form))
+        note(.key, key)
         sizes?.change(hash, from: 0, to: KeyValueArena.pieceBytes(record.sizeClass))
         table.insert(record, hash)
         return record
@@ -102,17 +104,22 @@ extension KeyValueStore {
 
     /// Gives a record room for a value of another length or form; what fits of the old value stays, and so does a deadline if the form has one.
     /// Its digest is still the old one, and no longer counts.
+    ///
+    /// - Parameter isNoted: the journal has the change already, or does not need it.
     mutating func resize(
-        _ place: KeyValueTable.Place, _ hash: UInt64, valueBytes: Int, _ form: KeyValueForm
+        _ place: KeyValueTable.Place, _ hash: UInt64, valueBytes: Int, _ form: KeyValueForm, isNoted: Bool = false
     ) -> KeyValueRecord {
         let old = place.record
+        if !isNoted { note(.key, old.key) }
         preserve(old)
         sum &-= old.digest
         let scheduled = old.form.contains(.expires) ? (deadline: old.deadline, place: old.deadlinePlace) : nil
         let (oldClass, newClass) = (old.sizeClass, KeyValueRecord.sizeClass(old.keyBytes, valueBytes, form))
         var record = old
         if oldClass != newClass || form != old.form {
-            usedBytes += Self.cost(old.keyBytes, valueBytes, form) - Self.cost(old)
+            let more = Self.cost(old.keyBytes, valueBytes, form) - Self.cost(old)
+            usedBytes += more
+            rangeSizes.change(KeyRange.of(old.key), keys: 0, bytes: more)
             if !form.contains(.large), let large = old.large { discard(large) }
         }
         if oldClass != newClass {
@@ -133,6 +140,8 @@ extension KeyValueStore {
         preserve(record)
         sum &-= record.digest
         usedBytes -= Self.cost(record)
+        rangeSizes.change(KeyRange.of(record.key), keys: -1, bytes: -Self.cost(record))
+        note(.key, record.key)
         sizes?.change(hash, from: KeyValueArena.pieceBytes(record.sizeClass), to: 0)
         if record.form.contains(.expires) { deadlines.remove(at: record.deadlinePlace) }
         if let large = record.large { discard(large) }
@@ -162,6 +171,9 @@ extension KeyValueStore {
         sum = 0
         usedBytes = 0
         sizes?.removeAll()
+        rangeSizes.removeAll()
+        journal?.lose(.abandoned)
+        wasEmptied = true
     }
 
     /// Counts a record whose value and deadline are complete in the digest.

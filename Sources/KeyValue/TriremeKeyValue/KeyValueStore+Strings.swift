@@ -31,6 +31,7 @@ extension KeyValueStore {
             key.count <= limits.keyBytes, value.count <= valueBytesMaximum, usedBytes <= limits.memoryBytes
         else { return false }
         preserve(record)
+        note(.key, key)
         let digest = KeyValueStringDigest.of(value, hash)
         sum &+= digest &- record.digest
         record.digest = digest
@@ -153,7 +154,7 @@ extension KeyValueStore {
         replies.append(integer: Int64(length))
     }
     /// Writes bytes into a string, which grows as needed.
-    private mutating func write(
+    mutating func write(
         _ part: UnsafeRawBufferPointer, at offset: Int, _ place: KeyValueTable.Place, _ hash: UInt64
     ) {
         let old = place.record.valueBytes
@@ -161,7 +162,9 @@ extension KeyValueStore {
         let rest =
             old > KeyValueStringDigest.wholeBytesMaximum
             ? place.record.digest &- KeyValueStringDigest.ofBlocks(place.record.value, touching: changed, hash) : nil
-        let record = resize(place, hash, valueBytes: max(old, changed.upperBound), place.record.form)
+        let isLong = old >= KeyValueChange.longBytes
+        if isLong { withUnsafeBytes(of: (offset, changed.upperBound)) { note(.bytes, place.record.key, $0) } }
+        let record = resize(place, hash, valueBytes: max(old, changed.upperBound), place.record.form, isNoted: isLong)
         Self.fill(record, from: old, part, at: offset)
         guard let rest else { return seal(record, hash) }
         record.digest = rest &+ KeyValueStringDigest.ofBlocks(record.value, touching: changed, hash)

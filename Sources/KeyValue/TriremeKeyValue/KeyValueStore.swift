@@ -30,6 +30,11 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var cursor = KeyValueCursor()
     /// What is given back to the system bit by bit.
     var waste = KeyValueWaste()
+    var rangeSizes: KeyValueRangeSizes
+    /// While a stream leaves.
+    var journal: ChangeJournal?
+    /// ``removeAll()`` sets it.
+    var wasEmptied: Bool = false
     /// The restore that is under way.
     var restoring = KeyValueRestore()
     let figures: KeyValueFigures?
@@ -46,8 +51,9 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     /// - Parameter figures: is told what INFO shows.
     package init(
         limits: KeyValueLimits = KeyValueLimits(), seed: UInt64 = KeyValueStore.usualSeed,
-        figures: KeyValueFigures? = nil
+        figures: KeyValueFigures? = nil, isShard: Bool = false
     ) {
+        rangeSizes = KeyValueRangeSizes(isKept: isShard)
         precondition(limits.keyBytes <= KeyValueRecord.keyBytesMaximum, "a record has no room for so long a key")
         self.limits = limits
         self.seed = seed
@@ -74,7 +80,11 @@ package struct KeyValueStore: StateMachine, ~Copyable {
         }
         tellFigures()
     }
-    func tellFigures() { figures?.set(keys: table.count, expiring: deadlines.count, usedBytes: usedBytes) }
+    func tellFigures() {
+        figures?.set(
+            keys: table.count - rangeSizes.hiddenKeys,
+            expiring: min(deadlines.count, table.count - rangeSizes.hiddenKeys), usedBytes: usedBytes)
+    }
 
     mutating func beginChanges(_ batch: borrowing CommandBatch) {
         begin(batch)

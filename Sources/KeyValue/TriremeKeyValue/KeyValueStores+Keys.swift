@@ -15,10 +15,10 @@ extension KeyValueStores {
         var next = start / UInt64(count)
         var (looked, bytes) = (0, 0)
         while place < count, looked < records, bytes < Self.scanBytesMaximum {
-            let (now, before) = (self[place].pointee.now, looked)
+            let (store, before) = (self[place], looked)
             next = self[place].pointee.table.scan(from: next, records: min(records - looked, 64)) { record in
                 looked += 1
-                guard !record.isExpired(now), wanted?.matches(record.key) ?? true else { return }
+                guard store.pointee.shows(record), wanted?.matches(record.key) ?? true else { return }
                 guard !command.flags.contains(.hasType) || isOf(command.third, record) else { return }
                 found.append(record)
                 bytes += record.keyBytes
@@ -50,15 +50,49 @@ extension KeyValueStores {
         var found: [KeyValueRecord] = []
         var bytes = 0
         for place in 0..<count {
-            let now = self[place].pointee.now
             self[place].pointee.table.visitAll { record in
-                guard pattern.matches(record.key), !record.isExpired(now) else { return }
+                guard pattern.matches(record.key), self[place].pointee.shows(record) else { return }
                 bytes += 16 + record.keyBytes
                 found.append(record)
             }
         }
         guard self[0].pointee.admit(replyBytes: bytes, &replies) else { return }
         appendKeys(found, &replies)
+    }
+
+    /// CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. The walk ends when it has all keys of the range.
+    func keysOfRange(_ command: KeyValueCommand, _ replies: inout ReplyWriter) {
+        let (range, most) = (
+            Int(KeyValueCommand.number(command.first)), Int(KeyValueCommand.number(command.first, at: 8))
+        )
+        guard (0..<KeyRange.count).contains(range) else { return replies.append(KeyValueError.malformed) }
+        let onlyCounts = command.flags.contains(.short)
+        var (found, total) = ([KeyValueRecord](), 0)
+        for store in (0..<count).map({ self[$0] }) where !store.pointee.rangeSizes[range].isHidden {
+            var (left, cursor) = (
+                store.pointee.rangeSizes.isKept ? Int(store.pointee.rangeSizes[range].keys) : .max, UInt64(0)
+            )
+            if onlyCounts, store.pointee.rangeSizes.isKept {
+                store.pointee.deadlines.visit(before: store.pointee.now) {
+                    if KeyRange.of($0.key) == range { left -= 1 }
+                }
+                (total, left) = (total + left, 0)
+            }
+            while left > 0, onlyCounts || total < most {
+                cursor = store.pointee.table.scan(from: cursor, records: 64) { record in
+                    guard KeyRange.of(record.key) == range else { return }
+                    left -= 1
+                    guard store.pointee.shows(record) else { return }
+                    total += 1
+                    if !onlyCounts, total <= most { found.append(record) }
+                }
+                if cursor == 0 { break }
+            }
+        }
+        guard !onlyCounts else { return replies.append(integer: Int64(total)) }
+        if self[0].pointee.admit(replyBytes: found.reduce(0) { $0 + 16 + $1.keyBytes }, &replies) {
+            appendKeys(found, &replies)
+        }
     }
 
     /// From a place that is drawn: what one replica reads need not be what another would.
@@ -72,7 +106,7 @@ extension KeyValueStores {
             var turns = 0
             while found == nil, turns < 2 {
                 cursor = store.pointee.table.scan(from: cursor, records: 1) { record in
-                    if found == nil, !record.isExpired(store.pointee.now) { found = record }
+                    if found == nil, store.pointee.shows(record) { found = record }
                 }
                 if cursor == 0 { turns += 1 }
             }

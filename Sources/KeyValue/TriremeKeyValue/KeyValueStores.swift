@@ -27,10 +27,7 @@ struct KeyValueStores {
         guard stores[0].pointee.version >= command.operation.firstVersion else {
             return replies.append(KeyValueError.tooNew)
         }
-        switch command.operation {
-        case .count, .scan, .keys, .anyKey: for place in 0..<count { self[place].pointee.noteNextExpiry() }
-        default: break
-        }
+        if command.operation.readsAllKeys { for place in 0..<count { self[place].pointee.noteNextExpiry() } }
         switch command.operation {
         case .delete: replies.append(integer: countKeys(command) { $0.pointee.remove($1) })
         case .exists: replies.append(integer: countKeys(command) { $0.pointee.value(of: $1) != nil })
@@ -49,6 +46,7 @@ struct KeyValueStores {
         case .rename:
             guard haveRoom(for: { $0(command) }) else { return replies.append(KeyValueError.outOfMemory) }
             unlimited { rename(command, &replies) }
+        case .scan where command.flags.contains(.ofRange): keysOfRange(command, &replies)
         case .scan: scan(command, &replies)
         case .keys: keys(command, &replies)
         case .anyKey: anyKey(command, &replies)
@@ -177,7 +175,13 @@ extension KeyValueStore {
     }
 
     /// Keys whose life is not over.
-    fileprivate var livingCount: Int { table.count - (deadlines.next < now ? deadlines.count(before: now) : 0) }
+    fileprivate var livingCount: Int {
+        var count = table.count - rangeSizes.hiddenKeys
+        deadlines.visit(before: now) { if !rangeSizes.hides($0.key) { count -= 1 } }
+        return count
+    }
+    /// Whether a command for all keys sees it.
+    func shows(_ record: KeyValueRecord) -> Bool { !record.isExpired(now) && !rangeSizes.hides(record.key) }
 
     /// Another number whenever a key has another value or deadline; 0 where it is absent.
     func fingerprint(_ key: UnsafeRawBufferPointer) -> UInt64 { value(of: key).map { $0.digest | 1 } ?? 0 }

@@ -271,6 +271,27 @@ struct KeyValueTable: ~Copyable {
         return next | bit
     }
 
+    /// Shows the records of a slice of all hashes, about 16 of them, and returns the next slice: 0 after the last. Unlike those of
+    /// ``scan(from:records:_:)``, the slices depend on the keys alone, and so are the same at every replica.
+    ///
+    /// - Parameter slice: a shard, and below that 32 bits that count up from the highest. Reversed, they are the slice's lowest bits.
+    func visitSlice(at slice: UInt64, _ body: (KeyValueRecord) -> Void) -> UInt64 {
+        let (shard, part) = (shards[Int(slice >> 32) % Self.shardCount], UInt32(truncatingIfNeeded: slice))
+        let bits = min(32, max(Int.bitWidth - (shard.count / 16).leadingZeroBitCount, 32 - part.trailingZeroBitCount))
+        let (width, low) = (1 << bits, (0..<bits).reduce(0) { $0 | Int(part >> (31 - $1) & 1) << $1 })
+        for home in stride(from: low & shard.mask, through: shard.count == 0 ? -1 : shard.mask, by: width) {
+            var index = home
+            while shard.slots[index].hash != 0 {
+                let hash = Int(truncatingIfNeeded: shard.slots[index].hash)
+                if hash & shard.mask == home, hash & (width - 1) == low {
+                    body(KeyValueRecord(bits: shard.slots[index].record))
+                }
+                index = (index &+ 1) & shard.mask
+            }
+        }
+        return (slice &+ 1 << (32 - bits)) % (UInt64(Self.shardCount) << 32)
+    }
+
     /// Calls `body` for every record, in no particular order.
     func visitAll<E>(_ body: (KeyValueRecord) throws(E) -> Void) throws(E) {
         for shard in 0..<Self.shardCount {

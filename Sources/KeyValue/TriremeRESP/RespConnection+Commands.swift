@@ -55,6 +55,7 @@ extension RespConnection {
         case .closeSession: return closeSession()
         case .exec: return endTransaction()
         case .watch: return watch()
+        case .cluster: return cluster()
         default:
             // A connection keeps some arguments, such as its name.
             let bytes = (1..<argumentCount).reduce(0) { $0 + argument($1).count }

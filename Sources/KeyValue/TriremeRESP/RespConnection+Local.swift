@@ -28,7 +28,6 @@ extension RespConnection {
         case .readOnly, .readWrite:
             route.isLocal = verb == .readOnly
             reply("+OK\r\n" as StaticString)
-        case .cluster: cluster()
         case .asking: reply("+OK\r\n" as StaticString)
         case .time: time()
         case .role:

@@ -12,13 +12,14 @@ extension RespConnection {
     }
 
     func closeSession() -> Bool {
-        guard let envelope = sessionEnvelope() else { return true }
+        guard let envelope = sessionEnvelope(takesGuests: false)?.envelope else { return true }
         return submit(.close, .close, envelope)
     }
 
     /// SESSION.RUN id number oldest-unanswered command…
     func runInSession() -> Bool {
-        guard var envelope = sessionEnvelope() else { return true }
+        guard let session = sessionEnvelope(takesGuests: loop.carriesSessions) else { return true }
+        var envelope = session.envelope
         guard let number = parseInteger(argument(2)), let oldest = parseInteger(argument(3)), oldest >= 0,
             oldest <= number, number - oldest < CommandID.window, number < Envelope.numberMaximum / 2
         else { return refuse(RespError.invalidNumbers) }
@@ -31,25 +32,28 @@ extension RespConnection {
         guard found.verb.isOnKeys else { return refuse(RespError.notForSessions(found.spec.name)) }
         guard found.takes(argumentCount) else { return refuse(RespError.wrongArity(found.spec.name)) }
         if login.isRestricted, refusesCommand() { return true }
-        sessions.current = (.run, envelope)
+        (sessions.current, sessions.foreignShard) = ((.run, envelope), session.shard)
         defer { sessions.current = nil }
         return perform(found)
     }
 
-    /// For the session that the first argument names. `nil`: it names none, and that has been answered.
-    private func sessionEnvelope() -> Envelope? {
+    /// For the session that the first argument names, with its shard if that is another one. `nil`: it names none, and that has been answered.
+    private func sessionEnvelope(takesGuests: Bool) -> (envelope: Envelope, shard: Int?)? {
         guard argument(1).count <= 64, let id = SessionID(text(1)), id.number != 0 else {
             reply(RespError.invalidSession)
             return nil
         }
-        // A cluster that has begun with a backup gives the numbers of later sessions again.
-        guard id.cluster == loop.configuration.cluster else {
-            reply(otherShardsError(id) ?? RespError.foreignSession(id, here: loop.configuration.cluster))
-            return nil
-        }
         var envelope = Envelope()
         envelope.session = id.number
-        return envelope
+        // A cluster that has begun with a backup gives the numbers of later sessions again.
+        guard id.cluster != loop.configuration.cluster else { return (envelope, nil) }
+        guard let shard = shard(of: id), let node = loop.configuration.node else {
+            reply(RespError.foreignSession(id, here: loop.configuration.cluster))
+            return nil
+        }
+        if takesGuests { return (envelope, shard) }
+        reply(RespError.sessionOfShard(shard, here: node.shard))
+        return nil
     }
 
     private func submit(_ control: SessionControl, _ request: RespSessions.Request, _ envelope: Envelope) -> Bool {

@@ -329,13 +329,18 @@ package final class RespConnection: ChannelInboundHandler {
         {
             return isDone
         }
+        if let session = sessions.current, let node = loop.configuration.node, loop.carriesSessions,
+            let isDone = submitCarried(session.envelope, at: node)
+        {
+            return isDone
+        }
         // A query has to fit into a batch. A longer one goes as a command.
         let isLarge = bytes > loop.queryBytesMaximum
         let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !isLarge && sessions.current == nil)
         // ◆ A read of all keys would pass a write of this connection that waits for a lock.
         let isWide = loop.hasShards && !loop.encoder.operation.hasOneKey
         let way =
-            isWide && [.count, .scan, .keys, .anyKey].contains(loop.encoder.operation) && route.hasLogged
+            isWide && loop.encoder.operation.readsAllKeys && route.hasLogged
             ? .later : route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
         waiting.hasCommandsBefore = way == .later
         let refusal: CommandOutcome.Refusal? =
@@ -369,8 +374,9 @@ package final class RespConnection: ChannelInboundHandler {
 
     /// A command's outcome.
     func complete(_ number: UInt32, _ outcome: CommandOutcome) {
-        if loop.hasShards, case .waiting(let ticket) = outcome.reply.flatMap(KeyValueRefusal.init) {
-            return loop.awaitReply(ticket, to: number, ofConnection: index)
+        if loop.hasShards, let refusal = outcome.reply.flatMap(KeyValueRefusal.init) {
+            if case .waiting(let ticket) = refusal { return loop.awaitReply(ticket, to: number, ofConnection: index) }
+            if repeatsAsGuest(number, after: refusal) { return }
         }
         guard number == completed else { return early.keep(outcome, of: number) }
         completeNext(outcome)

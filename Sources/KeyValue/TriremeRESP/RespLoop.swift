@@ -26,6 +26,12 @@ package final class RespLoop: @unchecked Sendable {
     let table: RespCommandTable
     let hasShards: Bool
     let ownRanges: RespOwnRanges?
+    /// Whether moves take the replies of sessions along. It stays so.
+    var carriesSessions: Bool {
+        hasSeenCarrying = hasSeenCarrying || configuration.node?.storeVersion() ?? 0 >= KeyValueShard.queuesVersion
+        return hasSeenCarrying
+    }
+    private var hasSeenCarrying: Bool = false
     let usage: UsageCounter?
     var scripts = RespScripts()
     @exclusivity(unchecked) var clock = RespClock()

@@ -8,9 +8,16 @@ struct RespSessions {
 
     /// Set while a session's command is submitted.
     var current: (request: Request, envelope: Envelope)?
+    /// The shard of that session, where it is another one.
+    var foreignShard: Int?
+    /// The commands that went without an envelope.
+    var guests: Set<UInt32> = []
+    /// By command: a copy without an envelope, for the case that the session repeats a refusal which a move has outdated.
+    var spares: [UInt32: [UInt8]] = [:]
     private var inFlight: [UInt32: Request] = [:]
     var isEmpty: Bool { inFlight.isEmpty }
     func isRunning(_ number: UInt32) -> Bool { inFlight[number] == .run }
+    func isGuest(_ number: UInt32) -> Bool { guests.contains(number) }
 
     @inline(__always)
     mutating func noteSent(_ number: UInt32) { if let current { inFlight[number] = current.request } }
@@ -18,6 +25,8 @@ struct RespSessions {
     /// Returns the reply, where it differs from that to a command without a session.
     mutating func complete(_ number: UInt32, _ outcome: CommandOutcome, in cluster: ClusterID) -> String? {
         guard let request = inFlight.removeValue(forKey: number) else { return nil }
+        guests.remove(number)
+        spares[number] = nil
         switch (request, outcome) {
         case (.open, .executed(let reply)):
             return SessionID(reply: reply, in: cluster).map { "$\($0.description.utf8.count)\r\n\($0)\r\n" }

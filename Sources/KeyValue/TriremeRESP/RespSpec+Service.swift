@@ -67,7 +67,8 @@ extension RespSpec {
     static let cluster: [RespSpec] = [
         RespSpec(
             "cluster", .special(.cluster), -2, "", .none, since: "3.0.0",
-            "SLOTS|SHARDS|NODES|INFO|KEYSLOT|MYID|MYSHARDID [key]", "The shards, their keys and their nodes"),
+            "SLOTS|SHARDS|NODES|INFO|KEYSLOT|COUNTKEYSINSLOT|GETKEYSINSLOT|MYID|MYSHARDID [argument…]",
+            "The shards, their keys and their nodes"),
         RespSpec(
             "asking", .special(.asking), 1, "fast", .none, since: "3.0.0", "", "Does nothing, since no node answers ASK"
         ),

@@ -12,7 +12,7 @@ final class Finisher: Sendable {
     }
     private struct State {
         var watched: [TransactionHeader.ID: Watched] = [:]
-        var traces: [MoveTrace: ContinuousClock.Instant] = [:]
+        var traces: StallWatch<MoveTrace> = StallWatch()
         var isReviewing: Bool = false
         var isSweeping: Bool = false
         var warnedAt: ContinuousClock.Instant?
@@ -22,6 +22,7 @@ final class Finisher: Sendable {
 
     private let shard: Int
     private let logger: Logger
+    private let streams: StreamTender
     private let state: Mutex<State> = Mutex(State())
 
     /// One task looks at all signals, until the host stops or nobody refers to it.
@@ -44,7 +45,7 @@ final class Finisher: Sendable {
     private init(shard: Int, logger: Logger) {
         var logger = logger
         logger[metadataKey: "shard"] = "\(shard)"
-        (self.shard, self.logger) = (shard, logger)
+        (self.shard, self.logger, streams) = (shard, logger, StreamTender(shard: shard, logger: logger))
     }
 
     private func beginReview(_ links: HostLinks, _ encoder: TransactionCoding.Encoder) {
@@ -60,8 +61,9 @@ final class Finisher: Sendable {
     private func review(_ replica: Replica, _ rounds: TransactionRounds) async {
         guard let backlog = await backlog(of: shard, .local, rounds) else { return }
         let isFirst = replica.status.role == .sequencer
+        await streams.review(rounds, isFirst: isFirst)
         for header in overdue(in: backlog, after: .seconds(isFirst ? 1 : 3)) { Task { await finish(header, rounds) } }
-        for trace in stalled(in: backlog, after: .seconds(isFirst ? 1.5 : 3)) {
+        for trace in state.withLock({ $0.traces.stalled(among: backlog.moves, after: .seconds(isFirst ? 1.5 : 3)) }) {
             Task { _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout) }
         }
         guard let now = replica.agreedTime, let dueAt = backlog.dueAt, now > dueAt,
@@ -71,17 +73,6 @@ final class Finisher: Sendable {
         Task {
             await sweep(backlog, before: now, rounds)
             state.withLock { $0.isSweeping = false }
-        }
-    }
-
-    private func stalled(in backlog: TransactionBacklog, after age: Duration) -> [MoveTrace] {
-        state.withLock { state in
-            let (former, now) = (exchange(&state.traces, with: [:]), ContinuousClock.now)
-            return backlog.moves.filter { trace in
-                let since = former[trace] ?? now
-                state.traces[trace] = since + age <= now ? now : since
-                return since + age <= now
-            }
         }
     }
 

@@ -76,12 +76,14 @@ package enum SimulatorCommand {
     /// far this is.
     package static func run(
         seeds: Int, firstSeed: UInt64, mix: Mix = .standard, under circumstance: Circumstance? = nil, trace: Bool,
-        hashes: Bool = false, jobs: Int = 1, keepGoing: Bool = false,
+        hashes: Bool = false, jobs: Int = 1, keepGoing: Bool = false, transferEngines: TransferShardMaker? = nil,
         factory: @escaping ParticipantFactoryMaker = EngineParticipant.maker, write: @escaping (String) -> Void,
         tell: (@Sendable (String) -> Void)? = nil
     ) -> Int32 {
         let scenario: @Sendable (UInt64) -> Scenario = { seed in
-            circumstance.map { mix.scenario(seed: seed, under: $0) } ?? mix.scenario(seed: seed)
+            var scenario = circumstance.map { mix.scenario(seed: seed, under: $0) } ?? mix.scenario(seed: seed)
+            scenario.transferEngines = transferEngines
+            return scenario
         }
         if trace {
             var summary = SimulationSummary()

@@ -89,6 +89,18 @@ public final class SimulatedShards<Service: TransactionalService> {
 
     /// Moves ranges to a shard, from wherever they are.
     public func move(ranges: some Sequence<Int>, to shard: Int) throws where Service: MovableService {
+        try move(ranges: ranges, to: shard, between: {})
+    }
+
+    /// Moves ranges, and calls `whileCopying` once, when their parts are copied and they still take commands. Change them there, and check
+    /// them after the move: a change without `noteChange` is missing then.
+    public func move(ranges: some Sequence<Int>, to shard: Int, whileCopying: () throws -> Void) throws
+    where Service: StreamableService {
+        var hasCalled = false
+        try move(ranges: ranges, to: shard, between: { if !exchange(&hasCalled, with: true) { try whileCopying() } })
+    }
+
+    private func move(ranges: some Sequence<Int>, to shard: Int, between: () throws -> Void) throws {
         guard shards.contains(shard) else {
             throw TriremeError(.invalidArgument, "there is no shard \(shard); the shards are 0 to \(shards.count - 1)")
         }
@@ -96,7 +108,7 @@ public final class SimulatedShards<Service: TransactionalService> {
         for source in shards where source != shard {
             var rest = wanted.filter { owners[$0] == source }[...]
             while case let some = rest.prefix(RangeMove.rangesMaximum), !some.isEmpty {
-                try coordinator.move(KeyRanges(some), from: source, to: shard)
+                try coordinator.move(KeyRanges(some), from: source, to: shard, whileCopying: between)
                 for range in some { owners[range] = shard }
                 rest = rest.dropFirst(some.count)
             }

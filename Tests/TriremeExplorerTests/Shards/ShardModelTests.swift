@@ -55,4 +55,22 @@ import Testing
         model.rules[keyPath: rule] = false
         #expect(ModelSearch(model).failure != nil)
     }
+
+    @Test func aStreamLosesNoWriteInAnyState() {
+        let search = ModelSearch(StreamModel(streams: 2, writes: 2))
+        #expect(search.failure == nil)
+        #expect(search.states.contains { $0.hasMoved && $0.movers.count == 2 && $0.movers[1].pieces.count == 4 })
+    }
+
+    @Test(
+        arguments: [
+            \StreamRules.changesAreNoted, \.lostJournalGivesNothing, \.sourceNumbersStreams, \.moverReadsAfterFreeze,
+            \.piecesCountInOrder,
+            \.targetNeedsAllPieces, \.leftoversGoFirst, \.emptyingEndsStream, \.preparedTargetKeepsStream,
+        ] as [WritableKeyPath<StreamRules, Bool> & Sendable])
+    func aStreamNeedsEachRule(_ rule: WritableKeyPath<StreamRules, Bool> & Sendable) {
+        var model = StreamModel(streams: 2, writes: 1)
+        model.rules[keyPath: rule] = false
+        #expect(ModelSearch(model).failure?.promise == "the target has other keys")
+    }
 }

@@ -1,9 +1,9 @@
-// With which version a data directory's service got its transactions, or its moves (docs/internals/disk-format.md).
+// With which version a data directory's service got its transactions, its moves or its streams (docs/internals/disk-format.md).
 import Glibc
 
 /// A program with another number would skip steps that the log has executed, or execute steps that other members refuse.
 struct FeatureRecord {
-    /// "transactions" or "moves".
+    /// "transactions", "moves" or "streams".
     private let name: String
     private let conformance: String
     let file: SmallFile
@@ -23,6 +23,9 @@ struct FeatureRecord {
             try FeatureRecord(
                 "transactions", "TransactionalService", transactions, 1, Service.newestVersion, directory),
             try FeatureRecord("moves", "MovableService", moves, transactions ?? 1, Service.newestVersion, directory),
+            try FeatureRecord(
+                "streams", "StreamableService", (service as? any StreamableService.Type)?.streamsVersion, moves ?? 1,
+                Service.newestVersion, directory),
         ]
     }
 

@@ -9,15 +9,28 @@ public enum KeyRange {
     ///
     /// If something stands between the key's first `{` and the next `}`, only that counts. So `{ada}.in` and `{ada}.out` share a shard.
     public static func of(_ key: UnsafeRawBufferPointer) -> Int {
-        var sum: UInt16 = 0
-        for byte in tag(of: key) {
-            // One byte of the polynomial 0x1021, without a table.
-            var top = sum >> 8 ^ UInt16(byte)
-            top ^= top >> 4
-            sum = sum << 8 ^ top << 12 ^ top << 5 ^ top
+        let (bytes, sums) = (UnsafeRawBufferPointer(rebasing: tag(of: key)), sums)
+        var (sum, place) = (UInt16(0), 0)
+        while place &+ 4 <= bytes.count {
+            let word =
+                Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: place, as: UInt32.self))) ^ Int(sum) << 16
+            sum = sums[768 &+ word >> 24] ^ sums[512 &+ word >> 16 & 255]
+            sum ^= sums[256 &+ word >> 8 & 255] ^ sums[word & 255]
+            place &+= 4
         }
+        for byte in bytes[place...] { sum = sum << 8 ^ sums[Int(sum >> 8) ^ Int(byte)] }
         return Int(sum) & (count - 1)
     }
+    /// The CRC of each byte that 0 to 3 zeros follow. With them four bytes take one step.
+    private nonisolated(unsafe) static let sums: UnsafePointer<UInt16> = {
+        let sums = UnsafeMutablePointer<UInt16>.allocate(capacity: 1_024)
+        for place in 0..<1_024 {
+            sums[place] = (0..<8 + place / 256 * 8).reduce(UInt16(place % 256) << 8) { sum, _ in
+                sum << 1 ^ (sum >> 15) &* 0x1021
+            }
+        }
+        return UnsafePointer(sums)
+    }()
     /// The range of a ``ShardKey/lock``.
     package static func of(lock: UInt64) -> Int { Int(lock & 0x3FFF) }
 

@@ -63,6 +63,15 @@ public struct KeyRanges: Sendable, Hashable, CustomStringConvertible {
         return place < stored.count && Int(stored[place].first) <= range
     }
 
+    package func overlaps(_ other: KeyRanges) -> Bool { !intersection(other).isEmpty }
+    package func union(_ other: KeyRanges) -> KeyRanges { KeyRanges(spans: spans + other.spans) }
+    package func intersection(_ other: KeyRanges) -> KeyRanges { complement.union(other.complement).complement }
+    package func subtracting(_ other: KeyRanges) -> KeyRanges { complement.union(other).complement }
+    private var complement: KeyRanges {
+        let gaps = zip([-1] + spans.map(\.upperBound), spans.map(\.lowerBound) + [KeyRange.count])
+        return KeyRanges(spans: gaps.filter { $0 + 1 < $1 }.map { $0 + 1...$1 - 1 })
+    }
+
     /// The ranges as pairs of a first and a last one, in rising order.
     public var spans: [ClosedRange<Int>] { stored.map { Int($0.first)...Int($0.last) } }
     /// The numbers of the ranges, in rising order.

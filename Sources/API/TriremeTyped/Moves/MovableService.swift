@@ -19,11 +19,33 @@ public protocol MovableService: TransactionalService {
     /// Adds what another shard has given. This one has nothing for those keys.
     mutating func insert(_ contents: Contents)
 
+    /// The event with which this shard's feed tells that ranges have left or arrived. With the default, `nil`, it tells nothing.
+    ///
+    /// - Parameter version: the one in force. All members must agree, so a running service gives an event only from a new version on.
+    static func event(for change: RangeChange, version: Int) -> Event?
+
     /// The version that brought moves; ``TransactionalService/transactionsVersion`` unless you say otherwise. It never changes again.
     static var movesVersion: Int { get }
 }
 
-private struct Cargo<Contents> {
+/// Ranges have another owner. The source tells it after their last event, and the target before their first.
+public struct RangeChange: Sendable, Hashable {
+    /// The ranges that have moved together.
+    public let ranges: KeyRanges
+    /// The shard that has had them.
+    public let source: Int
+    /// The shard that has them now.
+    public let target: Int
+    /// True in the target, and false in the source.
+    public let hasArrived: Bool
+
+    /// A change from its parts, for a consumer's tests.
+    public init(ranges: KeyRanges, source: Int, target: Int, hasArrived: Bool) {
+        (self.ranges, self.source, self.target, self.hasArrived) = (ranges, source, target, hasArrived)
+    }
+}
+
+struct Cargo<Contents> {
     var contents: Contents
     var timers: [UInt64: UInt64]
 }
@@ -33,9 +55,12 @@ extension MovableService {
     /// The service has had moves for as long as transactions.
     public static var movesVersion: Int { transactionsVersion }
 
+    /// The feed tells nothing of moves.
+    public static func event(for change: RangeChange, version: Int) -> Event? { nil }
+
     package static func contentsLayout() throws(WireError) -> [UInt8] { try Wire<Contents>().layout }
     static func allTypes() throws(WireError) -> TypeLayout { try Wire<AllTypes<Self, Cargo<Contents>>>().typeLayout }
-    private static func cargo(_ bytes: [UInt8]) -> Cargo<Contents>? { try? Wire<Cargo<Contents>>().decode(bytes) }
+    static func cargo(_ bytes: [UInt8]) -> Cargo<Contents>? { try? Wire<Cargo<Contents>>().decode(bytes) }
 
     static func export<Same>(
         _ ranges: KeyRanges, timers: [UInt64: UInt64], of service: UnsafeMutableRawPointer,
@@ -46,6 +71,11 @@ extension MovableService {
     }
     /// `nil` for bytes that do not decode.
     static func timers(in bytes: [UInt8]) -> [UInt64: UInt64]? { cargo(bytes)?.timers }
+
+    static func announce<Same>(_ change: RangeChange, in context: borrowing ServiceContext<Same>) {
+        var own: Context = context.rebound()
+        if let event = event(for: change, version: own.version) { own.emit(event) }
+    }
 
     static func remove(_ ranges: KeyRanges, from service: UnsafeMutableRawPointer) {
         service.assumingMemoryBound(to: Self.self).pointee.remove(ranges)

@@ -112,20 +112,48 @@ struct RangeTable {
 
     /// Closes the ranges to new transactions. A shard gives up the ranges of one request at a time.
     mutating func close(_ request: RangeMove.Request) throws(TransactionRefusal) {
-        guard request.isWellFormed, stored.own ?? request.source == request.source else { throw .malformed }
         guard stored.departure?.request != request else { return keep(request.id) }
-        if let refusal = refusal(ofDeparted: request.ranges.all) { throw refusal }
-        guard stored.departure == nil, request.ranges.all.allSatisfy({ self[$0] == .open }) else { throw .locked }
+        try checkCanLeave(request)
         stored.departure = Departure(request: request)
         setGates()
     }
 
+    func checkCanLeave(_ request: RangeMove.Request) throws(TransactionRefusal) {
+        guard request.isWellFormed, stored.own ?? request.source == request.source else { throw .malformed }
+        if let refusal = refusal(ofDeparted: request.ranges.all) { throw refusal }
+        guard stored.departure == nil, request.ranges.all.allSatisfy({ self[$0] == .open }) else { throw .locked }
+    }
+
+    func checkCanArrive(_ request: RangeMove.Request) throws(TransactionRefusal) {
+        guard stored.own ?? request.target == request.target else { throw .malformed }
+        // The shard may not have finished the move by which the ranges left it.
+        guard request.ranges.all.allSatisfy({ self[$0] == .gone || self[$0] == .open && stored.places[$0] == nil })
+        else { throw .locked }
+    }
+
+    /// ◆ If the ranges do not come after all, commands that are on their way here must not take the shard for the owner.
+    mutating func noteOwner(before request: RangeMove.Request) {
+        stored.own = request.target
+        stored.places.merge(request.ranges.spans.map { .init($0, shard: request.source, epoch: 0) })
+        setGates()
+    }
+
+    /// For a freeze or a stream.
+    mutating func nextNumber() -> UInt64 {
+        stored.freezes += 1
+        return stored.freezes
+    }
+
+    func isPrepared(_ id: TransactionHeader.ID) -> Bool {
+        stored.departure.map { $0.isPrepared && $0.request.id == id } == true
+            || stored.arrivals.values.contains { $0.isPrepared && $0.move.request.id == id }
+    }
+
     /// Call it after ``close(_:)``, once no key of the ranges is locked.
     mutating func freeze(_ request: RangeMove.Request, contents: [UInt8], at now: UInt64, version: Int) -> RangeMove {
-        stored.freezes += 1
         let epoch = request.ranges.all.reduce(0) { max($0, stored.places[$1]?.epoch ?? 0) } &+ 1
         let move = RangeMove(
-            request: request, number: stored.freezes, epoch: epoch, bytes: contents.count, frozenAt: now,
+            request: request, number: nextNumber(), epoch: epoch, bytes: contents.count, frozenAt: now,
             version: version)
         stored.departure?.move = move
         stored.departure?.contents = contents
@@ -188,16 +216,11 @@ struct RangeTable {
         if move.pieceCount == 0 { try expect(move) }
         guard let arrival = stored.arrivals[request.source], arrival.move == move, let contents = arrival.contents
         else { throw .abandoned }
-        // The shard may not have finished the move by which the ranges left it.
-        guard !arrival.isPrepared,
-            request.ranges.all.allSatisfy({ self[$0] == .gone || self[$0] == .open && stored.places[$0] == nil })
-        else { throw .locked }
+        guard !arrival.isPrepared else { throw .locked }
+        try checkCanArrive(request)
         guard accepts(contents) else { throw .unfitContents }
         stored.arrivals[request.source]?.isPrepared = true
-        stored.own = request.target
-        // ◆ If the hand-over aborts, commands that are on their way here must not take the shard for the owner.
-        stored.places.merge(request.ranges.spans.map { .init($0, shard: request.source, epoch: 0) })
-        setGates()
+        noteOwner(before: request)
     }
 
     /// Returns the contents that have left or come.
@@ -222,10 +245,6 @@ struct RangeTable {
 
     func isSource(of move: RangeMove) -> Bool { stored.own == move.request.source }
 
-    var movingCount: Int {
-        stored.arrivals.values.reduce(stored.departure?.request.ranges.count ?? 0) { $0 + $1.move.request.ranges.count }
-    }
-
     var undecided: KeyRanges { KeyRanges(gates.indices.filter { gates[$0] == .prepared }) }
 
     var view: RangeView {
@@ -239,6 +258,8 @@ package struct RangeView: Sendable, Equatable {
     package var places: RangePlaces = RangePlaces()
     /// The shard has voted to take them.
     package var arriving: KeyRanges = KeyRanges([])
+    /// A stream brings them, or has just been abandoned.
+    package var expected: KeyRanges = KeyRanges([])
 
     package init() {}
     init(places: RangePlaces, arriving: KeyRanges) { (self.places, self.arriving) = (places, arriving) }

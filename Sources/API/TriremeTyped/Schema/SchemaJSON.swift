@@ -10,7 +10,7 @@ extension ServiceSchema {
         let writer = SchemaWriter(types)
         let versions = [
             ("version", stored.version), ("transactionsVersion", stored.transactionsVersion),
-            ("movesVersion", stored.movesVersion),
+            ("movesVersion", stored.movesVersion), ("streamsVersion", stored.streamsVersion),
         ].compactMap { name, number in number.map { JSON.Member(name: name, value: .integer($0)) } }
         let roles = Role.allCases.map { JSON.Member(name: "\($0)", value: writer.reference(to: self[$0].root)) }
         return JSON.object(
@@ -34,7 +34,7 @@ extension ServiceSchema {
                 let schema = ServiceSchema(
                     Stored(
                         nodes: nodes, version: version, transactionsVersion: top["transactionsVersion"]?.number,
-                        movesVersion: top["movesVersion"]?.number))
+                        movesVersion: top["movesVersion"]?.number, streamsVersion: top["streamsVersion"]?.number))
             else { throw SchemaReader.refusal("no Swift type has this form") }
             self = schema
         } catch {

@@ -24,6 +24,7 @@ public struct ServiceSchema: Sendable {
         package var version: Int
         var transactionsVersion: Int?
         var movesVersion: Int?
+        var streamsVersion: Int?
     }
 
     package let stored: Stored
@@ -43,7 +44,8 @@ public struct ServiceSchema: Sendable {
         stored = Stored(
             nodes: types.nodes, version: Service.newestVersion,
             transactionsVersion: (service as? any TransactionalService.Type)?.transactionsVersion,
-            movesVersion: (service as? any MovableService.Type)?.movesVersion)
+            movesVersion: (service as? any MovableService.Type)?.movesVersion,
+            streamsVersion: (service as? any StreamableService.Type)?.streamsVersion)
     }
 
     /// Returns `nil` if it describes no service.
@@ -132,6 +134,7 @@ public struct ServiceSchema: Sendable {
         let features = [
             ("transactions", stored.transactionsVersion, inForce.stored.transactionsVersion),
             ("moves", stored.movesVersion, inForce.stored.movesVersion),
+            ("streams", stored.streamsVersion, inForce.stored.streamsVersion),
         ]
         for (name, own, other) in features {
             guard let other, other <= version else {

@@ -9,14 +9,19 @@ package final class Participant: LockKeeper {
         var pauses: Pauses
         var ranges: RangeTable.Stored?
     }
+    /// What follows ``Stored`` in a snapshot, where the shard has either.
+    package struct Additions {
+        var queue: LockQueue.Stored?
+        var streams: StreamTable.Stored?
+    }
     private static let times: Wire<UInt64> = TransactionCoding.wire()
 
     /// While it is false, ``obstacle(to:writes:)`` finds none.
     @exclusivity(unchecked) package private(set) var hasObstacles: Bool = false
     private var votes: VoteTable = VoteTable()
     private var pauses: Pauses = Pauses()
-    private var ranges: RangeTable = RangeTable()
-    private var usage: UsageTable = UsageTable()
+    private let moves: MoveDesk = MoveDesk()
+    private var ranges: RangeTable { _read { yield moves.ranges } }
     private let room: WaitingRoom
     private var figures: LockFigures = LockFigures()
     /// A freeze counts as a lock.
@@ -34,11 +39,11 @@ package final class Participant: LockKeeper {
         let votedAt = hasLocks ? votes.preparedVotes.lazy.map { $0.since }.min() : nil
         oldestLockTime = [votedAt, ranges.stored.departure?.move?.frozenAt].compactMap(\.self).min()
         (figures.lockedKeys, figures.waiters) = (votes.lockCount + queue.sharedKeys.count, queue.count)
-        (figures.movingRanges, figures.waits, figures.timeouts) = (ranges.movingCount, room.waits, room.timeouts)
+        (figures.movingRanges, figures.waits, figures.timeouts) = (moves.movingCount, room.waits, room.timeouts)
         figures.lockedSince = oldestLockTime.map { .now - .microseconds(max($0, now ?? 0) - $0) }
         signal?.figures = figures
-        signal?.hasRecords = !votes.isEmpty || ranges.stored.departure != nil || !ranges.stored.arrivals.isEmpty
-        if exchange(&toldChanges, with: ranges.changes) != ranges.changes { signal?.tell(ranges.view) }
+        signal?.hasRecords = !votes.isEmpty || !moves.isIdle
+        if exchange(&toldChanges, with: ranges.changes) != ranges.changes { signal?.tell(moves.view) }
     }
 
     // MARK: Commands and reads
@@ -63,27 +68,30 @@ package final class Participant: LockKeeper {
     package func holds(_ lock: UInt64) -> Bool { isHeld(KeyLock(lock, isShared: false)) }
     /// In an order that differs between replicas.
     package var preparedCommands: [TransactionPart] { votes.preparedCommands }
+    /// Whether a range has ever left the shard, or come to it.
+    package func hasSeenMove(of range: Int) -> Bool { ranges.stored.places[range] != nil }
+    /// The ranges whose keys the service has, and must not show.
+    package var hiddenRanges: KeyRanges { moves.hidden }
 
-    /// - Parameter hasSurveyed: whether the service knows where the keys of these ranges are.
-    package func answer(
-        _ inquiry: ShardInquiry, takesSteps: Bool, canMove: Bool, hasQueues: Bool, hasSurveyed: (KeyRanges) -> Bool
-    )
-        -> [UInt8]
-    {
+    package func answer(_ inquiry: ShardInquiry, of contents: some InquiredContents) -> [UInt8] {
         switch inquiry {
         case .backlog:
             var backlog = votes.backlog
             backlog.moves = ranges.traces
             return TransactionCoding.backlogs.encode(backlog)
-        case .probe: return takesSteps ? ShardInquiry.yes : []
+        case .probe: return contents.takesSteps ? ShardInquiry.yes : []
         case .ranges:
             return TransactionCoding.rangeReports.encode(
-                RangeReport(runs: ranges.stored.places.runs, undecided: ranges.undecided, canMove: canMove))
-        case .surveyed(let wanted): return wanted.isWellFormed && !hasSurveyed(wanted) ? [] : ShardInquiry.yes
+                RangeReport(runs: ranges.stored.places.runs, undecided: ranges.undecided, canMove: contents.canMove))
+        case .surveyed(let wanted): return wanted.isWellFormed && !contents.hasSurveyed(wanted) ? [] : ShardInquiry.yes
         case .piece(let move, let index): return ranges.piece(index, of: move) ?? []
-        case .wishes: return TransactionCoding.wishes.encode(usage.wishes)
-        case .queues: return takesSteps && hasQueues ? ShardInquiry.yes : []
+        case .wishes: return TransactionCoding.wishes.encode(moves.wishes)
+        case .queues: return contents.takesSteps && contents.hasQueues ? ShardInquiry.yes : []
         case .standing(let id): return TransactionCoding.standings.encode(standing(of: id) ?? .done)
+        case .streams: return TransactionCoding.streamReports.encode(moves.report(of: contents))
+        case .nextPiece(let stream, let cursor, let bytes):
+            return TransactionCoding.streamPieces.encode(moves.piece(of: stream, from: cursor, bytes: bytes, contents))
+        case .sizes: return contents.sizes.map(TransactionCoding.sizes.encode) ?? []
         }
     }
 
@@ -108,7 +116,10 @@ package final class Participant: LockKeeper {
                 return commit(header.id, parts.map(\.bytes), contents)
             case .handOver(let header, let member, let move):
                 if let standing = votes.standing(of: header.id) { return standing }
-                return try handOver(header, member, move, contents)
+                return try handOver(header, member, move, after: nil, contents)
+            case .handOverStream(let header, let member, let move, let stream, let pieces):
+                if let standing = votes.standing(of: header.id) { return standing }
+                return try handOver(header, member, move, after: (stream, pieces), contents)
             case .prepareInTurn(let header, let member, let commands):
                 if let standing = standing(of: header.id) { return standing }
                 return try room.prepareInTurn(header, member, commands, contents, at: self)
@@ -121,7 +132,7 @@ package final class Participant: LockKeeper {
                 return votes.ask(id, deadline: deadline, at: now)
             case .commit(let id, let replies): return commit(id, replies, contents)
             case .abort(let id, let deadline):
-                if let move = votes[prepared: id]?.move { ranges.abort(move) }
+                if let move = votes[prepared: id]?.move { moves.abort(move) }
                 if votes[prepared: id] != nil { figures.aborts += 1 }
                 let standing = votes.abort(id, deadline: deadline, at: now)
                 room.release(id)
@@ -133,7 +144,8 @@ package final class Participant: LockKeeper {
             case .prolong(let id, let microseconds):
                 if !pauses.prolong(id, microseconds: microseconds, at: now) { return .forgotten }
             case .resume(let id): if !pauses.end(id) { return .forgotten }
-            case .move(let step): return try execute(step, on: contents)
+            case .move(let step): return try moves.execute(step, on: contents) { obstacle(toFreezing: $0, at: now) }
+            case .stream(let step): return try moves.execute(step, on: contents) { obstacle(toFreezing: $0, at: now) }
             }
         } catch { return .refused(error) }
         return .done
@@ -239,49 +251,23 @@ package final class Participant: LockKeeper {
 
     // MARK: Moves
 
-    private func execute(_ step: MoveStep, on contents: some ShardContents) throws(TransactionRefusal)
-        -> TransactionStanding
-    {
-        guard contents.canMove else { throw .immovable }
-        switch step {
-        case .survey(let wanted): if wanted.isWellFormed { contents.survey(wanted) }
-        case .freeze(let request): return .frozen(try freeze(request, contents))
-        case .name(let shard, let proposal): return .named(try ranges.name(shard, proposal))
-        case .keep(let id): ranges.keep(id)
-        case .piece(let move, let index, let bytes): try ranges.store(piece: index, bytes, of: move)
-        case .abandon(let id):
-            ranges.abandon(id)
-            contents.noteRelease()
-        case .usage(let report): usage.note(report, at: contents.now) { ranges[$0] != .gone }
-        }
-        return .done
+    private func obstacle(toFreezing wanted: KeyRanges, at now: UInt64) -> TransactionRefusal? {
+        guard pauses.admits(at: now) else { return .paused }
+        let isShared = queue.sharedKeys.contains { wanted.contains(range: KeyRange.of(lock: $0)) }
+        return isShared || votes.hasLock(in: wanted) ? .locked : nil
     }
 
-    private func freeze(_ request: RangeMove.Request, _ contents: some ShardContents) throws(TransactionRefusal)
-        -> RangeMove
-    {
-        // The hand-over would be refused, and the ranges would be frozen in vain.
-        guard pauses.admits(at: contents.now) else { throw .paused }
-        try ranges.close(request)
-        if let move = ranges.stored.departure?.move { return move }
-        // ◆ A commit would change what the move has taken.
-        guard !votes.hasLock(in: request.ranges) else { throw .locked }
-        guard !queue.sharedKeys.contains(where: { request.ranges.contains(range: KeyRange.of(lock: $0)) }) else {
-            throw .locked
-        }
-        let limit = request.ranges.count == 1 ? RangeMove.bytesMaximum : RangeMove.sharedBytesMaximum
-        do throws(TransactionRefusal) {
-            let bytes = try contents.export(request.ranges, bytesMaximum: limit)
-            guard bytes.count <= limit else { throw .tooLarge }
-            return ranges.freeze(request, contents: bytes, at: contents.now, version: contents.version)
-        } catch {
-            ranges.abandon(request.id)
-            throw error
-        }
+    /// The service has removed all its keys.
+    package func noteEmptied(_ contents: some ShardContents) {
+        moves.noteEmptied(contents)
+        publish(at: contents.now)
     }
 
     /// Member 0 is the source, and member 1 the target. Each replies with its time.
-    private func handOver(_ header: TransactionHeader, _ member: Int, _ move: RangeMove, _ contents: some ShardContents)
+    private func handOver(
+        _ header: TransactionHeader, _ member: Int, _ move: RangeMove,
+        after copied: (stream: RangeStream, pieces: Int)?, _ contents: some ShardContents
+    )
         throws(TransactionRefusal) -> TransactionStanding
     {
         guard contents.canMove else { throw .immovable }
@@ -290,13 +276,7 @@ package final class Participant: LockKeeper {
         else { throw .malformed }
         try admit(header, member, at: contents.now)
         guard contents.version == move.version else { throw .mixedVersions }
-        if member == 0 {
-            try ranges.prepareDeparture(move)
-        } else {
-            // ◆ So the time of a key's events never falls, and a merged feed keeps them in order.
-            guard contents.now > move.frozenAt else { throw .early(microseconds: move.frozenAt - contents.now) }
-            try ranges.prepareArrival(move, accepts: contents.accepts)
-        }
+        try moves.prepare(move, isSource: member == 0, after: copied, contents)
         let replies = [TransactionPart(index: member, bytes: Self.times.encode(contents.now))]
         votes.add(
             .init(
@@ -306,14 +286,8 @@ package final class Participant: LockKeeper {
     }
 
     private func commit(_ move: RangeMove, _ replies: [[UInt8]], _ contents: some ShardContents) -> [TransactionPart] {
-        let bytes = ranges.commit(move)
-        if ranges.isSource(of: move) {
-            contents.remove(move.request.ranges)
-        } else {
-            contents.insert(bytes, sourceTime: (try? Self.times.decode(replies[0])) ?? move.frozenAt)
-        }
+        moves.commit(move, sourceTime: (try? Self.times.decode(replies[0])) ?? move.frozenAt, contents)
         figures.movedRanges += UInt64(move.request.ranges.count)
-        usage.noteMove(of: move.request.ranges, at: contents.now)
         return []
     }
 
@@ -327,13 +301,15 @@ package final class Participant: LockKeeper {
             ? nil : Stored(votes: votes, pauses: pauses, ranges: ranges.isUnused ? nil : ranges.stored)
     }
 
-    /// It follows ``stored``.
-    package var storedQueue: LockQueue.Stored? { queue.stored }
+    package var additions: Additions? {
+        let all = Additions(queue: queue.stored, streams: moves.storedStreams)
+        return all.queue == nil && all.streams == nil ? nil : all
+    }
 
-    package func restore(_ stored: Stored?, queue waiting: LockQueue.Stored?) {
-        room.restore(waiting)
-        (votes, pauses) = (VoteTable(stored?.votes ?? .init()), stored?.pauses ?? Pauses())
-        (ranges, usage, toldChanges) = (RangeTable(stored?.ranges ?? .init()), UsageTable(), nil)
+    package func restore(_ stored: Stored?, _ additions: Additions?) {
+        room.restore(additions?.queue)
+        moves.restore(stored?.ranges, streams: additions?.streams)
+        (votes, pauses, toldChanges) = (VoteTable(stored?.votes ?? .init()), stored?.pauses ?? Pauses(), nil)
         publish()
     }
 }
@@ -342,7 +318,7 @@ extension TransactionStep {
     /// Whether a waiter may go on after it. A prepare for one shard commits at once, but it only takes free keys.
     fileprivate var mayFreeKeys: Bool {
         switch self {
-        case .commit, .abort, .move(.abandon), .move(.freeze): true
+        case .commit, .abort, .move(.abandon), .move(.freeze), .stream(.freeze): true
         default: false
         }
     }

@@ -2,12 +2,7 @@
 import TriremeConfiguration
 
 /// A view of one shard's service during one step. All of it must be deterministic.
-package protocol ShardContents {
-    /// The shard's time, and the version in force.
-    var now: UInt64 { get }
-    var version: Int { get }
-    var canMove: Bool { get }
-
+package protocol ShardContents: MovingContents {
     /// The locks that the commands need.
     func locks(of commands: [TransactionPart]) throws(TransactionRefusal) -> [KeyLock]
     /// Returns one reply for each command, or throws a no. It changes nothing of the service.
@@ -17,21 +12,10 @@ package protocol ShardContents {
     ///
     /// - Returns: their outputs; `nil`, without any effect, for replies that do not decode.
     func commit(_ vote: PreparedVote, replies: [[UInt8]]) -> [TransactionPart]?
-    /// Some locks or frozen ranges may be free now.
-    func noteRelease()
     /// Executes a command that has waited, and returns its reply.
     ///
     /// - Parameter isOverdue: its time is up, so it is refused if it would have to go on waiting. Otherwise the result is `nil` then.
     func resume(_ command: [UInt8], isOverdue: Bool, audience: ReplyAudience) -> [UInt8]?
-
-    /// Does a small part of the work that ``export(_:bytesMaximum:)`` would have to do for these ranges.
-    func survey(_ ranges: KeyRanges)
-    /// Everything in the ranges. It may give up early where that is too much.
-    func export(_ ranges: KeyRanges, bytesMaximum: Int) throws(TransactionRefusal) -> [UInt8]
-    func accepts(_ contents: [UInt8]) -> Bool
-    func remove(_ ranges: KeyRanges)
-    /// - Parameter sourceTime: the source has answered no read with a later time.
-    func insert(_ contents: [UInt8], sourceTime: UInt64)
 }
 
 /// Who gets the reply to a command that has waited.

@@ -20,6 +20,12 @@ package enum ShardInquiry: Sendable {
     case queues
     /// For the ``TransactionStanding`` of a prepare or a claim that has waited. `done`: the claim's key is free, or the replica knows of neither.
     case standing(TransactionHeader.ID)
+    /// For a ``StreamReport``.
+    case streams
+    /// For a ``StreamPiece`` with about so many bytes.
+    case nextPiece(RangeStream, from: StreamCursor, bytes: Int)
+    /// For ``ShardSizes``. The answer is empty where the service cannot tell.
+    case sizes
 
     package static let yes: [UInt8] = [1]
 }
@@ -51,6 +57,9 @@ package enum TransactionCoding {
     package static let standings: Wire<TransactionStanding> = wire()
     package static let backlogs: Wire<TransactionBacklog> = wire()
     package static let rangeReports: Wire<RangeReport> = wire()
+    package static let streamReports: Wire<StreamReport> = wire()
+    package static let streamPieces: Wire<StreamPiece> = wire()
+    package static let sizes: Wire<ShardSizes> = wire()
     package static let wishes: Wire<[String: KeyRanges]> = wire()
 
     package static func step(from bytes: UnsafeRawBufferPointer) -> TransactionStep? { value(from: bytes, steps) }

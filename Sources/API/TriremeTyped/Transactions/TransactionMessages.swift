@@ -57,14 +57,18 @@ package enum TransactionStep: Sendable, Equatable {
     case claim(TransactionHeader.ID, KeyLock)
     /// Ends a claim.
     case withdraw(TransactionHeader.ID)
+    case stream(StreamStep)
+    /// A hand-over whose target has to have so many pieces of the stream.
+    case handOverStream(TransactionHeader, member: Int, RangeMove, RangeStream, pieces: Int)
 
     /// Until all members know such a step, it is no step.
     package var needsQueues: Bool {
         switch self {
-        case .prepareInTurn, .claim, .withdraw: true
+        case .prepareInTurn, .claim, .withdraw, .stream, .handOverStream: true
         default: false
         }
     }
+    package var waitsInTurn: Bool { if case .prepareInTurn = self { true } else { false } }
 }
 
 /// A shard's answer to a step.
@@ -76,6 +80,7 @@ package enum TransactionStanding: Sendable, Equatable {
     case executed(replies: [[UInt8]], outputs: [TransactionPart])
     /// The answer to a freeze.
     case frozen(RangeMove)
+    case streaming(RangeStream)
     case named(TransactionHeader.ID)
     /// The transaction has not committed, and never will.
     case refused(TransactionRefusal)
@@ -114,6 +119,20 @@ package enum TransactionRefusal: Error, Equatable {
     case unfitContents
     /// The target's time is so far behind that of the freeze.
     case early(microseconds: UInt64)
+    /// The target's limit leaves too little.
+    case noRoom(neededBytes: Int, freeBytes: Int)
+    /// One of the target's hosts has only so much left.
+    case noMemory(freeBytes: Int)
+    /// The ranges change faster than the mover copies them.
+    case outrun
+    /// Another stream leaves the shard.
+    case busy
+    /// The target still removes keys that the ranges have left there. Each refusal has removed some.
+    case uncleared
+    /// The target has keys of the ranges, and no move has left them there.
+    case occupied
+    /// ``StreamableService/parts(of:from:limit:)`` has not given rising numbers.
+    case unsortedParts
 }
 
 /// What a shard still has to finish or to forget.

@@ -96,7 +96,9 @@ extension TransactionalService {
         var all = queries.commands
         while let bytes = all.next() {
             guard let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }) else {
-                replies.write(bytes.withUnsafeBytes { participant.answer(inquiry: $0, version: version) })
+                replies.write(
+                    bytes.withUnsafeBytes { participant.answer(inquiry: $0, of: self, with: runtime, version: version) }
+                )
                 continue
             }
             if participant.hasObstacles,

@@ -123,20 +123,24 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
 
     func survey(_ ranges: KeyRanges) {}
 
-    func export(_ ranges: KeyRanges, bytesMaximum: Int) throws(TransactionRefusal) -> [UInt8] {
-        // ◆ It would stay behind, and fire for a key that has left.
+    /// ◆ Such a timer would stay behind, and fire for a key that has left.
+    private func checkTimersHaveKeys() throws(TransactionRefusal) {
         if let timer = runtime.timers.times.keys.filter({ service.pointee.keys(ofTimer: $0) == nil }).min() {
             throw .timerWithoutKeys(timer)
         }
+    }
+    private func leavingTimers(of ranges: KeyRanges) throws(TransactionRefusal) -> [UInt64: UInt64] {
+        try checkTimersHaveKeys()
         // A timer that waits was due.
-        let timers = timers(in: ranges).mapValues { $0 == WaitingWork.parkedAt ? now : $0 }
-        guard let bytes = movable?.export(ranges, timers: timers, of: service, in: context(version: version)) else {
-            throw .immovable
-        }
-        // ◆ Members with an older program freeze the same bytes.
-        guard let grammar = runtime.rules?.moves else { return bytes }
-        guard let known = bytes.withUnsafeBytes(grammar.trimmed) else { throw .unfitContents }
-        return known
+        return timers(in: ranges).mapValues { $0 == WaitingWork.parkedAt ? now : $0 }
+    }
+
+    func announce(_ change: RangeChange) { movable?.announce(change, in: context(version: version)) }
+
+    func export(_ ranges: KeyRanges, bytesMaximum: Int) throws(TransactionRefusal) -> [UInt8] {
+        let timers = try leavingTimers(of: ranges)
+        return try runtime.known(
+            ofCargo: movable?.export(ranges, timers: timers, of: service, in: context(version: version)))
     }
 
     func accepts(_ contents: [UInt8]) -> Bool {
@@ -145,13 +149,55 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     }
 
     func remove(_ ranges: KeyRanges) {
-        for timer in timers(in: ranges).keys { runtime.timers.cancel(timer) }
+        removeRest(of: ranges)
         movable?.remove(ranges, from: service)
     }
 
-    func insert(_ contents: [UInt8], sourceTime: UInt64) {
+    func insert(_ contents: [UInt8], of ranges: KeyRanges, sourceTime: UInt64) {
         for (timer, time) in movable?.insert(contents, into: service) ?? [:] {
             runtime.timers.set(timer, at: max(time, now + 1))
         }
+    }
+
+    // MARK: Streams
+
+    private var streamable: (any StreamableService.Type)? { Service.self as? any StreamableService.Type }
+    var canStream: Bool { runtime.participant.canStream(version: version) }
+
+    func bytes(leaving ranges: KeyRanges) throws(TransactionRefusal) -> Int {
+        try checkTimersHaveKeys()
+        return 0
+    }
+    /// Such a timer might change parts that the shard does not own.
+    func checkTakes(_ stream: RangeStream) throws(TransactionRefusal) { try checkTimersHaveKeys() }
+    func follow(_ journal: ChangeJournal?, hiding hidden: KeyRanges) { runtime.participant.journal = journal }
+
+    func apply(_ piece: [UInt8], of stream: RangeStream) throws(TransactionRefusal) {
+        guard let groups = try? PartGroup.lists.decode(piece) else { throw .unfitContents }
+        for group in groups {
+            guard group.cargo.withUnsafeBytes({ runtime.rules?.moves?.allows($0) != false }),
+                streamable?.replace(parts: group.parts, by: group.cargo, in: service) == true
+            else { throw .unfitContents }
+        }
+    }
+
+    /// The timers.
+    func exportRest(of ranges: KeyRanges) throws(TransactionRefusal) -> [UInt8] {
+        let timers = try leavingTimers(of: ranges)
+        guard !timers.isEmpty else { return [] }
+        return try runtime.known(ofCargo: streamable?.export(parts: [], timers: timers, of: service, version: version))
+    }
+    func accepts(rest: [UInt8]) -> Bool { rest.isEmpty || accepts(rest) }
+    func removeRest(of ranges: KeyRanges) { for timer in timers(in: ranges).keys { runtime.timers.cancel(timer) } }
+    func insert(rest: [UInt8], of ranges: KeyRanges, sourceTime: UInt64) {
+        if !rest.isEmpty { insert(rest, of: ranges, sourceTime: sourceTime) }
+    }
+
+    func clear(_ ranges: KeyRanges, from place: UInt64) -> (left: KeyRanges, next: UInt64) {
+        let parts = streamable?.parts(of: ranges, from: place, limit: 256, in: service) ?? []
+        // More ranges may have come since the walk began.
+        guard let last = parts.last else { return (place == 0 ? KeyRanges([]) : ranges, 0) }
+        streamable?.remove(parts: parts, from: service)
+        return (ranges, last &+ 1)
     }
 }

@@ -11,14 +11,14 @@ import TriremeWire
         /// Once the shard has taken part in a move.
         var movesVersion: Int?
     }
-    /// All of its state. The queue follows the rest in a snapshot, where there is one.
+    /// All of its state.
     struct Copy {
         let stored: Stored
-        let queue: LockQueue.Stored?
+        let additions: Participant.Additions?
     }
     private struct OtherVersion: Error, CustomStringConvertible { let description: String }
     private static let storedWire: Wire<Stored> = TransactionCoding.wire()
-    private static let queueWire: Wire<LockQueue.Stored> = TransactionCoding.wire()
+    private static let additionsWire: Wire<Participant.Additions> = TransactionCoding.wire()
 
     @usableFromInline @exclusivity(unchecked) private(set) var hasObstacles: Bool = false
     let core: Participant
@@ -27,16 +27,27 @@ import TriremeWire
     var committed: [[UInt8]] = []
     /// Whether the cluster version has queues and shared locks.
     var hasQueues: Bool = false
+    /// While a stream leaves the shard.
+    var journal: ChangeJournal? { didSet { isCopying = journal != nil } }
+    @usableFromInline @exclusivity(unchecked) private(set) var isCopying: Bool = false
     private let transactionsVersion: Int?
     private let movesVersion: Int?
+    private let streamsVersion: Int?
 
     init<Service: ReplicatedService>(_ service: Service.Type, signal: ShardSignal?) {
         core = Participant(signal: signal)
         transactionsVersion = (service as? any TransactionalService.Type)?.transactionsVersion
         movesVersion = (service as? any MovableService.Type)?.movesVersion
+        streamsVersion = (service as? any StreamableService.Type)?.streamsVersion
     }
 
     func canMove(version: Int) -> Bool { movesVersion.map { version >= $0 } ?? false }
+    func canStream(version: Int) -> Bool { hasQueues && streamsVersion.map { version >= $0 } ?? false }
+
+    @usableFromInline func noteChange(to part: UInt64, range: Int) {
+        guard let journal, journal.covers(range: range) else { return }
+        withUnsafeBytes(of: part) { journal.note(0, $0, UnsafeRawBufferPointer(start: nil, count: 0)) }
+    }
 
     /// Why the key must not be touched.
     @usableFromInline func obstacle(to key: ShardKey, writes: Bool) -> ShardNotice? {
@@ -44,12 +55,13 @@ import TriremeWire
     }
 
     /// Empty for bytes that are not an inquiry.
-    @usableFromInline func answer(inquiry bytes: UnsafeRawBufferPointer, version: Int) -> [UInt8] {
+    @usableFromInline func answer<Service: TransactionalService>(
+        inquiry bytes: UnsafeRawBufferPointer, of service: Service, with runtime: ServiceRuntime<Service>, version: Int
+    ) -> [UInt8] {
         guard let inquiry = TransactionCoding.inquiry(from: bytes) else { return [] }
-        return core.answer(
-            inquiry, takesSteps: version >= transactionsVersion ?? .max, canMove: canMove(version: version),
-            hasQueues: hasQueues
-        ) { _ in true }
+        return withUnsafePointer(to: service) {
+            core.answer(inquiry, of: TypedPieces(service: $0, runtime: runtime, version: version))
+        }
     }
 
     /// Returns the reply, which is empty for bytes that are not a step.
@@ -79,21 +91,21 @@ import TriremeWire
             let stored = Stored(
                 core: $0, waiting: waiting, transactionsVersion: transactionsVersion ?? 0,
                 movesVersion: $0.ranges == nil ? nil : movesVersion)
-            return Copy(stored: stored, queue: core.storedQueue)
+            return Copy(stored: stored, additions: core.additions)
         }
     }
     static func digest(of copy: Copy?) -> UInt64 {
-        copy.map { storedWire.digest(of: $0.stored) &+ ($0.queue.map(queueWire.digest) ?? 0) } ?? 0
+        copy.map { storedWire.digest(of: $0.stored) &+ ($0.additions.map(additionsWire.digest) ?? 0) } ?? 0
     }
     static func isLonger(_ copy: Copy?, than bytes: Int) -> Bool {
         guard let copy else { return false }
         return storedWire.isLonger(copy.stored, than: bytes)
-            || copy.queue.map { queueWire.isLonger($0, than: bytes) } == true
+            || copy.additions.map { additionsWire.isLonger($0, than: bytes) } == true
     }
 
     static func write(_ copy: Copy?, to writer: inout SnapshotWriter) throws {
         if let copy { try storedWire.write(copy.stored, to: &writer) }
-        if let queue = copy?.queue { try queueWire.write(queue, to: &writer) }
+        if let additions = copy?.additions { try additionsWire.write(additions, to: &writer) }
     }
 
     /// Reads the rest of the snapshot. A service without transactions leaves it unread, so the replica refuses the snapshot.
@@ -110,7 +122,7 @@ import TriremeWire
                     "the snapshot has \(feature) since version \(found), and this program's \(feature)Version is \(own.map(String.init) ?? "missing"): set it to \(found)"
             )
         }
-        core.restore(stored?.core, queue: reader.leftBytes == 0 ? nil : try Self.queueWire.read(from: &reader))
-        (waiting, hasObstacles) = (stored?.waiting ?? WaitingWork(), core.hasObstacles)
+        core.restore(stored?.core, reader.leftBytes == 0 ? nil : try Self.additionsWire.read(from: &reader))
+        (waiting, hasObstacles, journal) = (stored?.waiting ?? WaitingWork(), core.hasObstacles, nil)
     }
 }

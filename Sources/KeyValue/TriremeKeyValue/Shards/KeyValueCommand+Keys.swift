@@ -36,6 +36,13 @@ extension KeyValueCommand {
         return hasOther
     }
 
+    /// Of its keys, without repetitions in a row.
+    package var ranges: [Int] {
+        var ranges: [Int] = []
+        visitKeys { if case let range = KeyRange.of($0), ranges.last != range { ranges.append(range) } }
+        return ranges
+    }
+
     /// The locks that it has to wait for; none where it needs all keys.
     var locks: [KeyLock] {
         var locks: [KeyLock] = []

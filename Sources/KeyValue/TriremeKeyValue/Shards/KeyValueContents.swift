@@ -9,6 +9,7 @@ struct KeyValueContents: ShardContents {
     let index: KeyValueRangeIndex
     let participant: Participant
     let reads: KeyValueWaitingReads
+    let sessions: KeyValueSessions
     /// Whether somebody waits for the outputs.
     let isWanted: Bool
 
@@ -23,15 +24,16 @@ struct KeyValueContents: ShardContents {
 
     init(
         now: UInt64, storeVersion: Int, store: UnsafeMutablePointer<KeyValueStore>, index: KeyValueRangeIndex,
-        participant: Participant, reads: KeyValueWaitingReads, isWanted: Bool
+        participant: Participant, reads: KeyValueWaitingReads, sessions: KeyValueSessions, isWanted: Bool
     ) {
         (self.now, self.storeVersion, self.store, self.index) = (now, storeVersion, store, index)
-        (self.participant, self.reads, self.isWanted) = (participant, reads, isWanted)
+        (self.participant, self.reads, self.sessions, self.isWanted) = (participant, reads, sessions, isWanted)
     }
 
-    var canMove: Bool { true }
     /// Later versions vote and move alike, so shards work together during that upgrade.
     var version: Int { min(storeVersion, KeyValueShard.stepsVersion) }
+
+    func noteIfEmptied() { if exchange(&store.pointee.wasEmptied, with: false) { participant.noteEmptied(self) } }
 
     // MARK: Transactions
 
@@ -117,83 +119,45 @@ struct KeyValueContents: ShardContents {
     // MARK: Waiting
 
     /// The reads come first, since a write that waits may have followed them on their connection ◆.
-    func noteRelease() { reads.review { reply(to: $0, isLogged: false, isOverdue: false, audience: .own) } }
+    func noteRelease() {
+        reads.review { $0.withUnsafeBytes { reply(to: $0, isLogged: false, isOverdue: false, audience: .own) } }
+    }
 
     func resume(_ command: [UInt8], isOverdue: Bool, audience: ReplyAudience) -> [UInt8]? {
-        reply(to: command, isLogged: true, isOverdue: isOverdue, audience: audience)
+        command.withUnsafeBytes { reply(to: $0, isLogged: true, isOverdue: isOverdue, audience: audience) }
     }
 
     /// `nil` where the command has to go on waiting.
-    private func reply(to bytes: [UInt8], isLogged: Bool, isOverdue: Bool, audience: ReplyAudience) -> [UInt8]? {
-        bytes.withUnsafeBytes { bytes in
-            guard let command = KeyValueCommand(bytes) else { return [] }
-            if let refusal = KeyValueRefusal(command, at: participant, isLogged: isLogged) {
-                return refusal != .locked ? refusal.reply : isOverdue ? KeyValueRefusal.overdue.reply : nil
-            }
-            let isRead = command.operation.isRead
-            guard audience != .nobody || !isRead else { return [] }
-            // No budget of replies has counted these, and the commit may have made them long.
-            let hasRoom = (audience == .session ? lateBytes.ofSessions : lateBytes.own) < Self.lateBytesMaximum
-            guard hasRoom || !isRead else { return KeyValueRefusal.overdue.reply }
-            if index.isActive, !isRead { command.visitKeys { index.note($0, in: store.pointee) } }
-            var writer = ReplyWriter(capacity: 64)
-            writer.beginBatch(count: 1, isWanted: audience != .nobody)
-            withUnsafePointer(to: store) { KeyValueStores($0, count: 1).run(command, &writer) }
-            writer.finish()
-            let reply = writer.all.first ?? []
-            if audience == .session { lateBytes.ofSessions += reply.count } else { lateBytes.own += reply.count }
-            return hasRoom || reply.count <= 1_024 ? reply : Self.longWrite
+    func reply(to bytes: UnsafeRawBufferPointer, isLogged: Bool, isOverdue: Bool, audience: ReplyAudience) -> [UInt8]? {
+        let session = KeyValueSessionCommand(bytes)
+        guard let command = session == nil ? KeyValueCommand(bytes) : KeyValueSessionCommand.command(in: bytes) else {
+            return []
         }
-    }
-
-    // MARK: Moves
-
-    func survey(_ ranges: KeyRanges) { index.advance(for: ranges, in: store.pointee) }
-
-    /// The contents are the snapshot of a store that has only these keys.
-    func export(_ ranges: KeyRanges, bytesMaximum: Int) throws(TransactionRefusal) -> [UInt8] {
-        let records = index.records(of: ranges, in: store.pointee)
-        // It may be less than the snapshot takes, and is never more.
-        let least = records.reduce(0) { $0 + $1.bytesInSnapshots + ($1.large?.usedBytes ?? 0) / 8 }
-        guard least <= bytesMaximum else { throw .tooLarge }
-        var writer = SnapshotWriter(capacity: least + 8 * records.count + 4_096, limitBytes: bytesMaximum)
-        do { try KeyValueStore.snapshot(of: records, to: &writer) } catch { throw .tooLarge }
-        return writer.bytes
-    }
-
-    private func staged(_ contents: [UInt8]) -> KeyValueStore? {
-        var staged = KeyValueStore(limits: store.pointee.limits)
-        do {
-            try contents.withUnsafeBytes { bytes in
-                var reader = SnapshotReader(bytes, version: version)
-                try staged.restore(from: &reader)
-            }
-        } catch { return nil }
-        return staged
-    }
-
-    func accepts(_ contents: [UInt8]) -> Bool {
-        guard staged(contents) != nil else { return false }
-        return true
-    }
-
-    func remove(_ ranges: KeyRanges) {
-        // A removal leaves the other records where they are.
-        for record in index.records(of: ranges, in: store.pointee) {
-            let hash = store.pointee.hash(record.key)
-            if let place = store.pointee.table.find(record.key, hash) { store.pointee.remove(place, hash) }
+        if let reply = session.flatMap(sessions.earlierReply) { return reply }
+        if let refusal = KeyValueRefusal(command, at: participant, isLogged: isLogged) {
+            return refusal != .locked ? refusal.reply : isOverdue ? KeyValueRefusal.overdue.reply : nil
         }
-        index.drop(ranges)
-    }
-
-    func insert(_ contents: [UInt8], sourceTime: UInt64) {
-        guard let staged = staged(contents) else { return }
-        staged.table.visitAll { record in
-            // ◆ A read at the source may have found it expired.
-            guard !record.isExpired(sourceTime / 1_000) else { return }
-            if index.isActive { index.note(record.key, in: store.pointee) }
-            store.pointee.copy(record)
+        let (isRead, ranges) = (command.operation.isRead, session == nil ? [] : command.ranges)
+        if let session,
+            let refusal = sessions.refusal(
+                of: session, in: ranges, hasMoved: ranges.contains(where: participant.hasSeenMove), at: now)
+        {
+            return refusal.reply
         }
+        guard audience != .nobody || !isRead else { return [] }
+        // No budget of replies has counted these, and the commit may have made them long.
+        let hasRoom = (audience == .session ? lateBytes.ofSessions : lateBytes.own) < Self.lateBytesMaximum
+        guard hasRoom || !isRead else { return KeyValueRefusal.overdue.reply }
+        if index.isActive, !isRead { command.visitKeys { index.note($0, in: store.pointee) } }
+        var writer = ReplyWriter(capacity: 64)
+        writer.beginBatch(count: 1, isWanted: audience != .nobody || session != nil)
+        withUnsafePointer(to: store) { KeyValueStores($0, count: 1).run(command, &writer) }
+        writer.finish()
+        let reply = writer.all.first ?? []
+        // A read may just be executed again.
+        if let session, !isRead { sessions.keep(reply, to: session, range: ranges.count == 1 ? ranges[0] : nil) }
+        if audience == .session { lateBytes.ofSessions += reply.count } else { lateBytes.own += reply.count }
+        return hasRoom || reply.count <= 1_024 ? reply : Self.longWrite
     }
 }
 
@@ -201,42 +165,5 @@ extension TransactionPart {
     /// Does nothing for bytes that are not a command.
     fileprivate func withCommand(_ body: (KeyValueCommand) -> Void) {
         bytes.withUnsafeBytes { KeyValueCommand($0).map(body) }
-    }
-}
-
-extension KeyValueStore {
-    fileprivate static func snapshot(of records: [KeyValueRecord], to writer: inout SnapshotWriter)
-        throws(SnapshotError)
-    {
-        try writer.write(newestFormat)
-        try writer.write(UInt64(records.count))
-        try writer.write(digest(sum: records.reduce(0) { $0 &+ $1.digest }, count: records.count))
-        try writer.write(UInt32(0))
-        for (number, record) in records.enumerated() {
-            func write(_ bytes: UnsafeRawBufferPointer) throws(SnapshotError) { try writer.write(bytes) }
-            guard let large = record.large else {
-                try KeyValueElement.emit(record, write)
-                continue
-            }
-            var fields: [KeyValueField] = []
-            large.visitAll { fields.append($0) }
-            fields.sort { $0.rank != $1.rank ? $0.rank < $1.rank : $0.name.lexicographicallyPrecedes($1.name) }
-            try KeyValueElement.emit(record, number: UInt64(number), fields: fields.count, write)
-            for field in fields { try KeyValueElement.emit(field, number: UInt64(number), write) }
-        }
-    }
-
-    /// Stores a copy of another store's record.
-    fileprivate mutating func copy(_ record: KeyValueRecord) {
-        let hash = hash(record.key)
-        if let place = table.find(record.key, hash) { remove(place, hash) }
-        guard let large = record.large else {
-            return store(
-                record.key, hash, record.value, nil, deadline: record.deadlineIfAny, isHash: record.form.contains(.hash)
-            )
-        }
-        let copy = KeyValueLargeHash(in: fieldMemory)
-        large.visitAll { _ = copy.set($0.name, $0.value) { _, _ in } }
-        _ = create(record.key, hash, copy, deadline: record.deadlineIfAny)
     }
 }

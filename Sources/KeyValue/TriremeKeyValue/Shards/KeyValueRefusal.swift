@@ -12,11 +12,14 @@ package enum KeyValueRefusal: Equatable {
     case overdue
     /// The front end's own: this replica does not learn the reply to a waiting command, or has forgotten it.
     case lost, forgotten
+    /// Of ``KeyValueSessions``: the session is unknown here, its number is too old, or its reply was too long to keep.
+    case stranger, retired, dropped
 
     /// Later tickets are those of reads outside of the log.
     package static var readTicketsAfter: UInt64 { 1 << 62 }
     private static let plain: [Substring: Self] = [
-        "split": .split, "overdue": .overdue, "lost": .lost, "forgotten": .forgotten,
+        "split": .split, "overdue": .overdue, "lost": .lost, "forgotten": .forgotten, "stranger": .stranger,
+        "retired": .retired, "dropped": .dropped,
     ]
 
     /// No other reply begins so, and it is too long to be the fingerprints of a WATCH by chance.

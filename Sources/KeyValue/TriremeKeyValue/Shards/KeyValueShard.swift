@@ -5,8 +5,8 @@ import Trireme
 package struct KeyValueShard: StateMachine, ~Copyable {
     /// It adds steps and nothing else, so a cluster without shards stays at the store's version.
     static var stepsVersion: Int { 5 }
-    /// Locks have queues and readers, and stop the expiry of their own keys alone.
-    static var queuesVersion: Int { 6 }
+    /// Locks have queues and readers, and stop the expiry of their own keys alone. Ranges move in streams, with their sessions.
+    package static var queuesVersion: Int { 6 }
     /// The participant's state, followed by a snapshot of the store.
     private static var snapshotFormat: UInt32 { 4 }
     private static let storedWire: Wire<Participant.Stored> = TransactionCoding.wire()
@@ -16,33 +16,38 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     private struct Queued {
         var participant: Participant.Stored?
-        var queue: LockQueue.Stored?
+        var additions: Participant.Additions?
         var sweepsAt: UInt64
+        var sessions: KeyValueSessions.Stored = [:]
     }
 
     package private(set) var store: KeyValueStore
     private let participant: Participant
     private let index: KeyValueRangeIndex = KeyValueRangeIndex()
     private let reads: KeyValueWaitingReads
+    private let sessions: KeyValueSessions = KeyValueSessions()
     /// When expired keys beside the locked ones may be removed next; 0 without a lock.
     private var sweepsAt: UInt64 = 0
     private var hasReadPrefix: Bool = false
 
     package init(figures: KeyValueFigures? = nil, signal: ShardSignal? = nil) {
-        store = KeyValueStore(figures: figures)
+        store = KeyValueStore(figures: figures, isShard: true)
         participant = Participant(signal: signal)
         reads = KeyValueWaitingReads(signal?.lateReplies)
     }
 
     package var newestVersion: Int { Self.queuesVersion }
     package var digest: UInt64 {
-        store.digest &+ (queued.map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0)
+        let own =
+            queued(sessions: [:]).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
+        return store.digest &+ sessions.digest &+ own
     }
     /// `nil` where the state is as an earlier program has it.
-    private var queued: Queued? {
-        let queue = participant.storedQueue
-        return queue == nil && sweepsAt == 0
-            ? nil : Queued(participant: participant.stored, queue: queue, sweepsAt: sweepsAt)
+    private func queued(sessions: KeyValueSessions.Stored) -> Queued? {
+        let additions = participant.additions
+        return additions == nil && sweepsAt == 0 && sessions.isEmpty
+            ? nil
+            : Queued(participant: participant.stored, additions: additions, sweepsAt: sweepsAt, sessions: sessions)
     }
 
     package var nextTimer: UInt64? {
@@ -66,6 +71,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     /// Nothing of a session is executed after its end ◆.
     package mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment) {
+        sessions.end(session)
         guard participant.hasWaiter(of: session) else { return }
         store.moment.begin(timestamp: moment.timestamp, version: moment.version, limits: store.limits)
         withContents(at: moment.timestamp, isWanted: false) {
@@ -104,10 +110,15 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                     execute(step, at: batch.timestamp, &replies)
                     hasSteps = true
                     continue
+                } else if batch.version >= Self.queuesVersion,
+                    original.withUnsafeBytes({ execute(inSession: $0, number, of: batch, &replies) })
+                {
+                    continue
                 }
                 store.execute(entry.command, entry.hash, &replies)
             }
         }
+        if store.wasEmptied { withContents(at: batch.timestamp, isWanted: false) { _ in } }
         if hasSteps { keepLockedKeys() }
         store.tellFigures()
     }
@@ -118,16 +129,37 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         if replies.isWanted { replies.write(TransactionCoding.standings.encode(standing)) }
     }
 
+    /// Returns false for bytes that are no session's command.
+    @inline(never)
+    private mutating func execute(
+        inSession bytes: UnsafeRawBufferPointer, _ number: Int, of batch: borrowing CommandBatch,
+        _ replies: inout ReplyWriter
+    ) -> Bool {
+        guard let session = KeyValueSessionCommand(bytes), let command = KeyValueSessionCommand.command(in: bytes)
+        else { return false }
+        store.removeSomeExpired()
+        sessions.noteUse(session, at: batch.timestamp)
+        let audience: ReplyAudience = replies.isWanted ? .own : .nobody
+        let reply = withContents(at: batch.timestamp, isWanted: false) {
+            $0.reply(to: bytes, isLogged: true, isOverdue: false, audience: audience)
+        }
+        guard let reply else { return defers(command, bytes, number, of: batch, &replies) }
+        if replies.isWanted { replies.write(reply) }
+        return true
+    }
+
+    /// It also tells the participant of a FLUSHALL before it or within it ◆.
     private mutating func withContents<Value>(at now: UInt64, isWanted: Bool, _ body: (KeyValueContents) -> Value)
         -> Value
     {
-        let (participant, index, reads) = (participant, index, reads)
+        let (participant, index, reads, sessions) = (participant, index, reads, sessions)
         return withUnsafeMutablePointer(to: &store) {
-            body(
-                KeyValueContents(
-                    now: now, storeVersion: $0.pointee.version, store: $0, index: index, participant: participant,
-                    reads: reads,
-                    isWanted: isWanted))
+            let contents = KeyValueContents(
+                now: now, storeVersion: $0.pointee.version, store: $0, index: index, participant: participant,
+                reads: reads, sessions: sessions, isWanted: isWanted)
+            contents.noteIfEmptied()
+            defer { contents.noteIfEmptied() }
+            return body(contents)
         }
     }
 
@@ -141,7 +173,6 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
         store.begin(queries)
-        let takesSteps = queries.version >= Self.stepsVersion
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
             var commands = queries.commands
             var originals = queries.commands
@@ -154,10 +185,9 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                         continue
                     }
                 } else if let inquiry = original.withUnsafeBytes(TransactionCoding.inquiry) {
-                    replies.write(
-                        participant.answer(
-                            inquiry, takesSteps: takesSteps, canMove: takesSteps,
-                            hasQueues: queries.version >= Self.queuesVersion, hasSurveyed: index.isComplete))
+                    withUnsafePointer(to: store) {
+                        replies.write(participant.answer(inquiry, of: KeyValueInquired(store: $0, index: index)))
+                    }
                     continue
                 }
                 store.answer(entry, &replies)
@@ -205,7 +235,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     // MARK: Snapshots
 
     private func writePrefix(to writer: inout SnapshotWriter) throws {
-        if let queued {
+        if let queued = queued(sessions: sessions.stored) {
             try writer.write(Self.queuedFormat)
             return try writer.write(Self.queuedWire.encode(queued))
         }
@@ -237,6 +267,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     }
     package mutating func beginRestore() throws {
         try store.beginRestore()
+        (store.journal, store.wasEmptied) = (nil, false)
         index.reset()
         hasReadPrefix = false
     }
@@ -261,7 +292,9 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                 ? try Self.queuedWire.decode(bytes)
                 : Queued(participant: try Self.storedWire.decode(bytes), sweepsAt: 0)
         }
-        participant.restore(stored.participant, queue: stored.queue)
+        participant.restore(stored.participant, stored.additions)
+        sessions.restore(stored.sessions)
+        store.rangeSizes.hide(participant.hiddenRanges)
         reads.removeAll()
         keepLockedKeys()
         sweepsAt = stored.sweepsAt

@@ -131,7 +131,8 @@ package final class RespClusterHost: Sendable {
     /// The node of a shard whose replica on this host is not a witness. It does not keep the replica alive.
     package func node(of shard: Int, replica: ReplicaHost) -> RespClusterNode {
         let (board, own) = (replica.board, replica.configuration)
-        return node(of: shard) { [self] in
+        let version: @Sendable () -> Int = { Int(board.report.versions.machine) }
+        return node(of: shard, storeVersion: version) { [self] in
             let report = board.report
             var present = configuration
             present.adopt(own.inForce(report), asShard: shard) {
@@ -152,7 +153,10 @@ package final class RespClusterHost: Sendable {
     }
 
     /// - Parameter state: called on the node's event loop for each probe.
-    package func node(of shard: Int, state: @escaping @Sendable () -> RespNodeState) -> RespClusterNode {
+    package func node(
+        of shard: Int, storeVersion: @escaping @Sendable () -> Int = { 1 },
+        state: @escaping @Sendable () -> RespNodeState
+    ) -> RespClusterNode {
         guard let place = configuration.shards.firstIndex(where: { $0.id == shard }) else {
             preconditionFailure("a node of a shard that the configuration does not have")
         }
@@ -160,7 +164,7 @@ package final class RespClusterHost: Sendable {
         return RespClusterNode(
             host: self, place: place, shard: shard, cluster: prober.view(place).cluster, ranges: ranges(of: shard),
             lateReplies: lateReplies(shard),
-            eventLoop: servers.next(), state: state)
+            eventLoop: servers.next(), storeVersion: storeVersion, state: state)
     }
 
     /// For the ring of replies of each node's client. A ring that was used stays in memory, so many nodes get smaller ones.
@@ -186,6 +190,8 @@ package struct RespClusterNode: Sendable {
     let lateReplies: LateReplies
     /// Other nodes may share it.
     let eventLoop: any EventLoop
+    /// The one in force, as far as the replica knows.
+    let storeVersion: @Sendable () -> Int
     let state: @Sendable () -> RespNodeState
 
     var id: String { RespNodeAddress.id(cluster: cluster, host: host.id) }

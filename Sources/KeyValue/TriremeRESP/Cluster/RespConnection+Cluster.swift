@@ -47,7 +47,7 @@ extension RespConnection {
             self.isPaused = false
             guard !self.isClosed else { return }
             if isCurrent, ranges.contains(where: { !node.ranges.contains($0) && !node.ranges.hasSeenMove(of: $0) }) {
-                _ = self.redirect(ranges, mayBeSpread: false)
+                if !self.redirect(ranges, mayBeSpread: false) { self.reply(RespError.behind) }
             } else {
                 self.reply(RespError.behind)
             }
@@ -71,6 +71,8 @@ extension RespConnection {
             for range in ranges where !node.ranges.contains(range) { loop.usage?.note(range) }
             return false
         }
+        // This replica may lag behind the hand-over. The log knows, and keeps a pipeline in its order ◆.
+        if other == nil, !isInTransaction, !watches, ranges.allSatisfy(node.ranges.expects) { return false }
         noteRefusal()
         if let other {
             let advice =
@@ -96,6 +98,10 @@ extension RespConnection {
         switch refusal {
         case .moved(let range, let shard): return node.redirection(of: range, to: shard)
         case .split where sessions.isRunning(number): return RespError.splitInSession
+        case .stranger: return RespError.strangeSession(here: node.shard)
+        case .retired: return RespError.numberRetired
+        case .dropped: return RespError.replyDropped
+        case .overdue where sessions.isGuest(number): return RespError.lockedAsGuest
         case .lost, .waiting: return RespError.lostWaiter
         case .forgotten: return sessions.isRunning(number) ? RespError.forgottenWaiter : RespError.lostWaiter
         case _ where sessions.isRunning(number): return RespError.lockedInSession
@@ -170,32 +176,47 @@ extension RespConnection {
         prober.refresh(places, refreshed)
     }
 
-    /// The error for a session that another shard has opened.
-    func otherShardsError(_ session: SessionID) -> String? {
-        guard let node = loop.configuration.node,
-            let other = node.host.prober.views.first(where: { $0.cluster == session.cluster })?.shard
-        else { return nil }
-        return RespError.sessionOfShard(other.id, here: node.shard)
+    /// The shard that has opened a session; `nil` for one of another cluster.
+    func shard(of session: SessionID) -> Int? {
+        loop.configuration.node?.host.prober.views.first { $0.cluster == session.cluster }?.shard.id
     }
 
     // MARK: CLUSTER
 
-    func cluster() {
+    /// Returns as ``submit()`` does.
+    func cluster() -> Bool {
         guard let node = loop.configuration.node else { preconditionFailure("CLUSTER was found without shards") }
         let name = text(1).lowercased()
         let hasTLS = loop.admission?.hasTLS ?? false
         switch (name, argumentCount) {
         case ("keyslot", 3): reply { $0.integer(KeyRange.of(argument(2))) }
+        case ("countkeysinslot", 3), ("getkeysinslot", 4): return keysInSlot()
         case ("myid", 2): reply { $0.bulk(node.id) }
         case ("myshardid", 2): reply { $0.bulk(RespNodeAddress.id(cluster: node.cluster, host: nil)) }
         case ("slots", 2): describeCluster(node) { $0.slots(&$1) }
         case ("shards", 2): describeCluster(node) { $0.shards(&$1, hasTLS: hasTLS) }
         case ("nodes", 2): describeCluster(node) { $1.plain($0.nodes) }
         case ("info", 2): describeCluster(node) { $1.plain($0.information) }
-        case ("keyslot", _), ("myid", _), ("myshardid", _), ("slots", _), ("shards", _), ("nodes", _), ("info", _):
+        case ("keyslot", _), ("myid", _), ("myshardid", _), ("slots", _), ("shards", _), ("nodes", _), ("info", _),
+            ("countkeysinslot", _), ("getkeysinslot", _):
             refuseSubcommand(Array(RespError.wrongArity("cluster|\(name)").utf8))
         default: refuseSubcommand(Array(RespError.fixedCluster.utf8))
         }
+        return true
+    }
+
+    private func keysInSlot() -> Bool {
+        guard let range = parseInteger(argument(2)), let count = argumentCount == 3 ? 0 : parseInteger(argument(3))
+        else {
+            return refuse(RespError.notAnInteger)
+        }
+        guard (0..<Int64(KeyRange.count)).contains(range), count >= 0 else {
+            return refuse(argumentCount == 3 ? RespError.invalidSlot : RespError.invalidSlotOrCount)
+        }
+        begin(.scan, argumentCount == 3 ? [.ofRange, .short] : .ofRange, count: 3)
+        loop.encoder.add(numbers: range, count)
+        for _ in 0..<2 { loop.encoder.add(UnsafeRawBufferPointer(start: nil, count: 0)) }
+        return submit()
     }
 
     private func describeCluster(_ node: RespClusterNode, _ fill: @escaping (RespClusterText, inout RespReply) -> Void)
@@ -245,8 +266,12 @@ extension RespError {
         "-UNKNOWN the command has waited for a lock, and this replica has not learnt its outcome: read the keys, or retry in a session\r\n"
     fileprivate static let forgottenWaiter: String =
         "-ERR the command has waited for a lock long ago, and its outcome is forgotten: read the keys to learn it\r\n"
+    fileprivate static let lockedAsGuest: String =
+        "-UNKNOWN the key has stayed locked for too long, or the replica is busy, and another copy of the command may still wait: send the same number again\r\n"
+    fileprivate static let invalidSlot: String = "-ERR Invalid slot\r\n"
+    fileprivate static let invalidSlotOrCount: String = "-ERR Invalid slot or number of keys\r\n"
     static let fixedCluster: String =
-        "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, MYID and MYSHARDID are served: the cluster file lists the shards, 'trireme shard' moves their ranges, and 'trireme member' changes their members\r\n"
+        "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT, MYID and MYSHARDID are served: the cluster file lists the shards, 'trireme shard' moves their ranges, and 'trireme member' changes their members\r\n"
 
     fileprivate static func moved(_ range: Int, to view: RespShardView) -> String {
         guard let node = view.primary?.address else {
@@ -258,7 +283,10 @@ extension RespError {
     fileprivate static func crossShard(_ first: Int, _ second: Int, advice: String) -> String {
         "-CROSSSLOT Keys in request don't hash to the same slot: shards \(first) and \(second) own them; give them one {tag}, or \(advice)\r\n"
     }
-    fileprivate static func sessionOfShard(_ shard: Int, here: Int) -> String {
+    fileprivate static func strangeSession(here: Int) -> String {
+        "-ERR the session is of another shard, and no move has brought it to shard \(here) within an hour, so this copy was not executed: open a session in each shard, at a node that serves its keys\r\n"
+    }
+    static func sessionOfShard(_ shard: Int, here: Int) -> String {
         "-ERR the session is of shard \(shard), and this node is of shard \(here): open a session in each shard, at a node that serves its keys\r\n"
     }
 }

@@ -21,6 +21,11 @@ extension RespLoop {
         if !isKnown { finish((isRead ? KeyValueRefusal.overdue : .forgotten).reply) }
     }
 
+    func resubmit(_ command: [UInt8], as number: UInt32, ofConnection index: Int) {
+        guard command.withUnsafeBytes({ submit($0, tag: UInt64(index) << 32 | UInt64(number)) }) != nil else { return }
+        endWait(of: number, ofConnection: index, KeyValueRefusal.overdue.reply)
+    }
+
     private func endWait(of number: UInt32, ofConnection index: Int, _ reply: [UInt8]) {
         guard let connection = connections[index] else {
             preconditionFailure("a wait has ended for a connection that is gone")

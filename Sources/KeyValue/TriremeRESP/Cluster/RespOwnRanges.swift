@@ -7,7 +7,7 @@ final class RespOwnRanges: @unchecked Sendable {
     private let founding: [ClosedRange<Int>]
     /// One bit for each range.
     private let words: UnsafeMutablePointer<Atomic<UInt64>> = .allocate(capacity: KeyRange.count / 64)
-    private let places: Mutex<RangePlaces> = Mutex(RangePlaces())
+    private let view: Mutex<RangeView> = Mutex(RangeView())
 
     init(shard: Int, founding: [ClosedRange<Int>]) {
         (self.shard, self.founding) = (shard, founding)
@@ -21,11 +21,12 @@ final class RespOwnRanges: @unchecked Sendable {
     }
 
     /// Whether the state machine has an entry for the range, and so checks its keys itself.
-    func hasSeenMove(of range: Int) -> Bool { places.withLock { $0[range] != nil } }
-    var arrived: [RangePlaces.Run] { places.withLock { $0.runs }.filter { $0.shard == shard } }
+    func hasSeenMove(of range: Int) -> Bool { view.withLock { $0.places[range] != nil } }
+    func expects(_ range: Int) -> Bool { view.withLock { $0.expected.contains(range: range) } }
+    var arrived: [RangePlaces.Run] { view.withLock { $0.places.runs }.filter { $0.shard == shard } }
 
     func note(_ view: RangeView) {
-        places.withLock { $0 = view.places }
+        self.view.withLock { $0 = view }
         var next = [UInt64](repeating: 0, count: KeyRange.count / 64)
         func set(_ ranges: some Sequence<Int>, _ isOwn: Bool) {
             for range in ranges {

@@ -5,7 +5,7 @@ import TriremeTerminal
 
 final class RangeControl: Sendable {
     /// The requests that need no administrator.
-    static let questions: [Substring] = ["ranges", "knows-all", "disputed", "moving"]
+    static let questions: [Substring] = ["ranges", "knows-all", "disputed", "moving", "sizes"]
     /// A pause ends so long after its backup has died.
     static let pauseLimit: Duration = .seconds(15)
     /// The command that asks gives up after 20 s.
@@ -29,6 +29,7 @@ final class RangeControl: Sendable {
         let number = words.count > 1 ? UInt64(words[1]) : nil
         switch (words.first, words.count, number) {
         case ("ranges", 1, _): return try ranges()
+        case ("sizes", 2, let shard?): return try sizes(of: Int(clamping: shard))
         case ("knows-all", 1, _): if let complaint = links.atlas.strays.complaint { throw CLIError(complaint) }
         case ("disputed", 1, _):
             let rounds = try links.reachAll().rounds
@@ -62,6 +63,17 @@ final class RangeControl: Sendable {
         return links.atlas.map.shards.map { "\(KeyRanges(spans: $0.ranges))" }.joined(separator: " ")
     }
 
+    /// A shard's keys and bytes, and then the number, keys and bytes of each of its largest ranges. Empty where it cannot tell.
+    private func sizes(of shard: Int) throws -> String {
+        let rounds = try links.reachAll().rounds
+        guard let all = try blocking({ try await rounds.sizes(of: shard) })?.ranges else { return "" }
+        let largest = all.sorted { ($1.bytes, $0.range) < ($0.bytes, $1.range) }.prefix(3)
+        let numbers =
+            [all.reduce(0) { $0 + $1.keys }, all.reduce(0) { $0 + $1.bytes }]
+            + largest.flatMap { [$0.range, $0.keys, $0.bytes] }
+        return numbers.map(String.init).joined(separator: " ")
+    }
+
     private func begin(_ ranges: KeyRanges, to target: Int, _ log: ChangeLog) throws -> String {
         let (mover, ticket) = (Mover(try links.reachAll(), to: target), UInt64.random(in: 0 ... .max))
         jobs.withLock { $0[ticket] = Job() }
@@ -92,7 +104,7 @@ final class RangeControl: Sendable {
         return .success(())
     }
 
-    /// Whether it is done, the ranges and bytes that have moved, the longest freeze in microseconds, and the ranges that are too large.
+    /// Whether it is done, the ranges that have moved, the bytes that were copied, the longest freeze in microseconds, and the ranges that are too large.
     private func report(_ ticket: UInt64) throws -> String {
         let found = jobs.withLock { jobs in
             jobs[ticket]?.askedAt = .now
@@ -108,6 +120,6 @@ final class RangeControl: Sendable {
         }
         let progress = job.progress
         return
-            "\(job.result == nil ? 0 : 1) \(progress.movedRanges) \(progress.movedBytes) \(progress.longestFreeze.wholeNanoseconds / 1_000) \(progress.stuck)"
+            "\(job.result == nil ? 0 : 1) \(progress.movedRanges) \(progress.movedBytes + progress.copiedBytes) \(progress.longestFreeze.wholeNanoseconds / 1_000) \(progress.stuck)"
     }
 }

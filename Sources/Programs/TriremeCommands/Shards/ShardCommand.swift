@@ -57,7 +57,7 @@ extension ReplicaLink {
 
 struct ShardList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Ask all shards which ranges they own.")
+        commandName: "list", abstract: "Ask all shards which ranges they own, and how large those are.")
 
     @OptionGroup var host: RunningHost
 
@@ -73,9 +73,22 @@ struct ShardList: ParsableCommand {
                 Terminal.say(
                     "shard \(shard.id)\(site), on \(Configuration.list("host", shard.members.map(\.host))), has \(owned)"
                 )
+                // A host of an earlier release cannot tell.
+                if !ranges.isEmpty, let sizes = try? link.ask("sizes \(shard.id)") { show(sizes) }
             }
             try link.refuseDisputed(among: KeyRanges(spans: [0...KeyRange.count - 1]))
         } catch { throw fail("shard list", error) }
+    }
+
+    private func show(_ answer: String) {
+        let numbers = answer.split(separator: " ").compactMap { Int($0) }
+        guard numbers.count % 3 == 2 else { return }
+        func size(at place: Int) -> String {
+            "\(Format.grouped(UInt64(clamping: numbers[place]))) key\(numbers[place] == 1 ? "" : "s") in \(shortSize(numbers[place + 1]))"
+        }
+        let largest = stride(from: 2, to: numbers.count, by: 3).map { "\(numbers[$0]) (\(size(at: $0 + 1)))" }
+        Terminal.say(
+            "    \(size(at: 0))" + (largest.isEmpty ? "" : "; largest ranges: \(largest.joined(separator: ", "))"))
     }
 }
 
@@ -155,6 +168,12 @@ struct ShardReload: ParsableCommand {
             }
         } catch { throw fail("shard reload", error) }
     }
+}
+
+/// Such as "1.5 MiB".
+func shortSize(_ bytes: Int) -> String {
+    let (shift, unit) = bytes >= 1 << 20 ? (20, "MiB") : (10, "KiB")
+    return "\(Format.grouped(UInt64(clamping: bytes >> shift))).\((bytes & (1 << shift - 1)) * 10 >> shift) \(unit)"
 }
 
 /// Such as "0,1,2".

@@ -49,7 +49,7 @@ struct ShardBalance: ParsableCommand {
 
 struct MoveRun: ParsableArguments {
     static let discussion: String = """
-        A few ranges at a time refuse commands for a moment, and all others go on. After Ctrl-C, an error or a crash, each range is whole in \
+        The keys are copied while they take writes. At the end, commands for them wait for a moment. After Ctrl-C, an error or a crash, each range is whole in \
         one shard, and the same command goes on with the rest.
         """
     /// So many pairs of numbers fit into one request.
@@ -63,7 +63,7 @@ struct MoveRun: ParsableArguments {
     private struct Tally {
         var ranges: Int = 0, bytes: Int = 0, freezeMicroseconds: Int = 0
         var stuck: [ClosedRange<Int>] = []
-        var mebibytes: String { "\(bytes >> 20).\((bytes & 0xFFFFF) * 10 >> 20) MiB" }
+        var mebibytes: String { shortSize(bytes) }
     }
 
     func run(nothing: String, plan: (ShardMap) throws -> [PlannedMove]) throws {
@@ -87,7 +87,7 @@ struct MoveRun: ParsableArguments {
                 )
                 tally = try follow(ticket, at: link, after: tally) {
                     progress.wait(
-                        "\(Format.grouped(UInt64($0.ranges))) of \(KeyRanges.words(total)) have moved, with \($0.mebibytes)"
+                        "\(Format.grouped(UInt64($0.ranges))) of \(KeyRanges.words(total)) have moved, and \($0.mebibytes) are copied"
                     )
                 }
             }

@@ -51,7 +51,7 @@ extension Scenario {
 
     /// Runs to the end, or to the first violation.
     package func run(trace: Trace = Trace(), factory: @escaping ParticipantFactory) -> RunResult {
-        guard !runsTransfers else { return TransferRun.run(seed: seed, trace: trace) }
+        guard !runsTransfers else { return TransferRun.run(seed: seed, trace: trace, engines: transferEngines) }
         return otherShards.isEmpty
             ? World(self, trace: trace, factory: factory).run()
             : ShardedRun([self] + otherShards, trace: trace, factory: factory).run()

@@ -3,28 +3,33 @@ import TriremeStateMachine
 import TriremeTyped
 import TriremeWire
 
-final class OrderedShard {
-    var now: UInt64
-    private(set) var machine: ServiceMachine<SimulatedBank>
-    private let wires: ServiceWires<SimulatedBank>
+final class OrderedShard: TransferShard {
+    private struct OtherState: Error, CustomStringConvertible {
+        let description: String = "a shard has another state after a restart"
+    }
+
+    private(set) var now: UInt64 = 1_000_000
+    private var machine: ServiceMachine<SimulatedBank> = makeMachine()
     private var snapshot: [UInt8]?
     /// What was executed since the snapshot.
     private var log: [(bytes: [UInt8], time: UInt64)] = []
 
-    init(_ wires: ServiceWires<SimulatedBank>, now: UInt64) {
-        (self.wires, self.now) = (wires, now)
-        machine = Self.makeMachine(wires)
-    }
-    private static func makeMachine(_ wires: ServiceWires<SimulatedBank>) -> ServiceMachine<SimulatedBank> {
-        let machine = ServiceMachine(SimulatedBank(), wires: wires)
+    private static func makeMachine() -> ServiceMachine<SimulatedBank> {
+        let machine = ServiceMachine(SimulatedBank(), wires: SimulatedBank.wires)
         (machine.schemaLink as? any SchemaFollower)?.allow(queues: true)
         return machine
     }
 
-    func execute(_ bytes: [UInt8]) -> [UInt8] {
-        now += 1
-        log.append((bytes, now))
-        return apply(bytes, at: now)
+    var accounts: [Int: SimulatedBank.Account] { machine.service.accounts }
+    func pass(microseconds: UInt64) { now += microseconds }
+    func settle() {}
+
+    func execute(pipeline: [[UInt8]]) -> [[UInt8]] {
+        pipeline.map { bytes in
+            now += 1
+            log.append((bytes, now))
+            return apply(bytes, at: now)
+        }
     }
     private func apply(_ bytes: [UInt8], at time: UInt64) -> [UInt8] {
         let batch = CommandBatch([bytes], timestamp: time)
@@ -39,16 +44,10 @@ final class OrderedShard {
         return replies.all[0]
     }
 
-    func execute(_ step: TransactionStep) throws -> TransactionStanding {
-        try TransactionCoding.standings.decode(execute(wires.steps.encode(step)))
-    }
-    func read(_ inquiry: ShardInquiry) -> [UInt8] { read(wires.steps.encode(inquiry)) }
-    var backlog: TransactionBacklog { get throws { try TransactionCoding.backlogs.decode(read(.backlog)) } }
-
-    /// Goes on from the last snapshot and the log, and takes another snapshot. Returns whether the state is as it was.
-    func restart() throws -> Bool {
+    /// It also takes another snapshot.
+    func restart() throws {
         let digest = machine.digest
-        machine = Self.makeMachine(wires)
+        machine = Self.makeMachine()
         if let snapshot {
             var reader = SnapshotReader(snapshot)
             try machine.restore(from: &reader)
@@ -57,6 +56,6 @@ final class OrderedShard {
         var writer = SnapshotWriter(capacity: 4_096)
         try machine.snapshot(to: &writer)
         (snapshot, log) = (writer.bytes, [])
-        return machine.digest == digest
+        guard machine.digest == digest else { throw OtherState() }
     }
 }

@@ -9,6 +9,9 @@ package struct TransferCounts: Sendable {
     var waits: Int = 0
     var redirected: Int = 0
     var moves: Int = 0
+    var streams: Int = 0
+    var lateChanges: Int = 0
+    var pipelines: Int = 0
     var refusedMoves: Int = 0
     var abandonedMoves: Int = 0
     var kills: Int = 0
@@ -24,7 +27,8 @@ extension Situations {
         ("moves", \.transfers.moves), ("hand-overs refused", \.transfers.refusedMoves),
         ("moves abandoned", \.transfers.abandonedMoves), ("shards restarted", \.transfers.kills),
         ("looks at a queue", \.transfers.waits), ("shards cut off", \.transfers.partitions),
-        ("backups in a pause", \.transfers.backups),
+        ("backups in a pause", \.transfers.backups), ("moves in a stream", \.transfers.streams),
+        ("pieces in a freeze", \.transfers.lateChanges), ("pipelines", \.transfers.pipelines),
     ]
 }
 

@@ -6,6 +6,8 @@ struct TransferHistory {
         /// When its client was answered.
         var end: Int = .max
         var written: [Int]
+        /// The earlier operations of its pipeline.
+        var follows: Range<Int> = 0..<0
         /// By account, how many writes it has seen.
         var seen: [Int: Int] = [:]
         /// `nil` where its client does not know.
@@ -45,6 +47,7 @@ struct TransferHistory {
                 if count > 0 { later[authors[count - 1]].insert(number) }
                 if count < authors.count, authors[count] != number { later[number].insert(authors[count]) }
             }
+            for earlier in operation.follows { later[earlier].insert(number) }
             later[number].formUnion(operations.indices.filter { operations[$0].begin > operation.end })
         }
         return Self.hasCycle(later) ? "no serial order fits the history" : nil

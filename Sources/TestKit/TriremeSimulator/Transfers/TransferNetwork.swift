@@ -4,7 +4,7 @@ import TriremeRequests
 import TriremeTyped
 
 final class TransferNetwork {
-    let shards: [OrderedShard]
+    let shards: [any TransferShard]
     var random: CoreRandom
     var counts: TransferCounts = TransferCounts()
     var hasFaults: Bool = true
@@ -12,9 +12,10 @@ final class TransferNetwork {
     var isolated: Int?
     private let lossInterval: Int
     private let trace: Trace
+    private var ids: UInt128 = 0
     private var pending: [(shard: Int?, action: () throws -> Void)] = []
 
-    init(_ shards: [OrderedShard], seed: UInt64, trace: Trace) {
+    init(_ shards: [any TransferShard], seed: UInt64, trace: Trace) {
         (self.shards, self.trace, random) = (shards, trace, CoreRandom(seed: seed))
         lossInterval = random.pick([12, 40, 200])
     }
@@ -22,8 +23,19 @@ final class TransferNetwork {
     func draw(_ count: Int) -> Int { random.between(0, count - 1) }
     private var isLost: Bool { hasFaults && draw(lossInterval) == 0 }
 
+    func newID() -> TransactionHeader.ID {
+        ids += 1
+        return .init(ids)
+    }
+    func header(for members: [Int], commands: Int) -> TransactionHeader {
+        let members = members.map {
+            TransactionHeader.Member(shard: $0, deadline: shards[$0].now + TransactionHeader.lifeMicroseconds)
+        }
+        return TransactionHeader(id: newID(), members: members, commandCount: commands)
+    }
+
     func request<Answer>(
-        _ shard: Int, _ body: @escaping (OrderedShard) throws -> Answer, then: @escaping (Answer) throws -> Void
+        _ shard: Int, _ body: @escaping (any TransferShard) throws -> Answer, then: @escaping (Answer) throws -> Void
     ) {
         guard !isLost else { return }
         let action = { [unowned self] in
@@ -34,7 +46,7 @@ final class TransferNetwork {
     }
 
     func send(_ step: TransactionStep, to shard: Int, then: @escaping (TransactionStanding) throws -> Void = { _ in }) {
-        let body = { [trace] (target: OrderedShard) in
+        let body = { [trace] (target: any TransferShard) in
             let standing = try target.execute(step)
             trace.note(
                 target.now * 1_000, nil, "shard \(shard): \("\(step)".prefix(300)) → \("\(standing)".prefix(100))")
@@ -42,7 +54,10 @@ final class TransferNetwork {
         }
         request(shard, body, then: then)
         // The steps of a move may come twice.
-        if case .move = step, hasFaults, draw(8) == 0 { request(shard, body) { _ in } }
+        switch step {
+        case .move, .stream: if hasFaults, draw(8) == 0 { request(shard, body) { _ in } }
+        default: break
+        }
     }
 
     /// Both rounds. Without prepares it is a finisher.

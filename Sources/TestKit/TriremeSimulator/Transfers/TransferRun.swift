@@ -11,41 +11,45 @@ final class TransferRun {
 
     private let seed: UInt64
     private let trace: Trace
-    private let wires: ServiceWires<SimulatedBank>
+    private let wires: ServiceWires<SimulatedBank> = SimulatedBank.wires
     private let network: TransferNetwork
     private var history: TransferHistory = TransferHistory()
     /// What each of some routers has learnt.
     private var hints: [RangePlaces] = .init(repeating: RangePlaces(), count: 3)
     private var turn: Int = 0
-    private var ids: UInt128 = 0
     private var fault: String?
 
-    private init(seed: UInt64, trace: Trace) throws {
-        let wires = try ServiceWires<SimulatedBank>()
-        (self.seed, self.trace, self.wires) = (seed, trace, wires)
+    private init(seed: UInt64, trace: Trace, shards: TransferShardMaker) throws {
+        (self.seed, self.trace) = (seed, trace)
         network = TransferNetwork(
-            (0..<3).map { _ in OrderedShard(wires, now: 1_000_000) }, seed: mixed(0x7472_616E, seed), trace: trace)
+            try (0..<3).map { try shards(seed, $0) }, seed: mixed(0x7472_616E, seed), trace: trace)
     }
 
-    static func run(seed: UInt64, trace: Trace) -> RunResult {
-        do { return try TransferRun(seed: seed, trace: trace).run() } catch {
-            return RunResult(
-                seed: seed,
-                violation: Violation(seed: seed, timeNanoseconds: 0, sentence: "\(error)", options: "--mix transfers"))
-        }
-    }
-
-    private func run() throws -> RunResult {
-        while turn < Self.turns, fault == nil { try takeTurn() }
-        if fault == nil { try heal() }
-        for shard in network.shards { trace.fold(shard.machine.digest) }
-        var result = RunResult(seed: seed)
-        result.situations.transfers = network.counts
-        (result.events, result.traceHash) = (turn, trace.hash)
+    /// - Parameter engines: `nil` for lists.
+    static func run(seed: UInt64, trace: Trace, engines: TransferShardMaker?) -> RunResult {
+        var (result, fault) = (RunResult(seed: seed), String?.none)
+        do {
+            let run = try TransferRun(seed: seed, trace: trace, shards: engines ?? { _, _ in OrderedShard() })
+            defer { (result.situations.transfers, result.events) = (run.network.counts, run.turn) }
+            fault = try run.run()
+        } catch { fault = "\(error)" }
+        result.traceHash = trace.hash
         result.violation = fault.map {
-            Violation(seed: seed, timeNanoseconds: UInt64(turn) * 1_000, sentence: $0, options: "--mix transfers")
+            Violation(
+                seed: seed, timeNanoseconds: UInt64(result.events) * 1_000, sentence: $0,
+                options: "--mix transfers" + (engines == nil ? " --lists" : ""))
         }
         return result
+    }
+
+    /// Returns the first broken promise.
+    private func run() throws -> String? {
+        while turn < Self.turns, fault == nil { try takeTurn() }
+        if fault == nil { try heal() }
+        for shard in network.shards {
+            trace.fold(try TriremeWire.Wire<[Int: SimulatedBank.Account]>().digest(of: shard.accounts))
+        }
+        return fault
     }
 
     private func takeTurn() throws {
@@ -53,17 +57,18 @@ final class TransferRun {
         let (shard, router) = (network.draw(3), network.draw(hints.count))
         switch network.draw(400) {
         case 0..<14: transfer(by: router)
-        case 14..<34: useOneAccount(by: router)
+        case 14..<30: useOneAccount(by: router)
+        case 30..<34: writeInPipeline(by: router)
         case 34..<42: move(by: router, to: shard)
         case 42..<52: try finish(at: shard, abandons: network.draw(3) == 0)
         case 52..<60: try sweep(at: shard)
-        case 60..<63: network.shards[shard].now += UInt64(network.draw(4_000_000))
+        case 60..<63: try network.shards[shard].pass(microseconds: UInt64(network.draw(4_000_000)))
         case 63..<75:
             let latest = network.shards.map(\.now).max() ?? 0
-            for shard in network.shards { shard.now = latest }
+            for shard in network.shards { try shard.pass(microseconds: latest - min(latest, shard.now)) }
         case 75..<77:
             network.counts.kills += 1
-            if try !network.shards[shard].restart() { fault = "shard \(shard) has another state after a restart" }
+            try network.shards[shard].restart()
         case 77..<81:
             network.isolated = network.isolated == nil && network.draw(3) == 0 ? shard : nil
             network.counts.partitions += network.isolated == nil ? 0 : 1
@@ -72,16 +77,6 @@ final class TransferRun {
         }
     }
 
-    private func newID() -> TransactionHeader.ID {
-        ids += 1
-        return .init(ids)
-    }
-    private func header(for shards: [Int], commands: Int) -> TransactionHeader {
-        let members = shards.map {
-            TransactionHeader.Member(shard: $0, deadline: network.shards[$0].now + TransactionHeader.lifeMicroseconds)
-        }
-        return TransactionHeader(id: newID(), members: members, commandCount: commands)
-    }
     /// Shard 2 was added, and has no ranges at first.
     private func owner(of account: Int, by router: Int) -> Int {
         hints[router][Self.ranges[account]]?.shard ?? account % 2
@@ -105,7 +100,7 @@ final class TransferRun {
                 onlyReads: onlyReads)
             return TransactionPart(index: index, bytes: wires.command.encode(change))
         }
-        let header = header(for: Set(owners).sorted(), commands: commands.count)
+        let header = network.header(for: Set(owners).sorted(), commands: commands.count)
         let prepares = header.members.enumerated().map { place, member in
             let own = commands.filter { owners[$0.index] == member.shard }
             return isInTurn
@@ -140,7 +135,7 @@ final class TransferRun {
             ? wires.command.encode(.init(account: account, amount: 0, author: number)) : wires.query.encode(account)
         history.operations.append(.init(begin: turn, written: writes ? [account] : []))
         network.request(owner(of: account, by: router)) {
-            writes ? $0.execute(bytes) : $0.read(bytes)
+            try writes ? $0.execute(pipeline: [bytes])[0] : $0.read(bytes)
         } then: {
             [unowned self] reply in
             let notice = wires.reply.notice(in: reply)
@@ -148,7 +143,7 @@ final class TransferRun {
             switch notice {
             case .locked:
                 network.counts.locked += 1
-                let claim = TransactionStep.claim(newID(), KeyLock(ShardKey(account).lock, isShared: !writes))
+                let claim = TransactionStep.claim(network.newID(), KeyLock(ShardKey(account).lock, isShared: !writes))
                 if network.draw(4) == 0 { network.send(claim, to: owner(of: account, by: router)) }
             case .moved(let run):
                 network.counts.redirected += 1
@@ -161,58 +156,34 @@ final class TransferRun {
         }
     }
 
-    // MARK: Movers
+    /// Those of its writes that are executed have to be so in their order.
+    private func writeInPipeline(by router: Int) {
+        let (account, first) = (network.draw(Self.ranges.count), history.operations.count)
+        let numbers = first..<first + 2 + network.draw(6)
+        history.operations += numbers.map { .init(begin: turn, written: [account], follows: first..<$0) }
+        let commands = numbers.map { wires.command.encode(.init(account: account, amount: 0, author: $0)) }
+        network.request(owner(of: account, by: router)) {
+            try $0.execute(pipeline: commands)
+        } then: { [unowned self] replies in
+            network.counts.pipelines += 1
+            for (number, reply) in zip(numbers, replies) {
+                history.operations[number].hasEffect = wires.reply.notice(in: reply) == nil
+                guard history.operations[number].hasEffect == true else { continue }
+                (history.operations[number].seen, history.operations[number].end) = (
+                    [account: try wires.reply.decode(reply)], turn
+                )
+            }
+        }
+    }
 
     private func move(by router: Int, to target: Int) {
-        let accounts = (0..<2).map { _ in network.draw(Self.ranges.count) }
+        let accounts = (0..<3).map { _ in network.draw(Self.ranges.count) }
         let source = owner(of: accounts[0], by: router)
         guard source != target else { return }
         let ranges = KeyRanges(accounts.filter { owner(of: $0, by: router) == source }.map { Self.ranges[$0] })
-        freeze(.init(id: newID(), source: source, target: target, ranges: ranges), by: router, attempts: 3)
-    }
-
-    private func freeze(_ request: RangeMove.Request, by router: Int, attempts: Int) {
-        network.send(.move(.freeze(request)), to: request.source) { [unowned self] standing in
-            switch standing {
-            case .frozen(let move): copy(move, by: router)
-            case .refused(.locked) where attempts > 0: freeze(request, by: router, attempts: attempts - 1)
-            case .refused(.moved(let runs)): hints[router].merge(runs)
-            default: network.send(.move(.abandon(request.id)), to: request.source)
-            }
-        }
-    }
-
-    private func copy(_ move: RangeMove, by router: Int) {
-        // Some movers do not wait for all pieces.
-        var missing = move.pieceCount - (network.draw(6) == 0 ? 1 : 0)
-        if missing == 0 { handOver(move, by: router) }
-        for index in 0..<move.pieceCount {
-            network.request(move.request.source) {
-                $0.read(.piece(move, index: index))
-            } then: { [unowned self] bytes in
-                guard !bytes.isEmpty else { return }
-                network.send(.move(.piece(move, index: index, bytes: bytes)), to: move.request.target) {
-                    [unowned self] _ in
-                    missing -= 1
-                    if missing == 0 { handOver(move, by: router) }
-                }
-            }
-        }
-    }
-
-    private func handOver(_ move: RangeMove, by router: Int) {
-        let header = header(for: [move.request.source, move.request.target], commands: 2)
-        network.decide(header, prepares: (0..<2).map { .handOver(header, member: $0, move) }) {
-            [unowned self] verdict in
-            guard case .commit = verdict else {
-                network.counts.refusedMoves += 1
-                return network.draw(2) == 0
-                    ? handOver(move, by: router)
-                    : network.send(.move(.abandon(move.request.id)), to: move.request.source)
-            }
-            network.counts.moves += 1
-            hints[router].merge(move.runs)
-        }
+        let request = RangeMove.Request(id: network.newID(), source: source, target: target, ranges: ranges)
+        TransferMover(request, on: network) { [unowned self] in hints[router].merge($0) }.begin(
+            streams: network.draw(4) > 0)
     }
 
     // MARK: Hosts
@@ -224,7 +195,9 @@ final class TransferRun {
                 if case .commit = $0 { network.counts.finished += 1 }
             }
         }
-        for trace in backlog.moves where abandons {
+        let streams = try network.shards[shard].streams
+        if streams.clearing != nil { network.send(.stream(.clear), to: shard) }
+        for trace in backlog.moves + streams.traces where abandons {
             network.counts.abandonedMoves += 1
             network.send(.move(.abandon(trace.id)), to: shard)
         }
@@ -252,7 +225,7 @@ final class TransferRun {
 
     /// Pauses all shards, waits until each is drained, copies them one by one, and checks the copies if the pause has held.
     private func backUp() {
-        let id = newID()
+        let id = network.newID()
         var (copies, hasHeld) = ([[Int: SimulatedBank.Account]](), true)
         func inEachShard(_ work: @escaping (Int, @escaping () -> Void) -> Void, then: @escaping () -> Void) {
             var left = network.shards.count
@@ -276,7 +249,7 @@ final class TransferRun {
             }
         }
         func copy(_ shard: Int, _ done: @escaping () -> Void) {
-            network.request(shard, { copies.append($0.machine.service.accounts) }, then: done)
+            network.request(shard, { copies.append(try $0.ownAccounts) }, then: done)
         }
         func resume(_ shard: Int, _ done: @escaping () -> Void) {
             network.send(.resume(id), to: shard) { standing in
@@ -300,30 +273,31 @@ final class TransferRun {
 
     private func heal() throws {
         (network.hasFaults, network.isolated) = (false, nil)
-        for _ in 0..<4 {
+        for _ in 0..<8 {
             try network.deliverAll()
             for shard in network.shards.indices {
-                network.shards[shard].now += 10_000_000
+                try network.shards[shard].pass(microseconds: 10_000_000)
                 try finish(at: shard, abandons: true)
                 try sweep(at: shard)
             }
         }
         try network.deliverAll()
-        let isClean = try network.shards.map { try $0.backlog }.allSatisfy {
-            $0.prepared.isEmpty && $0.dueAt == nil && $0.moves.isEmpty
+        for shard in network.shards { try shard.settle() }
+        let isClean = try network.shards.map { try ($0.backlog, $0.streams) }.allSatisfy {
+            $0.prepared.isEmpty && $0.dueAt == nil && $0.moves.isEmpty && $1.traces.isEmpty && $1.clearing == nil
         }
-        let (accounts, wrong) = TransferHistory.join(network.shards.map { $0.machine.service.accounts })
+        let (accounts, wrong) = TransferHistory.join(try network.shards.map { try $0.accounts })
+        let unreachable = try unreachableAccount(accounts)
         fault =
-            fault ?? (isClean ? nil : "a record or a move is left") ?? wrong ?? history.fault(accounts)
-            ?? unreachableAccount(accounts)
+            fault ?? (isClean ? nil : "a record or a move is left") ?? wrong ?? history.fault(accounts) ?? unreachable
     }
 
     /// A router that knows nothing finds each account by following the notices.
-    private func unreachableAccount(_ accounts: [SimulatedBank.Account]) -> String? {
-        SimulatedBank.numbers.first { account in
+    private func unreachableAccount(_ accounts: [SimulatedBank.Account]) throws -> String? {
+        try SimulatedBank.numbers.first { account in
             var shard = account % 2
             for _ in network.shards.indices {
-                let answer = network.shards[shard].read(wires.query.encode(account))
+                let answer = try network.shards[shard].read(wires.query.encode(account))
                 guard case .moved(let run) = wires.answer.notice(in: answer) else {
                     return answer != wires.answer.encode(accounts[account].authors.count)
                 }

@@ -33,7 +33,7 @@ package enum Mix: String, CaseIterable, Sendable {
     case changing
     /// Several shards with different clocks, and subscribers that merge their events.
     case sharded
-    /// Transactions between shards whose ranges move. Each shard's order is a list, and no engine runs.
+    /// Transactions between shards whose ranges move.
     case transfers
 
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.

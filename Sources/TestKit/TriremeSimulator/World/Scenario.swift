@@ -63,6 +63,8 @@ package struct Scenario: Sendable {
     var otherShards: [Scenario] = []
     /// Only the seed counts then: see ``TransferRun``.
     var runsTransfers: Bool = false
+    /// For those: shards with real engines. Without them a list stands for each order.
+    package var transferEngines: TransferShardMaker?
     /// The only member whose clock may be wrong, where the time is held against the truth.
     package var wrongClock: Int?
     /// The member whose state changes by itself at times. An operator resyncs whoever is outvoted.

@@ -57,32 +57,87 @@ final class SimulatedCoordinator {
         return nil
     }
 
-    func move(_ ranges: KeyRanges, from source: Int, to target: Int) throws {
-        let request = RangeMove.Request(id: nextID(), source: source, target: target, ranges: ranges)
-        let verdict = try transfer(request)
+    /// - Parameter whileCopying: called once a stream has copied everything, and before its freeze.
+    func move(_ ranges: KeyRanges, from source: Int, to target: Int, whileCopying: () throws -> Void) throws {
+        var verdict: VoteCount.Verdict? = .abort(.abandoned, shard: source)
+        // A member that restores a snapshot loses the journal of a stream.
+        for _ in 0..<Self.attemptsMaximum * 4 {
+            guard case .abort(.abandoned, _) = verdict else { break }
+            let request = RangeMove.Request(id: nextID(), source: source, target: target, ranges: ranges)
+            do { verdict = try transfer(request, whileCopying) } catch let refused as Refused {
+                verdict = .abort(refused.reason, shard: refused.shard)
+            }
+            for shard in [source, target] {
+                if case .abort = verdict { _ = try send(.move(.abandon(request.id)), to: shard) }
+                while try streams(shard), try send(.stream(.clear), to: shard) == .waiting {}
+            }
+        }
         if case .commit = verdict { return }
-        for shard in [source, target] { _ = try send(.move(.abandon(request.id)), to: shard) }
         guard case .abort(.tooLarge, _) = verdict, case let all = Array(ranges.all), all.count > 1 else {
             throw Self.error(verdict, of: "the move")
         }
-        try move(KeyRanges(all[..<(all.count / 2)]), from: source, to: target)
-        try move(KeyRanges(all[(all.count / 2)...]), from: source, to: target)
+        try move(KeyRanges(all[..<(all.count / 2)]), from: source, to: target, whileCopying: whileCopying)
+        try move(KeyRanges(all[(all.count / 2)...]), from: source, to: target, whileCopying: whileCopying)
     }
 
-    private func transfer(_ request: RangeMove.Request) throws -> VoteCount.Verdict? {
-        let standing = try send(.move(.freeze(request)), to: request.source)
-        if case .refused(let refusal) = standing { return .abort(refusal, shard: request.source) }
-        guard case .frozen(let move) = standing else { return nil }
-        for index in 0..<move.pieceCount {
-            let piece = try runs[request.source].answer(
-                encoder.encode(ShardInquiry.piece(move, index: index)), .linearizable, at: nil)
-            if case .refused(let refusal) = try send(
-                .move(.piece(move, index: index, bytes: piece)), to: request.target)
-            {
-                return .abort(refusal, shard: request.target)
+    private struct Refused: Error {
+        let reason: TransactionRefusal
+        let shard: Int
+    }
+    @discardableResult private func insist(on step: TransactionStep, at shard: Int) throws -> TransactionStanding {
+        let standing = try send(step, to: shard)
+        if case .refused(let reason) = standing { throw Refused(reason: reason, shard: shard) }
+        return standing
+    }
+    private func ask(_ inquiry: ShardInquiry, of shard: Int) throws -> [UInt8] {
+        try runs[shard].answer(encoder.encode(inquiry), .linearizable, at: nil)
+    }
+    private func streams(_ shard: Int) throws -> Bool {
+        try TransactionCoding.streamReports.decode(ask(.streams, of: shard)).canStream
+    }
+
+    private func transfer(_ request: RangeMove.Request, _ whileCopying: () throws -> Void) throws -> VoteCount.Verdict?
+    {
+        let (source, target) = (request.source, request.target)
+        var (stream, cursor, pieces) = (RangeStream?.none, StreamCursor(), 0)
+        func catchUp() throws {
+            while let stream {
+                switch try TransactionCoding.streamPieces.decode(
+                    ask(.nextPiece(stream, from: cursor, bytes: 16 << 10), of: source))
+                {
+                case .refused(let reason): throw Refused(reason: reason, shard: source)
+                case .piece(let contents, let next, let backlog):
+                    for fragment in StreamFragment.all(of: contents, piece: pieces, in: stream) {
+                        try insist(on: .stream(.fragment(fragment)), at: target)
+                    }
+                    (cursor, pieces) = (next, pieces + (contents.isEmpty ? 0 : 1))
+                    if backlog == 0, cursor.hasSeenAll { return }
+                }
             }
         }
-        return try decide(among: [request.source, request.target], commandCount: 2) { .handOver($0, member: $1, move) }
+        if try streams(source), try streams(target),
+            case .streaming(let begun) = try insist(on: .stream(.begin(request)), at: source)
+        {
+            stream = begun
+            try insist(on: .stream(.expect(begun)), at: target)
+            try catchUp()
+            try whileCopying()
+        }
+        guard
+            case .frozen(let move) = try insist(
+                on: stream.map { .stream(.freeze($0)) } ?? .move(.freeze(request)), at: source)
+        else {
+            return nil
+        }
+        try catchUp()
+        for index in 0..<move.pieceCount {
+            try insist(
+                on: .move(.piece(move, index: index, bytes: ask(.piece(move, index: index), of: source))), at: target)
+        }
+        return try decide(among: [source, target], commandCount: 2) { header, member in
+            stream.map { .handOverStream(header, member: member, move, $0, pieces: pieces) }
+                ?? .handOver(header, member: member, move)
+        }
     }
 
     static func error(_ verdict: VoteCount.Verdict?, of subject: String) -> TriremeError {

@@ -6,6 +6,8 @@ public struct MoveProgress: Sendable, Equatable {
     public fileprivate(set) var movedRanges: Int = 0
     /// How many bytes those had.
     public fileprivate(set) var movedBytes: Int = 0
+    /// How many bytes have been copied of the ranges that are moving now.
+    public fileprivate(set) var copiedBytes: Int = 0
     /// How many ranges are still in other shards.
     public fileprivate(set) var leftRanges: Int = 0
     /// No range has refused writes for longer.
@@ -42,47 +44,66 @@ package struct Mover: Sendable {
     {
         guard rounds.router.atlas[target] != nil else { throw rounds.router.map.unknown(target) }
         var (progress, count, movedAt) = (MoveProgress(), 1, ContinuousClock.now)
-        var surveyed: Int?
+        var (source, isStreamed, longAttempts) = (Int?.none, false, 0)
         try await checkCanMove(target)
         try await checkIsOnlyOneWithItsNumber()
+        try await checkHasRoom(for: ranges)
         while true {
             let left = ranges.all.map { (range: $0, owner: rounds.router.atlas.owner(ofRange: $0)) }.filter {
                 $0.owner != target && !progress.stuck.contains(range: $0.range)
             }
             progress.leftRanges = left.count + progress.stuck.count
             tell?(progress)
-            guard let source = left.first?.owner else {
+            guard let owner = left.first?.owner else {
                 guard progress.stuck.isEmpty else { throw Self.tooLarge(progress.stuck) }
                 return progress
             }
-            let own = left.filter { $0.owner == source }.map(\.range)
+            let (own, begin) = (left.filter { $0.owner == owner }.map(\.range), ContinuousClock.now)
+            // An attempt that has copied for long is no stall, unless that happens again and again.
+            func hasTime() -> Bool {
+                if .now > begin + Self.stallTimeout / 2, longAttempts < 2 {
+                    (movedAt, longAttempts) = (.now, longAttempts + 1)
+                }
+                return .now < movedAt + Self.stallTimeout
+            }
             do throws(TriremeError) {
                 try Self.checkCancellation()
-                if surveyed != source {
-                    try await survey(KeyRanges(own), at: source)
-                    (surveyed, movedAt) = (source, .now)
+                if source != owner {
+                    try await checkCanMove(owner)
+                    isStreamed = try await canStream(from: owner)
+                    if !isStreamed { try await survey(KeyRanges(own), at: owner) }
+                    (source, movedAt, count) = (owner, .now, isStreamed ? RangeMove.rangesMaximum : 1)
                     continue
                 }
                 let chunk = KeyRanges(own.prefix(count))
-                let request = RangeMove.Request(id: .random(), source: source, target: target, ranges: chunk)
-                switch try await Transfer(coordinator, request).run() {
+                let request = RangeMove.Request(id: .random(), source: owner, target: target, ranges: chunk)
+                let streaming: @Sendable (Int) -> Void = { [progress] in
+                    var present = progress
+                    present.copiedBytes = $0
+                    tell?(present)
+                }
+                switch try await Transfer(coordinator, request, streaming: isStreamed ? streaming : nil).run() {
                 case .moved(let bytes, let frozen):
                     progress.note(ranges: chunk.count, bytes: bytes, frozen: frozen)
+                    (movedAt, longAttempts) = (.now, 0)
+                    let usual =
+                        isStreamed ? 2 * count : min(4 * chunk.count, chunk.count * Self.usualBytes / max(1, bytes))
+                    count = max(1, min(RangeMove.rangesMaximum, usual))
+                case .refused(.tooLarge, _) where chunk.count > 1, .refused(.outrun, _) where chunk.count > 1:
+                    (count, movedAt) = ((chunk.count + 3) / 4, .now)
+                case .refused(.busy, _):
+                    try? await Task.sleep(for: .milliseconds(100))
                     movedAt = .now
-                    count = max(
-                        1, min(RangeMove.rangesMaximum, 4 * chunk.count, chunk.count * Self.usualBytes / max(1, bytes)))
-                case .refused(.tooLarge, _) where chunk.count > 1: count = (chunk.count + 3) / 4
                 case .refused(.tooLarge, _):
                     (progress.stuck, movedAt) = (KeyRanges(spans: progress.stuck.spans + chunk.spans), .now)
                 case .refused(let refusal, let shard):
                     if case .moved(let runs) = refusal { rounds.router.atlas.learn(runs) }
                     let (error, mayPass) = refusal.explanation(of: "the move of \(chunk.brief)", at: shard)
-                    guard mayPass, .now < movedAt + Self.stallTimeout else { throw error }
+                    guard mayPass, hasTime() else { throw error }
                     try? await Task.sleep(for: .milliseconds(100))
                 }
             } catch {
-                guard TransactionRounds.passing.contains(error.code), !Task.isCancelled,
-                    .now < movedAt + Self.stallTimeout
+                guard TransactionRounds.passing.contains(error.code), !Task.isCancelled, hasTime()
                 else {
                     throw TriremeError(
                         error.code,
@@ -102,13 +123,34 @@ package struct Mover: Sendable {
     }
 
     private static func checkCancellation() throws(TriremeError) {
-        if Task.isCancelled { throw TriremeError(.notSubmitted, "the move was cancelled") }
+        if Task.isCancelled { throw .moveIsCancelled }
     }
 
     /// It also learns where the shard's ranges are.
     private func checkCanMove(_ shard: Int) async throws(TriremeError) {
         guard try await rounds.learnRanges(of: shard, timeout: Transfer.stepTimeout)?.canMove != true else { return }
         throw TransactionRefusal.immovable.explanation(of: "the move", at: shard).0
+    }
+
+    private func canStream(from source: Int) async throws(TriremeError) -> Bool {
+        for shard in [source, target] {
+            guard try await rounds.streams(of: shard, .linearizable)?.canStream == true else { return false }
+        }
+        return true
+    }
+
+    /// Otherwise the first ranges would fill the target, and the last would be refused.
+    private func checkHasRoom(for ranges: KeyRanges) async throws(TriremeError) {
+        guard let free = try await rounds.sizes(of: target)?.roomBytes else { return }
+        var needed = 0
+        for source in Set(ranges.all.map(rounds.router.atlas.owner)).subtracting([target]) {
+            for size in (try? await rounds.sizes(of: source))?.ranges ?? [] where ranges.contains(range: size.range) {
+                needed += size.bytes
+            }
+        }
+        guard needed > free else { return }
+        throw TransactionRefusal.noRoom(neededBytes: needed, freeBytes: free).explanation(of: "the move", at: target)
+            .error
     }
 
     /// Two cluster files may each have added a shard with this number. Only the first to tell the first shard its name gets ranges ◆.
@@ -129,7 +171,6 @@ package struct Mover: Sendable {
 
     /// Lets the source find the keys while it still takes writes for them.
     private func survey(_ ranges: KeyRanges, at source: Int) async throws(TriremeError) {
-        try await checkCanMove(source)
         while try await rounds.ask(.surveyed(ranges), of: source, timeout: Transfer.stepTimeout) != ShardInquiry.yes {
             try Self.checkCancellation()
             let failures = await withTaskGroup(of: TriremeError?.self) { group in

@@ -2,10 +2,61 @@
 
 extension TransactionRounds {
     func send(_ step: MoveStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
-        do { return try await send(.move(step), to: shard, timeout: Transfer.stepTimeout) } catch {
+        try await send(named: .move(step), to: shard)
+    }
+    package func send(_ step: StreamStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
+        try await send(named: .stream(step), to: shard)
+    }
+    /// Its error names the shard.
+    func send(named step: TransactionStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
+        do { return try await send(step, to: shard, timeout: Transfer.stepTimeout) } catch { throw error.naming(shard) }
+    }
+
+    /// Sends the steps side by side, and returns a refusal if there is one.
+    func sendAll(_ steps: [TransactionStep], to shard: Int) async throws(TriremeError) -> TransactionRefusal? {
+        let lanes = min(steps.count, Transfer.piecesInFlight)
+        return try await withTaskGroup(of: Swift.Result<TransactionRefusal?, TriremeError>.self) { group in
+            for lane in 0..<lanes {
+                group.addTask {
+                    await send(stride(from: lane, to: steps.count, by: lanes).map { steps[$0] }, to: shard)
+                }
+            }
+            for await result in group {
+                if case .success(nil) = result { continue }
+                return result
+            }
+            return .success(nil)
+        }.get()
+    }
+    private func send(_ steps: [TransactionStep], to shard: Int) async
+        -> Swift.Result<TransactionRefusal?, TriremeError>
+    {
+        do {
+            for step in steps {
+                if case .refused(let refusal) = try await send(named: step, to: shard) { return .success(refusal) }
+            }
+        } catch { return .failure(error) }
+        return .success(nil)
+    }
+
+    /// `nil` from a shard that knows nothing of streams.
+    package func streams(of shard: Int, _ strength: ReadStrength) async throws(TriremeError) -> StreamReport? {
+        let answer = try await ask(named: .streams, of: shard, strength)
+        return try? TransactionCoding.streamReports.decode(answer)
+    }
+    /// `nil` from a shard that cannot tell.
+    package func sizes(of shard: Int) async throws(TriremeError) -> ShardSizes? {
+        let answer = try await ask(named: .sizes, of: shard, .linearizable)
+        return try? TransactionCoding.sizes.decode(answer)
+    }
+    private func ask(named inquiry: ShardInquiry, of shard: Int, _ strength: ReadStrength) async throws(TriremeError)
+        -> [UInt8]
+    {
+        do { return try await ask(inquiry, of: shard, strength, timeout: Transfer.stepTimeout) } catch {
             throw error.naming(shard)
         }
     }
+
     /// `nil` from a shard that knows nothing of moves.
     @discardableResult func learnRanges(of shard: Int, timeout: Duration) async throws(TriremeError) -> RangeReport? {
         let answer: [UInt8]
@@ -59,6 +110,8 @@ extension TransactionRounds {
 }
 
 extension TriremeError {
+    static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, "the move was cancelled") }
+
     /// An error of a local replica does not say which shard it is about, and one of a remote link does not say whose user it means.
     func naming(_ shard: Int) -> TriremeError {
         guard code != .unauthenticated else {

@@ -1,4 +1,4 @@
-// One attempt to move a few ranges: freeze, copy, hand over (PROTOCOL §20). Wherever it stops, the shards' hosts clean up.
+// One attempt to move a few ranges: stream if the shards can, freeze, copy the rest, hand over (PROTOCOL §20). Wherever it stops, the shards' hosts clean up.
 
 struct Transfer: Sendable {
     enum Result {
@@ -6,17 +6,19 @@ struct Transfer: Sendable {
         case refused(TransactionRefusal, shard: Int)
     }
     static var stepTimeout: Duration { .seconds(5) }
-    private static var piecesInFlight: Int { 32 }
+    static var piecesInFlight: Int { 32 }
     /// Well below the time after which a host abandons the move.
     private static var keepInterval: Duration { .milliseconds(300) }
     private static var lockTimeout: Duration { .seconds(2) }
 
     private let coordinator: Coordinator
     private let request: RangeMove.Request
+    private let tell: (@Sendable (Int) -> Void)?
     private var rounds: TransactionRounds { coordinator.rounds }
 
-    init(_ coordinator: Coordinator, _ request: RangeMove.Request) {
-        (self.coordinator, self.request) = (coordinator, request)
+    /// - Parameter tell: gets the bytes of the stream so far. Without it there is no stream, and all is copied in the freeze.
+    init(_ coordinator: Coordinator, _ request: RangeMove.Request, streaming tell: (@Sendable (Int) -> Void)?) {
+        (self.coordinator, self.request, self.tell) = (coordinator, request, tell)
     }
 
     func run() async throws(TriremeError) -> Result {
@@ -49,18 +51,39 @@ struct Transfer: Sendable {
     private func attempt() async throws(TriremeError) -> Result {
         // A target that is down must not cost the ranges a freeze.
         try await rounds.learnRanges(of: request.target, timeout: Self.stepTimeout)
-        let end = ContinuousClock.now + Self.lockTimeout
+        guard let tell else { return try await freeze(after: nil, waitingAtMost: .zero) }
+        let begin = ContinuousClock.now
+        let standing = try await rounds.send(.begin(request), to: request.source)
+        guard case .streaming(let stream) = standing else { return .refused(standing.refusal, shard: request.source) }
+        var ahead = StreamCopy(stream, through: rounds, tell: tell)
+        if let refusal = try await ahead.prepareTarget() { return refusal }
+        if let refusal = try await ahead.catchUp(isFrozen: false) { return refusal }
+        return try await freeze(after: ahead, waitingAtMost: begin.duration(to: .now) * 2)
+    }
+
+    /// - Parameter patience: how long a backup is worth waiting for, since the copy so far would be lost.
+    private func freeze(after copied: StreamCopy?, waitingAtMost patience: Duration) async throws(TriremeError)
+        -> Result
+    {
+        let (start, step): (ContinuousClock.Instant, TransactionStep) = (
+            .now, copied.map { .stream(.freeze($0.stream)) } ?? .move(.freeze(request))
+        )
+        var ahead = copied
         while true {
             let begin = ContinuousClock.now
-            switch try await rounds.send(.freeze(request), to: request.source) {
+            switch try await rounds.send(named: step, to: request.source) {
             case .frozen(let move):
+                if let refusal = try await ahead?.catchUp(isFrozen: true) { return refusal }
                 if let refusal = try await copy(move) { return refusal }
-                return try await handOver(move, frozenAt: begin)
+                return try await handOver(move, after: ahead, frozenAt: begin)
             // The ranges take no new locks meanwhile.
-            case .refused(.locked) where begin < end && !Task.isCancelled: try? await Task.sleep(for: .milliseconds(2))
-            case .refused(let refusal): return .refused(refusal, shard: request.source)
-            default: return .refused(.malformed, shard: request.source)
+            case .refused(.locked) where begin < start + Self.lockTimeout && !Task.isCancelled:
+                try? await Task.sleep(for: .milliseconds(2))
+            case .refused(.paused) where begin < start + patience && !Task.isCancelled:
+                try? await Task.sleep(for: .milliseconds(20))
+            case let standing: return .refused(standing.refusal, shard: request.source)
             }
+            if let refusal = try await ahead?.catchUp(isFrozen: false) { return refusal }
         }
     }
 
@@ -96,17 +119,21 @@ struct Transfer: Sendable {
         return .success(nil)
     }
 
-    private func handOver(_ move: RangeMove, frozenAt begin: ContinuousClock.Instant) async throws(TriremeError)
+    private func handOver(_ move: RangeMove, after ahead: StreamCopy?, frozenAt begin: ContinuousClock.Instant)
+        async throws(TriremeError)
         -> Result
     {
         var result = Result.refused(.abandoned, shard: request.source)
         // Each shard may correct its deadline once, and the target's time may have to catch up.
         for _ in 0..<4 {
             let header = coordinator.header(for: [request.source, request.target], commandCount: 2)
-            let prepares = [TransactionStep.handOver(header, member: 0, move), .handOver(header, member: 1, move)]
+            let prepares = (0..<2).map { member in
+                ahead.map { TransactionStep.handOverStream(header, member: member, move, $0.stream, pieces: $0.pieces) }
+                    ?? .handOver(header, member: member, move)
+            }
             guard case .refused(let refusal, let shard) = try await decide(header, prepares) else {
                 rounds.router.atlas.learn(move.runs)
-                return .moved(bytes: move.bytes, frozen: begin.duration(to: .now))
+                return .moved(bytes: move.bytes + (ahead?.bytes ?? 0), frozen: begin.duration(to: .now))
             }
             result = .refused(refusal, shard: shard)
             switch refusal {
@@ -130,4 +157,9 @@ struct Transfer: Sendable {
                 cause: error)
         }
     }
+}
+
+extension TransactionStanding {
+    /// For an answer that is not the wanted one.
+    fileprivate var refusal: TransactionRefusal { if case .refused(let refusal) = self { refusal } else { .malformed } }
 }

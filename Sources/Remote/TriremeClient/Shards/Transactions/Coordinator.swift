@@ -86,7 +86,7 @@ package final class Coordinator: Sendable {
     {
         let clock = Self.wallClock
         let result =
-            prepares.contains(where: \.needsQueues)
+            prepares.contains(where: \.waitsInTurn)
             ? await rounds.runInTurn(header, timeout: timeout, prepares: prepares)
             : await rounds.run(header, timeout: timeout, first: prepares)
         switch result.verdict {

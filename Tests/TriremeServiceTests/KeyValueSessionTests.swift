@@ -1,0 +1,103 @@
+// A session's retry at the next owner of its key.
+import Testing
+import Trireme
+import TriremeKeyValue
+
+@Suite struct KeyValueSessionTests: HandShards {
+    let shards = [HandShard(), HandShard(), HandShard()]
+
+    init() { for shard in shards { shard.version = 6 } }
+
+    /// Session 7 is of shard 0, and counts under `bar`.
+    private func run(
+        _ number: UInt64, oldest: UInt64 = 0, at shard: Int, session: UInt64 = 7,
+        _ command: [UInt8] = encode(.add, ["bar"], amount: 1)
+    ) -> String {
+        let header = KeyValueSessionCommand(
+            session: session, shard: 0, number: number, oldestUnanswered: oldest, isGuest: shard != 0)
+        let reply = shards[shard].apply(command.withUnsafeBytes(header.bytes), session: shard == 0 ? session : nil)
+        return String(decoding: reply, as: UTF8.self).replacing("-TRYAGAIN trireme-shard ", with: "").replacing(
+            "\r\n", with: "")
+    }
+    private func move(from source: Int, to target: Int) throws {
+        try HandStream(["bar"], in: shards, from: source, to: target).finish()
+        for shard in shards { try shard.restart() }
+    }
+
+    @Test func eachNumberIsExecutedOnceWhereverTheKeyGoes() throws {
+        #expect(run(0, at: 0) == ":1" && run(2, at: 0) == ":2")
+        try move(from: 0, to: 1)
+        #expect([0, 1, 2, 1].map { run($0, at: 1) } == [":1", ":3", ":2", ":3"] && run(3, at: 0) == "5061 1")
+        try move(from: 1, to: 2)
+        #expect([1, 3].map { run($0, at: 2) } == [":3", ":4"])
+        try move(from: 2, to: 0)
+        #expect([3, 1, 4].map { run($0, at: 0) } == [":4", ":3", ":5"])
+    }
+
+    @Test func aLateCopyOfAnAnsweredNumberIsRefused() throws {
+        #expect(run(0, at: 0) == ":1" && run(1, oldest: 1, at: 0, encode(.set, ["hello", "1"])) == "+OK")
+        try move(from: 0, to: 1)
+        #expect(run(0, at: 1) == "retired" && run(2, oldest: 2, at: 1) == ":2" && run(3, oldest: 3, at: 1) == ":3")
+        try move(from: 1, to: 0)
+        #expect(run(2, oldest: 2, at: 0) == "retired")
+    }
+
+    @Test func aNumberFromBeforeTheUpgradeIsRefused() throws {
+        _ = shards[0].apply(encode(.add, ["bar"], amount: 1), version: 5, session: 7)
+        #expect(run(1, at: 0) == ":2")
+        try move(from: 0, to: 1)
+        #expect(run(0, at: 1) == "retired")
+    }
+
+    @Test func aSessionThatHasEndedOrIdledIsUnknown() throws {
+        #expect(run(0, at: 0) == ":1" && run(0, at: 0, session: 8) == ":2")
+        shards[0].machine.sessionEnded(8, reason: .expired, at: Moment(timestamp: 1_000_000, version: 6))
+        try move(from: 0, to: 1)
+        #expect(run(0, at: 1, session: 8) == "stranger" && run(0, at: 1, session: 9) == "stranger")
+        shards[1].now += 3_700_000
+        #expect(run(1, at: 1) == "stranger" && run(1, at: 1) == "stranger")
+    }
+
+    @Test func aGuestIsKnownOnlyInTheRangesThatHaveBroughtIt() throws {
+        #expect(run(0, at: 0) == ":1")
+        try HandStream(["hello"], in: shards).finish()
+        shards[0].machine.sessionEnded(7, reason: .expired, at: Moment(timestamp: 1_000_000, version: 6))
+        try move(from: 0, to: 1)
+        #expect(run(0, at: 1) == "stranger" && run(1, at: 1, encode(.add, ["hello"], amount: 1)) == ":1")
+    }
+
+    @Test func aMoveAtOnceNeitherBringsAGuestNorLosesItsReplies() throws {
+        #expect(run(0, at: 0, encode(.add, ["hello"], amount: 1)) == ":1")
+        try move(from: 0, to: 1)
+        try move(from: 1, to: 0)
+        try shards[1].clear()
+        #expect(run(1, at: 0) == ":1")
+        try finish(freeze(["bar"]))
+        #expect(run(1, at: 1) == "stranger")
+        try HandStream(["hello"], in: shards).finish()
+        #expect(run(2, at: 1, encode(.add, ["hello"], amount: 1)) == ":2")
+        let back = RangeMove.Request(id: .init(2), source: 1, target: 0, ranges: KeyRanges([KeyRange.of("hello")]))
+        #expect(try shards[1].send(.move(.freeze(back))) == .refused(.immovable))
+    }
+
+    @Test func repliesBeyondTheLimitAreForgottenAndNotRepeated() throws {
+        let swap = encode(.set, ["bar", String(repeating: "x", count: 60_000)], flags: .returnOld)
+        for number in 0..<200 as Range<UInt64> { _ = run(number, at: 0, swap) }
+        shards[0].run(.append, ["bar", String(repeating: "x", count: 60_000)])
+        _ = run(200, at: 0, swap)
+        #expect(try shards[0].snapshot.count < 9 << 20)
+        try move(from: 0, to: 1)
+        #expect(
+            run(1, at: 1, swap) == "retired" && run(199, at: 1, swap).hasPrefix("$60000")
+                && run(200, at: 1, swap) == "dropped")
+    }
+
+    @Test func aCommandThatHasWaitedIsRemembered() throws {
+        let stream = try HandStream(["bar"], in: shards)
+        try shards[0].insist(.stream(.freeze(stream.stream)))
+        #expect(run(0, at: 0) == "waiting 1")
+        try stream.abandon()
+        try move(from: 0, to: 1)
+        #expect(run(0, at: 1) == ":1" && run(1, at: 1) == ":2")
+    }
+}

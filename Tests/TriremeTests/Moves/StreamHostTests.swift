@@ -1,0 +1,120 @@
+// Streams between the shards of real hosts, and what a mover and a host work out by themselves.
+import Testing
+import TriremeShards
+
+extension ShardHostTests {
+    @Suite struct Streams {
+        private let range = ShardKey("bar").range
+
+        private func start(_ cluster: Hosts, orders: UInt64) async throws -> [ServiceHost<Exchange>] {
+            var hosts: [ServiceHost<Exchange>] = []
+            for id in 0..<2 { hosts.append(try await cluster.start(id, format: true, service: Exchange())) }
+            for (shard, host) in hosts.enumerated() {
+                let rounds = TransactionRounds(host.raw.router, .init())
+                try await eventually { (try? await rounds.streams(of: shard, .linearizable))?.canStream == true }
+            }
+            try await withThrowingDiscardingTaskGroup { [host = hosts[0]] group in
+                for lane in 0..<100 as Range<UInt64> {
+                    group.addTask {
+                        for id in stride(from: lane, to: orders, by: 100) {
+                            try await host.submit(.init(id: id, symbol: "bar", quantity: 1), timeout: .seconds(60))
+                        }
+                    }
+                }
+            }
+            return hosts
+        }
+        private func eventually(_ holds: () async throws -> Bool) async throws {
+            let end = ContinuousClock.now + .seconds(60)
+            while try await !holds() {
+                try #require(.now < end)
+                try await Task.sleep(for: .milliseconds(20))
+            }
+        }
+        private func isClean(_ shard: Int, of host: ServiceHost<Exchange>) async throws -> Bool {
+            let report = try await TransactionRounds(host.raw.router, .init()).streams(of: shard, .linearizable)
+            return report?.traces.isEmpty == true && report?.clearing == nil
+        }
+
+        @Test func aRangeGoesThereAndBackUnderWrites() async throws {
+            let cluster = try Hosts(2, shards: [[0], [1]])
+            let hosts = try await start(cluster, orders: 10_000)
+            let writer = Task {
+                var writes = 0
+                while !Task.isCancelled {
+                    let order = Exchange.Order(
+                        id: UInt64(writes * 7_919 % 10_000), symbol: "bar", quantity: 2 + writes / 10_000)
+                    try await Task { _ = try await hosts[1].submit(order, timeout: .seconds(60)) }.value
+                    writes += 1
+                }
+                return writes
+            }
+            for target in [1, 0, 1] {
+                #expect(try await hosts[0].move(ranges: [range], to: target).movedBytes > 300_000)
+            }
+            writer.cancel()
+            let writes = try await writer.value
+            #expect(try await hosts[0].query("bar", timeout: .seconds(60)) == 10_000 + writes)
+            try await eventually { try await isClean(0, of: hosts[0]) }
+            var told: [Bool] = []
+            for try await event in hosts[1].events(of: [1], after: nil).prefix(3) {
+                if case .moved(let change) = event.value, change.ranges.all == [range] {
+                    told.append(change.hasArrived)
+                }
+            }
+            #expect(told == [true, false, true])
+        }
+
+        @Test func theHostsCleanUpAfterADeadMover() async throws {
+            let cluster = try Hosts(2, shards: [[0], [1]])
+            let hosts = try await start(cluster, orders: 1_000)
+            let rounds = TransactionRounds(hosts[0].raw.router, .init())
+            let request = RangeMove.Request(id: .init(1), source: 0, target: 1, ranges: KeyRanges([range]))
+            guard case .streaming(let stream) = try await rounds.send(.begin(request), to: 0) else {
+                throw TransactionRefusal.malformed
+            }
+            #expect(try await rounds.send(.expect(stream), to: 1) == .done)
+            #expect(try await hosts[1].move(ranges: [range], to: 1).movedRanges == 1)
+            for shard in 0..<2 { try await eventually { try await isClean(shard, of: hosts[0]) } }
+        }
+
+        @Test func piecesGrowOnALongWayAndBehindWrites() {
+            var (near, far) = (StreamPace(), StreamPace())
+            #expect(
+                near.note(took: .microseconds(500), isBehind: false) > .zero
+                    && near.pieceBytes == StreamPace.bytesMinimum)
+            _ = far.note(took: .milliseconds(100), isBehind: false)
+            #expect(far.pieceBytes == StreamPace.bytesMaximum)
+            #expect(
+                near.note(took: .microseconds(500), isBehind: true) == .zero
+                    && near.pieceBytes == 2 * StreamPace.bytesMinimum)
+        }
+
+        @Test func aCopyThatCannotCatchUpEnds() {
+            var (progress, cursor, now) = (StreamProgress(rangeBytes: 1 << 20), StreamCursor(), ContinuousClock.now)
+            func goesOn(walk: UInt64?, backlog: Int, mebibytes: Int, seconds: Int) -> Bool {
+                (cursor.walk, now) = (walk, now + .seconds(seconds))
+                return progress.goesOn(at: cursor, backlog: backlog, copiedBytes: mebibytes << 20, now: now)
+            }
+            #expect(
+                goesOn(walk: 1, backlog: 9, mebibytes: 0, seconds: 0)
+                    && goesOn(walk: 2, backlog: 9, mebibytes: 900, seconds: 60))
+            #expect(!goesOn(walk: 2, backlog: 0, mebibytes: 1_200, seconds: 1))
+            #expect(
+                goesOn(walk: nil, backlog: 9, mebibytes: 1_200, seconds: 1)
+                    && goesOn(walk: nil, backlog: 8, mebibytes: 1_200, seconds: 9))
+            #expect(!goesOn(walk: nil, backlog: 8, mebibytes: 1_200, seconds: 9))
+        }
+
+        @Test func freeMemoryIsTheLessOfMachineAndGroup() {
+            let (machine, process) = (
+                "MemFree: 1 kB\nMemAvailable:    4096 kB\n", "RssAnon:\t  1024 kB\nRssFile:\t 999 kB\n"
+            )
+            #expect(
+                [nil, 2 << 20, 1].map { FreeMemory.bytes(machine: machine, process: process, limit: $0) } == [
+                    4 << 20, 1 << 20, 0,
+                ])
+            #expect(FreeMemory.bytes(machine: nil, process: nil, limit: nil) == nil)
+        }
+    }
+}
