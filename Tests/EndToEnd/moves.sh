@@ -55,7 +55,18 @@ has_keys "$(port 2 2)" || die "keys are lost after the balance"
 [ $(($(for shard in 0 1 2; do ask "$(port 0 $shard)" dbsize; done | paste -sd+))) = 300 ] || die "a key is in two shards"
 grep -q 'All 16384 slots covered' <(timeout 20 redis-cli --cluster check "127.0.0.1:$(port 1 0)") || die "redis-cli --cluster check"
 says 'ranges 0-0,' "$TRIREME" status 2
+[ "$("$TRIREME" shard list --data 0 | awk '$2 == "keys" { sum += $1 } END { print sum }')" = 300 ] || die "shard list does not count the keys"
 say "moves: a new shard gets its share, although the mover's host is killed"
+
+# The keys {bar}… are in range 5061.
+"$TRIREME" shard move --ranges 5061 --to 0 --data 0 >/dev/null
+SESSION=$(ask "$(port 0 0)" session.open 60000)
+once() { ask "$(port 0 "$1")" session.run "$SESSION" "$2" 0 incr '{bar}once'; }
+[ "$(once 0 0)" = 1 ] || die "a session's command fails"
+"$TRIREME" shard move --ranges 5061 --to 1 --data 0 >/dev/null
+[ "$(once 1 0) $(once 1 1) $(once 0 1)" = '1 2 2' ] || die "a session's retry fails at the new owner"
+[ "$(ask "$(port 0 1)" cluster getkeysinslot 5061 9) $(ask "$(port 0 0)" cluster countkeysinslot 5061)" = '{bar}once 0' ] || die "the keys of a slot are wrong"
+say "moves: a session follows its key"
 
 # Until the file `stop` is there, the ranges go round, and transfers keep the sum of two keys at 0.
 (while ! [ -e stop ]; do for shard in 1 2 0; do "$TRIREME" shard move --ranges 0-8191 --to $shard --data 0 || true; done; done) >circle.log 2>&1 &

@@ -16,3 +16,8 @@ for name, library in [("redis", redis.RedisCluster), ("valkey", valkey.ValkeyClu
         count += 1
         for number in range(20):
             assert client.incr(f"{name}:{number}") == count
+        pipeline = client.pipeline()
+        for number in range(20):
+            pipeline.set(f"{{{count % 20}}}last", number)
+        pipeline.execute()
+        assert client.get(f"{{{count % 20}}}last") == b"19"

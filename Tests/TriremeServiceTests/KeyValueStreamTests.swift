@@ -143,10 +143,10 @@ import TriremeKeyValue
             let before = source.machine.store.count
             for shard in [source, twin] { try shard.send(.stream(.clear)) }
             let (digests, count) = ([source, twin].map { $0.machine.store.digest }, source.machine.store.count)
-            try #require(digests[0] == digests[1] && before - count < 1_100)
+            try #require(digests[0] == digests[1] && before - count < 350)
             steps += 1
-        } while source.machine.store.count > 5_000 && steps < 20
-        #expect((9..<20).contains(steps))
+        } while source.machine.store.count > 5_000 && steps < 60
+        #expect((25..<60).contains(steps))
     }
 
     @Test func aSecondStreamDoesNotInheritTheKeysOfTheFirst() throws {

@@ -137,6 +137,16 @@ private func lonely() async throws -> (TestCluster, Replica) {
         return nil
     }
 
+    @Test func aLongTimeoutDoesNotKeepAnsweredCommands() async throws {
+        let (cluster, replica) = try await single()
+        defer { cluster.stop(0) }
+        var first = command(1, 1) + [UInt8](repeating: 0, count: 50_000)
+        for number in 0..<60 { _ = try await replica.submit(number == 0 ? first : first + [0], timeout: .seconds(600)) }
+        // An array that somebody else still has is copied before it changes.
+        let place = first.withUnsafeBytes { Int(bitPattern: $0.baseAddress) }
+        #expect(first.withUnsafeMutableBytes { Int(bitPattern: $0.baseAddress) } == place)
+    }
+
     @Test func aCancelledTaskLearnsThatTheOutcomeIsUnknown() async throws {
         let (cluster, replica) = try await lonely()
         defer { cluster.stop(0) }

@@ -7,6 +7,8 @@ extension KeyValueStore {
             waste.release()
             return true
         }
+        // Hidden keys may be about to go, and then copying them would be in vain.
+        guard rangeSizes.hiddenKeys == 0 else { return false }
         // A restore holds the records of its large hashes.
         guard arena.wantsEvacuation, restoring.openHashes.isEmpty else {
             return table.shrinkOneShard() || largeHashes.tidy(fieldMemory)

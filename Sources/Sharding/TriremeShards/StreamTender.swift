@@ -40,7 +40,9 @@ final class StreamTender: Sendable {
     }
 
     private func clear(_ rounds: TransactionRounds) async {
-        while (try? await rounds.send(.clear, to: shard)) == .waiting { try? await Task.sleep(for: .milliseconds(2)) }
+        while case let begin = ContinuousClock.now, (try? await rounds.send(.clear, to: shard)) == .waiting {
+            try? await Task.sleep(for: StreamPace.pause(after: begin.duration(to: .now)))
+        }
         state.withLock { $0.isClearing = false }
     }
 }

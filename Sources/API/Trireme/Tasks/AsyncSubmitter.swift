@@ -280,7 +280,10 @@ final class AsyncSubmitter: @unchecked Sendable {
             if state.inFlight.count > Self.lookAhead {
                 trm_prefetch_write(state.inFlight[Self.lookAhead].toOpaque() + 16)
             }
-            submission._withUnsafeGuaranteedRef { $0.store(outcome, at: position) }
+            submission._withUnsafeGuaranteedRef {
+                $0.store(outcome, at: position)
+                if $0.deadline < .max { state.timed.noteAnswered(bytes: $0.heldBytes) }
+            }
             answered.append(submission)
         }
         state.groups.publish()

@@ -65,6 +65,9 @@ import TriremeRuntime
     var isRead: Bool { terms?.strength != nil }
     @usableFromInline var isOver: Bool { state.load(ordering: .acquiring) & Bit.ends != 0 }
 
+    /// Once it has its outcome.
+    var heldBytes: Int { if case .longReply(let bytes) = rare { command.count + bytes.count } else { command.count } }
+
     // MARK: The task
 
     @inlinable @inline(__always) nonisolated(nonsending) func run() async {
@@ -176,6 +179,7 @@ struct Submissions {
     private var elements: [Submission?] = []
     private var head = 0
     private var limit = 1_024
+    private var answeredBytes: Int = 0
 
     var isEmpty: Bool { head == elements.count }
     var first: Submission? { isEmpty ? nil : elements[head] }
@@ -187,6 +191,11 @@ struct Submissions {
         }
         elements.append(submission)
     }
+    /// One of them has its outcome. Long commands and replies go sooner than their number alone would let them.
+    mutating func noteAnswered(bytes: Int) {
+        answeredBytes += bytes
+        if answeredBytes > 1 << 20 + elements.count << 10 { removeAll { $0.isOver } }
+    }
     mutating func removeFirst() {
         elements[head] = nil
         head += 1
@@ -194,6 +203,6 @@ struct Submissions {
     }
     mutating func removeAll(where isDone: (Submission) -> Bool) {
         elements.removeAll { $0.map(isDone) ?? true }
-        head = 0
+        (head, answeredBytes) = (0, 0)
     }
 }

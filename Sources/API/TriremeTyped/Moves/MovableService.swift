@@ -4,7 +4,8 @@ import TriremeWire
 
 /// A service whose ranges can move while it runs. Trireme freezes the ranges, copies their contents, and changes their owner.
 ///
-/// The three functions must be deterministic. The shard executes nothing else meanwhile, so keep a large state by ``ShardKey/range``.
+/// The three functions must be deterministic. The shard executes nothing else meanwhile, so keep a large state by ``ShardKey/range``, or make it
+/// a ``StreamableService``.
 ///
 /// A timer moves with the first key that ``TransactionalService/keys(ofTimer:)`` names, and keeps its number. So no two shards may use the
 /// same number. Sessions stay in their shard, so the state must not depend on them.

@@ -104,6 +104,7 @@ struct MoveRun: ParsableArguments {
     private func follow(_ ticket: String, at link: any ReplicaLink, after earlier: Tally, tell: (Tally) -> Void) throws
         -> Tally
     {
+        var pauseMicroseconds: UInt32 = 10_000
         while true {
             guard !Interruption.isPending else {
                 _ = try? link.ask("move-stop \(ticket)")
@@ -120,7 +121,8 @@ struct MoveRun: ParsableArguments {
                 stuck: earlier.stuck + (try KeyRanges(words: words[4])).spans)
             guard numbers[0] == 0 else { return tally }
             tell(tally)
-            usleep(20_000)
+            usleep(pauseMicroseconds)
+            pauseMicroseconds = min(200_000, pauseMicroseconds * 5 / 4)
         }
     }
 }

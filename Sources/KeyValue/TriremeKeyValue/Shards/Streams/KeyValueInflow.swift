@@ -2,7 +2,7 @@
 import Trireme
 
 struct KeyValueInflow {
-    private static var recordsInStep: Int { 1_024 }
+    private static var recordsInStep: Int { 256 }
     /// A running snapshot copies what is removed.
     private static var bytesInStep: Int { 1 << 20 }
 
@@ -88,7 +88,7 @@ struct KeyValueInflow {
                 found.append(record)
                 bytes += record.bytesInSnapshots
             }
-        } while next != 0 && looks < 4 * Self.recordsInStep && found.count < Self.recordsInStep
+        } while next != 0 && looks < 8 * Self.recordsInStep && found.count < Self.recordsInStep
             && bytes < Self.bytesInStep
         remove(found)
         return (left, next)

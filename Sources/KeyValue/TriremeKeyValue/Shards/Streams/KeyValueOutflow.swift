@@ -23,7 +23,7 @@ struct KeyValueOutflow {
         var outflow = KeyValueOutflow(store: store, journal: journal, cursor: cursor)
         outflow.addChanges(upTo: cursor.hasSeenAll ? bytes : bytes / 2)
         outflow.walk(
-            upTo: outflow.piece.bytes.count + max(bytes / 2, bytes - outflow.piece.bytes.count), looks: bytes / 32)
+            upTo: outflow.piece.bytes.count + max(bytes / 2, bytes - outflow.piece.bytes.count), looks: bytes / 8)
         cursor = outflow.cursor
         return outflow.piece.bytes
     }

@@ -2,10 +2,12 @@
 
 /// Small pieces with pauses leave the shards' other commands alone. Pieces grow on a long way, and when writes get ahead of the copy.
 package struct StreamPace {
-    package static var bytesMinimum: Int { 64 << 10 }
+    /// Such a piece is mostly one command.
+    package static var bytesMinimum: Int { 30 << 10 }
     /// A piece may be half as large again, and has to fit into the smallest `maximumReplyBytes`.
     package static var bytesMaximum: Int { 512 << 10 }
-    private static var bytesPerSecond: Double { Double(32 << 20) }
+    /// A piece has so much for each second of a round trip.
+    private static var bytesPerSecond: Double { Double(16 << 20) }
 
     package private(set) var pieceBytes: Int = bytesMinimum
     /// The quickest round, which shows the way's length and not the load.
@@ -22,6 +24,9 @@ package struct StreamPace {
         shortest = min(shortest, time)
         let usual = Int(Self.bytesPerSecond * (shortest / .seconds(1)))
         pieceBytes = min(max(usual, Self.bytesMinimum, pieceBytes * 3 / 4), Self.bytesMaximum)
-        return min(time, .milliseconds(2))
+        return Self.pause(after: time)
     }
+
+    /// A move keeps a nearby shard busy for a third of the time at most.
+    package static func pause(after step: Duration) -> Duration { min(step * 2, .milliseconds(5)) }
 }
