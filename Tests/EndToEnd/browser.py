@@ -74,7 +74,12 @@ class Browser:
 
     def evaluate(self, expression):
         """The value of a JavaScript expression in the page; None where it throws, as while the page is loading."""
-        result = self.call("Runtime.evaluate", expression=expression, returnByValue=True)
+        try:
+            result = self.call("Runtime.evaluate", expression=expression, returnByValue=True)
+        except RuntimeError as error:
+            if "navigated" not in str(error):
+                raise
+            return None
         return None if "exceptionDetails" in result else result["result"].get("value")
 
     def wait(self, expression, seconds=15):

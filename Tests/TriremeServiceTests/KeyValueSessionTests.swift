@@ -49,6 +49,20 @@ import TriremeKeyValue
         #expect(run(0, at: 1) == "retired")
     }
 
+    @Test func aCommandWithoutItsNumberIsNotExecuted() throws {
+        #expect(run(0, at: 0) == ":1")
+        let replies = [7, 8].map {
+            String(decoding: shards[0].apply(encode(.add, ["bar"], amount: 1), session: $0), as: UTF8.self)
+        }
+        #expect(replies == ["-TRYAGAIN trireme-shard unnumbered\r\n", ":2\r\n"])
+    }
+
+    @Test func guestsShareTheirRanges() throws {
+        for session in 0..<1_000 as Range<UInt64> { _ = run(0, at: 0, session: 100 + session) }
+        try HandStream((0..<500).map { "key\($0)" }, in: shards).finish()
+        #expect(try shards[1].snapshot.count < 100_000)
+    }
+
     @Test func aSessionThatHasEndedOrIdledIsUnknown() throws {
         #expect(run(0, at: 0) == ":1" && run(0, at: 0, session: 8) == ":2")
         shards[0].machine.sessionEnded(8, reason: .expired, at: Moment(timestamp: 1_000_000, version: 6))
@@ -82,14 +96,32 @@ import TriremeKeyValue
 
     @Test func repliesBeyondTheLimitAreForgottenAndNotRepeated() throws {
         let swap = encode(.set, ["bar", String(repeating: "x", count: 60_000)], flags: .returnOld)
-        for number in 0..<200 as Range<UInt64> { _ = run(number, at: 0, swap) }
+        for number in 0..<400 as Range<UInt64> { _ = run(number, at: 0, swap) }
         shards[0].run(.append, ["bar", String(repeating: "x", count: 60_000)])
-        _ = run(200, at: 0, swap)
-        #expect(try shards[0].snapshot.count < 9 << 20)
+        _ = run(400, at: 0, swap)
+        #expect(try shards[0].snapshot.count < 17 << 20)
         try move(from: 0, to: 1)
         #expect(
-            run(1, at: 1, swap) == "retired" && run(199, at: 1, swap).hasPrefix("$60000")
-                && run(200, at: 1, swap) == "dropped")
+            run(1, at: 1, swap) == "dropped" && run(399, at: 1, swap).hasPrefix("$60000")
+                && run(400, at: 1, swap) == "dropped")
+    }
+
+    @Test func numbersBeyondTheLimitAreForgottenAndNotRepeated() throws {
+        let count = encode(.add, ["bar"], amount: 1)
+        for session in 0..<4 as Range<UInt64> {
+            let commands = (0..<62_000).map {
+                count.withUnsafeBytes(
+                    KeyValueSessionCommand(session: session, shard: 0, number: $0, oldestUnanswered: 0, isGuest: false)
+                        .bytes)
+            }
+            for first in stride(from: 0, to: commands.count, by: 1_000) {
+                let batch = CommandBatch(Array(commands[first..<first + 1_000]), timestamp: 1_000_000, version: 6)
+                var replies = ReplyWriter(for: batch)
+                shards[0].machine.apply(batch, replies: &replies)
+            }
+        }
+        try HandStream(["bar"], in: shards).finish()
+        #expect(run(5, at: 1, session: 0) == "retired" && run(61_999, at: 1, session: 3) == ":248000")
     }
 
     @Test func aCommandThatHasWaitedIsRemembered() throws {

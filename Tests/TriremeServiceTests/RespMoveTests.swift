@@ -90,6 +90,34 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         move("bar", to: 0, epoch: 2)
         let pipeline = "SESSION.RUN \(session) 0 0 SET bar 1\r\nSESSION.RUN \(session) 1 0 SET bar 2"
         #expect(try ask(pipeline, refusedWith: "overdue").hasPrefix("-UNKNOWN ") && sink.pending.count == 1)
+        sink.answer(Array("-TRYAGAIN trireme-shard overdue\r\n".utf8))
+        cluster.wait(milliseconds: 1)
+        #expect(try cluster.client.received().hasPrefix("-UNKNOWN ") && sink.pending.isEmpty)
+        // The next time they go one at a time, so each gets its second copy.
+        #expect(try ask(pipeline, refusedWith: "overdue") == "" && sink.pending.count == 1 && sink.envelopes.count == 3)
+    }
+
+    @Test func aSessionThatHasEndedHereMayHaveLivedOnWithItsKey() throws {
+        cluster.storeVersion = 6
+        move("bar", to: 0, epoch: 2)
+        for (reply, expected) in [(":7\r\n", ":7"), ("-TRYAGAIN trireme-shard stranger\r\n", "-NOSESSION")] {
+            try cluster.client.send("SESSION.RUN \(session) 0 0 INCR bar\r\n")
+            sink.failLast(.refused(.ruledOut(.sessionEnded)))
+            cluster.wait(milliseconds: 1)
+            sink.answer(Array(reply.utf8))
+            cluster.wait(milliseconds: 1)
+            #expect(try cluster.client.received().hasPrefix(expected))
+        }
+    }
+
+    @Test(arguments: ["MSET bar 1 hello 1", "MULTI\r\nSET bar 1\r\nEXEC", "WATCH bar", "DEL bar"])
+    func whatCannotFollowALeavingRangeRunsAsATransaction(command: String) throws {
+        var view = RangeView()
+        view.leaving = KeyRanges([5_061])
+        cluster.host.note(view, of: 0)
+        cluster.host.reach = .transactions { _ in await never() }
+        try cluster.client.send(command + "\r\n")
+        #expect(sink.pending.count == (command == "DEL bar" ? 1 : 0))
     }
 
     @Test func theKeysOfASlotAreCountedAndListed() throws {

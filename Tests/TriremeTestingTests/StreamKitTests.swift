@@ -4,7 +4,7 @@ import Trireme
 import TriremeTesting
 
 private struct Orders: StreamableService, TimedService {
-    struct Change { var order: UInt64, amount: Int, isNoted = true, later = false }
+    struct Change { var order: UInt64, amount: Int, isNoted = true, later = false, key = "book" }
     enum Event: Equatable {
         case changed(UInt64)
         case moved(RangeChange)
@@ -12,9 +12,10 @@ private struct Orders: StreamableService, TimedService {
     var amounts: LargeSortedDictionary<UInt64, Int> = [:]
 
     static let book: ShardKey = "book"
-    static func key(of change: Change) -> ShardKey { book }
+    static func key(of change: Change) -> ShardKey { ShardKey(change.key) }
     static func key(ofQuery order: UInt64) -> ShardKey { book }
-    func keys(ofTimer timer: UInt64) -> [ShardKey]? { [Self.book] }
+    /// Timer 0 may touch anything.
+    func keys(ofTimer timer: UInt64) -> [ShardKey]? { timer == 0 ? nil : [Self.book] }
     func prepare(_ change: Change, in context: borrowing Context) -> Vote { .yes(0) }
     mutating func commit(_ change: Change, replies: [Int], in context: inout Context) {
         _ = execute(change, in: &context)
@@ -70,6 +71,20 @@ private struct Orders: StreamableService, TimedService {
             }
             try #require(shards[source].events.suffix(2) == [.changed(2), change(false)])
             try #require(shards[1 - source].events == [change(true), .changed(.max)])
+        }
+    }
+
+    @Test func aTimerWithoutKeysAtTheTargetEndsTheMove() throws {
+        try simulate(Orders.init, shards: 2, seeds: 1...1, faults: []) { shards in
+            let target = 1 - shards.shard(of: Orders.book)
+            let other = try #require(["a", "b"].first { shards.shard(of: ShardKey($0)) == target })
+            let error = #expect(throws: TriremeError.self) {
+                try shards.move(ranges: [range], to: target) {
+                    try shards.submit(.init(order: 0, amount: 0, later: true, key: other))
+                    try shards.advance(by: .seconds(601))
+                }
+            }
+            try #require(error?.message.contains("timer 0") == true)
         }
     }
 

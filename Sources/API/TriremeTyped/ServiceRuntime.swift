@@ -144,6 +144,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
         switch item {
         case .timer(let timer):
             timers.cancel(timer)
+            participant.core.noteFiring(timer) { (service as? any TransactionalService)?.keys(ofTimer: timer) != nil }
             between(moment, number: timer, session: nil, events: &events) { service.deliver(timer: timer, in: &$0) }
         case .sessionClosed(let session): end(session, .closed)
         case .sessionExpired(let session): end(session, .expired)

@@ -374,9 +374,11 @@ package final class RespConnection: ChannelInboundHandler {
 
     /// A command's outcome.
     func complete(_ number: UInt32, _ outcome: CommandOutcome) {
-        if loop.hasShards, let refusal = outcome.reply.flatMap(KeyValueRefusal.init) {
-            if case .waiting(let ticket) = refusal { return loop.awaitReply(ticket, to: number, ofConnection: index) }
-            if repeatsAsGuest(number, after: refusal) { return }
+        if loop.hasShards {
+            if case .waiting(let ticket) = outcome.reply.flatMap(KeyValueRefusal.init) {
+                return loop.awaitReply(ticket, to: number, ofConnection: index)
+            }
+            if !sessions.spares.isEmpty, repeatsAsGuest(number, after: outcome) { return }
         }
         guard number == completed else { return early.keep(outcome, of: number) }
         completeNext(outcome)

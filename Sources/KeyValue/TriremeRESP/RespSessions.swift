@@ -10,14 +10,17 @@ struct RespSessions {
     var current: (request: Request, envelope: Envelope)?
     /// The shard of that session, where it is another one.
     var foreignShard: Int?
-    /// The commands that went without an envelope.
-    var guests: Set<UInt32> = []
-    /// By command: a copy without an envelope, for the case that the session repeats a refusal which a move has outdated.
-    var spares: [UInt32: [UInt8]] = [:]
+    /// The commands that went without an envelope, with their sessions' shards.
+    var guests: [UInt32: Int] = [:]
+    /// By command: a copy with its ranges, for the case that the session repeats a refusal which a move has outdated.
+    var spares: [UInt32: (bytes: [UInt8], ranges: [Int])] = [:]
+    /// The commands whose refusals may be outdated, and that could not be sent again. They stay until nothing is in flight.
+    var doubtful: Set<UInt32> = []
+    /// So many of the next commands go one at a time, since such a refusal has met a pipeline.
+    var alone: Int = 0
     private var inFlight: [UInt32: Request] = [:]
     var isEmpty: Bool { inFlight.isEmpty }
     func isRunning(_ number: UInt32) -> Bool { inFlight[number] == .run }
-    func isGuest(_ number: UInt32) -> Bool { guests.contains(number) }
 
     @inline(__always)
     mutating func noteSent(_ number: UInt32) { if let current { inFlight[number] = current.request } }
@@ -25,8 +28,9 @@ struct RespSessions {
     /// Returns the reply, where it differs from that to a command without a session.
     mutating func complete(_ number: UInt32, _ outcome: CommandOutcome, in cluster: ClusterID) -> String? {
         guard let request = inFlight.removeValue(forKey: number) else { return nil }
-        guests.remove(number)
+        guests[number] = nil
         spares[number] = nil
+        if inFlight.isEmpty { doubtful = [] }
         switch (request, outcome) {
         case (.open, .executed(let reply)):
             return SessionID(reply: reply, in: cluster).map { "$\($0.description.utf8.count)\r\n\($0)\r\n" }

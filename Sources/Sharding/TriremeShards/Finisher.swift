@@ -53,34 +53,46 @@ final class Finisher: Sendable {
             !state.withLock({ exchange(&$0.isReviewing, with: true) })
         else { return }
         Task { [rounds = TransactionRounds(links.router, encoder)] in
-            await review(replica, rounds)
+            // A dead coordinator may have more transactions in the queue, and each gets its turn when the one before is finished.
+            var left = 1
+            repeat {
+                left = await review(replica, rounds) ? 5 : left - 1
+                if left > 0 { try? await Task.sleep(for: .milliseconds(10)) }
+            } while left > 0
             state.withLock { $0.isReviewing = false }
         }
     }
 
-    private func review(_ replica: Replica, _ rounds: TransactionRounds) async {
-        guard let backlog = await backlog(of: shard, .local, rounds) else { return }
+    /// Returns whether it has begun to finish a transaction.
+    private func review(_ replica: Replica, _ rounds: TransactionRounds) async -> Bool {
+        guard let backlog = await backlog(of: shard, .local, rounds) else { return false }
         let isFirst = replica.status.role == .sequencer
         await streams.review(rounds, isFirst: isFirst)
-        for header in overdue(in: backlog, after: .seconds(isFirst ? 1 : 3)) { Task { await finish(header, rounds) } }
+        let due = overdue(in: backlog, after: .seconds(isFirst ? 1 : 3), time: replica.agreedTime)
+        for header in due { Task { await finish(header, rounds) } }
         for trace in state.withLock({ $0.traces.stalled(among: backlog.moves, after: .seconds(isFirst ? 1.5 : 3)) }) {
             Task { _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout) }
         }
         guard let now = replica.agreedTime, let dueAt = backlog.dueAt, now > dueAt,
             isFirst || now - dueAt > TransactionHeader.lifeMicroseconds,
             !state.withLock({ exchange(&$0.isSweeping, with: true) })
-        else { return }
+        else { return !due.isEmpty }
         Task {
             await sweep(backlog, before: now, rounds)
             state.withLock { $0.isSweeping = false }
         }
+        return !due.isEmpty
     }
 
-    private func overdue(in backlog: TransactionBacklog, after age: Duration) -> [TransactionHeader] {
+    /// - Parameter time: the shard's. It tells how long a transaction has waited before its vote.
+    private func overdue(in backlog: TransactionBacklog, after age: Duration, time: UInt64?) -> [TransactionHeader] {
         state.withLock { state in
             let (former, now) = (exchange(&state.watched, with: [:]), ContinuousClock.now)
             return backlog.prepared.filter { header in
-                var watched = former[header.id] ?? Watched(since: now)
+                let deadline = header.members.first { $0.shard == shard }?.deadline ?? .max
+                let left = min(TransactionHeader.lifeMicroseconds, deadline - min(deadline, time ?? 0))
+                var watched =
+                    former[header.id] ?? Watched(since: now - .microseconds(TransactionHeader.lifeMicroseconds - left))
                 let isDue = !watched.isFinishing && watched.since + age <= now
                 watched.isFinishing = watched.isFinishing || isDue
                 state.watched[header.id] = watched

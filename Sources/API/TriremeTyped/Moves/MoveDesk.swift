@@ -6,14 +6,18 @@ final class MoveDesk {
     private var streams: StreamTable = StreamTable()
     private var usage: UsageTable = UsageTable()
     private var journal: ChangeJournal?
+    private var streamChanges: Int = 0
 
     var isIdle: Bool { ranges.stored.departure == nil && ranges.stored.arrivals.isEmpty && streams.isIdle }
     var hidden: KeyRanges { streams.hidden }
     var view: RangeView {
         var view = ranges.view
         view.expected = KeyRanges(spans: streams.inflows.flatMap(\.request.ranges.spans))
+        view.leaving = (streams.outflow?.request ?? ranges.stored.departure?.request)?.ranges ?? KeyRanges([])
         return view
     }
+    /// It rises whenever the view may have changed.
+    var changes: Int { ranges.changes + streamChanges }
     var movingCount: Int {
         guard !isIdle else { return 0 }
         let frozen = [ranges.stored.departure?.request] + ranges.stored.arrivals.values.map(\.move.request)
@@ -128,12 +132,21 @@ final class MoveDesk {
 
     private func tell(_ contents: some MovingContents) {
         if streams.outflow == nil { journal = nil }
+        streamChanges += 1
         contents.follow(journal, hiding: streams.hidden)
     }
 
     /// The service has removed all its keys, and with them the pieces that had come ◆.
     func noteEmptied(_ contents: some MovingContents) {
         for stream in streams.inflows { abandon(stream.request.id, contents) }
+    }
+
+    var hasInflows: Bool { !streams.stored.inflows.isEmpty }
+    /// The service may change what has come so far.
+    func spoilInflows(_ reason: TransactionRefusal) {
+        for stream in streams.inflows where !ranges.isPrepared(stream.request.id) {
+            streams.refuse(source: stream.request.source, reason)
+        }
     }
 
     // MARK: Streams

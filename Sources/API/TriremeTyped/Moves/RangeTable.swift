@@ -258,8 +258,10 @@ package struct RangeView: Sendable, Equatable {
     package var places: RangePlaces = RangePlaces()
     /// The shard has voted to take them.
     package var arriving: KeyRanges = KeyRanges([])
-    /// A stream brings them, or has just been abandoned.
+    /// A stream brings them.
     package var expected: KeyRanges = KeyRanges([])
+    /// They are being copied, or are frozen.
+    package var leaving: KeyRanges = KeyRanges([])
 
     package init() {}
     init(places: RangePlaces, arriving: KeyRanges) { (self.places, self.arriving) = (places, arriving) }

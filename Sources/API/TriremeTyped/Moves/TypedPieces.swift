@@ -27,6 +27,8 @@ struct TypedPieces<Service: TransactionalService>: InquiredContents {
         -> [UInt8]
     {
         guard let streamable = Service.self as? any StreamableService.Type else { throw .immovable }
+        // ◆ The target may not have this version yet.
+        guard version == journal.stream.version else { throw .mixedVersions }
         var (groups, used, count) = ([PartGroup](), 0, 0)
         // Nobody knows how large a part is before it is encoded, so the groups begin small.
         var limit: Int { max(1, min(4 * count, (bytes - used) * count / max(1, used))) }

@@ -43,7 +43,7 @@ package final class Participant: LockKeeper {
         figures.lockedSince = oldestLockTime.map { .now - .microseconds(max($0, now ?? 0) - $0) }
         signal?.figures = figures
         signal?.hasRecords = !votes.isEmpty || !moves.isIdle
-        if exchange(&toldChanges, with: ranges.changes) != ranges.changes { signal?.tell(moves.view) }
+        if exchange(&toldChanges, with: moves.changes) != moves.changes { signal?.tell(moves.view) }
     }
 
     // MARK: Commands and reads
@@ -255,6 +255,11 @@ package final class Participant: LockKeeper {
         guard pauses.admits(at: now) else { return .paused }
         let isShared = queue.sharedKeys.contains { wanted.contains(range: KeyRange.of(lock: $0)) }
         return isShared || votes.hasLock(in: wanted) ? .locked : nil
+    }
+
+    /// A timer is about to fire. One that may touch any key may change parts that are arriving ◆.
+    func noteFiring(_ timer: UInt64, hasKeys: () -> Bool) {
+        if moves.hasInflows, !hasKeys() { moves.spoilInflows(.timerWithoutKeys(timer)) }
     }
 
     /// The service has removed all its keys.

@@ -11,7 +11,7 @@ extension KeyValueContents {
 
     private struct Rest {
         let deadlines: [UInt8]
-        let sessions: KeyValueSessions.Stored
+        let sessions: KeyValueSessionList
     }
     private static let rests: Wire<Rest> = TransactionCoding.wire()
 
@@ -46,7 +46,7 @@ extension KeyValueContents {
         return rest.deadlines.isEmpty && rest.sessions.isEmpty ? [] : Self.rests.encode(rest)
     }
     func accepts(rest: [UInt8]) -> Bool {
-        rest.isEmpty || (try? Self.rests.decode(rest))?.sessions.values.allSatisfy(\.ranges.isWellFormed) == true
+        rest.isEmpty || (try? Self.rests.decode(rest))?.sessions.isWellFormed == true
     }
     /// The replies stay, so the shard still answers retries itself.
     func removeRest(of ranges: KeyRanges) {}
@@ -55,7 +55,7 @@ extension KeyValueContents {
         let inflow = KeyValueInflow(store: store, ranges: ranges)
         let rest = try? Self.rests.decode(bytes)
         _ = inflow.apply(rest?.deadlines ?? [])
-        sessions.insert(rest?.sessions ?? [:], with: ranges, at: now)
+        sessions.insert(rest?.sessions ?? .init(), with: ranges, at: now)
         // ◆ An earlier survey lacks the keys that have come.
         index.reset()
         // ◆ A read at the source may have found them expired.
@@ -108,7 +108,7 @@ extension KeyValueContents {
     }
 
     func insert(_ contents: [UInt8], of ranges: KeyRanges, sourceTime: UInt64) {
-        sessions.insert([:], with: ranges, at: now)
+        sessions.insert(.init(), with: ranges, at: now)
         guard let staged = staged(contents) else { return }
         staged.table.visitAll { record in
             // ◆ A read at the source may have found it expired.

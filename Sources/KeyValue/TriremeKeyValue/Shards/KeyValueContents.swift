@@ -155,7 +155,9 @@ struct KeyValueContents: ShardContents {
         writer.finish()
         let reply = writer.all.first ?? []
         // A read may just be executed again.
-        if let session, !isRead { sessions.keep(reply, to: session, range: ranges.count == 1 ? ranges[0] : nil) }
+        if let session, !isRead {
+            sessions.keep(reply, to: session, range: ranges.count == 1 ? ranges[0] : nil, at: now)
+        }
         if audience == .session { lateBytes.ofSessions += reply.count } else { lateBytes.own += reply.count }
         return hasRoom || reply.count <= 1_024 ? reply : Self.longWrite
     }

@@ -14,12 +14,14 @@ package enum KeyValueRefusal: Equatable {
     case lost, forgotten
     /// Of ``KeyValueSessions``: the session is unknown here, its number is too old, or its reply was too long to keep.
     case stranger, retired, dropped
+    /// A session's command has come without its number.
+    case unnumbered
 
     /// Later tickets are those of reads outside of the log.
     package static var readTicketsAfter: UInt64 { 1 << 62 }
     private static let plain: [Substring: Self] = [
         "split": .split, "overdue": .overdue, "lost": .lost, "forgotten": .forgotten, "stranger": .stranger,
-        "retired": .retired, "dropped": .dropped,
+        "retired": .retired, "dropped": .dropped, "unnumbered": .unnumbered,
     ]
 
     /// No other reply begins so, and it is too long to be the fingerprints of a WATCH by chance.

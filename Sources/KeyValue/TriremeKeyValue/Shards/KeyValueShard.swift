@@ -18,7 +18,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         var participant: Participant.Stored?
         var additions: Participant.Additions?
         var sweepsAt: UInt64
-        var sessions: KeyValueSessions.Stored = [:]
+        var sessions: KeyValueSessionList = .init()
     }
 
     package private(set) var store: KeyValueStore
@@ -39,11 +39,11 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     package var newestVersion: Int { Self.queuesVersion }
     package var digest: UInt64 {
         let own =
-            queued(sessions: [:]).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
+            queued(sessions: .init()).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
         return store.digest &+ sessions.digest &+ own
     }
     /// `nil` where the state is as an earlier program has it.
-    private func queued(sessions: KeyValueSessions.Stored) -> Queued? {
+    private func queued(sessions: KeyValueSessionList) -> Queued? {
         let additions = participant.additions
         return additions == nil && sweepsAt == 0 && sessions.isEmpty
             ? nil
@@ -88,7 +88,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         if !store.waste.isEmpty { store.waste.release() }
         store.beginChanges(batch)
         if index.isActive { index.expire(at: store.now) }
-        var hasSteps = false
+        var (hasSteps, hasSessions) = (false, !sessions.isEmpty)
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
             var commands = batch.commands
             var originals = batch.commands
@@ -97,6 +97,11 @@ package struct KeyValueShard: StateMachine, ~Copyable {
             while let entry = lookahead.next(from: &commands, store), let original = originals.next() {
                 number &+= 1
                 if let command = entry.command {
+                    if hasSessions, let session = batch.context(of: number).session,
+                        refuses(command, in: session, &replies)
+                    {
+                        continue
+                    }
                     if participant.hasObstacles,
                         original.withUnsafeBytes({ defers(command, $0, number, of: batch, &replies) })
                     {
@@ -113,6 +118,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                 } else if batch.version >= Self.queuesVersion,
                     original.withUnsafeBytes({ execute(inSession: $0, number, of: batch, &replies) })
                 {
+                    hasSessions = true
                     continue
                 }
                 store.execute(entry.command, entry.hash, &replies)
@@ -127,6 +133,14 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     private mutating func execute(_ step: TransactionStep, at now: UInt64, _ replies: inout ReplyWriter) {
         let standing = withContents(at: now, isWanted: replies.isWanted) { $0.participant.execute(step, on: $0) }
         if replies.isWanted { replies.write(TransactionCoding.standings.encode(standing)) }
+    }
+
+    /// A node that lags sends a session's command without its number. A retry elsewhere would not find that it was executed ◆.
+    @inline(never)
+    private func refuses(_ command: KeyValueCommand, in session: UInt64, _ replies: inout ReplyWriter) -> Bool {
+        guard !command.operation.isRead, sessions.knows(session), !command.ranges.isEmpty else { return false }
+        if replies.isWanted { replies.write(KeyValueRefusal.unnumbered.reply) }
+        return true
     }
 
     /// Returns false for bytes that are no session's command.
@@ -292,6 +306,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                 ? try Self.queuedWire.decode(bytes)
                 : Queued(participant: try Self.storedWire.decode(bytes), sweepsAt: 0)
         }
+        guard stored.sessions.isWellFormed else { throw SnapshotError.malformed("its sessions do not fit together") }
         participant.restore(stored.participant, stored.additions)
         sessions.restore(stored.sessions)
         store.rangeSizes.hide(participant.hiddenRanges)

@@ -97,11 +97,16 @@ extension RespConnection {
         var isPipelined: Bool { outstanding > 1 || hasInput }
         switch refusal {
         case .moved(let range, let shard): return node.redirection(of: range, to: shard)
+        case .unnumbered: return RespError.repeatInSession
+        case .split where sessions.doubtful.contains(number), .overdue where sessions.doubtful.contains(number),
+            .overdue where sessions.guests[number] != nil:
+            return RespError.repeatInSession
         case .split where sessions.isRunning(number): return RespError.splitInSession
-        case .stranger: return RespError.strangeSession(here: node.shard)
-        case .retired: return RespError.numberRetired
+        case .stranger:
+            return sessions.guests[number] == node.shard
+                ? RespError.sessionEnded : RespError.strangeSession(here: node.shard)
+        case .retired: return RespError.forgottenNumber
         case .dropped: return RespError.replyDropped
-        case .overdue where sessions.isGuest(number): return RespError.lockedAsGuest
         case .lost, .waiting: return RespError.lostWaiter
         case .forgotten: return sessions.isRunning(number) ? RespError.forgottenWaiter : RespError.lostWaiter
         case _ where sessions.isRunning(number): return RespError.lockedInSession
@@ -120,17 +125,26 @@ extension RespConnection {
         route.fence = submitted
     }
 
-    /// Runs the command in the encoder as a transaction if one of its keys is in another shard. Nothing else of this connection is in flight
-    /// meanwhile.
+    /// Runs the command in the encoder as a transaction if one of its keys is in another shard. So it does if one may leave before the command
+    /// is executed, and its client cannot follow MOVED. Nothing else of this connection is in flight meanwhile.
     ///
     /// - Returns: `nil` if the command is this shard's alone; otherwise as ``submit()``.
     func spread(_ own: RespOwnRanges, _ estimate: inout KeyValueForecast.Estimate?) -> Bool? {
-        var foreign: [Int] = []
+        var (foreign, first, hasSeveral, isLeaving) = ([Int](), Int?.none, false, false)
         KeyValueCommand(loop.encoder.command)?.visitKeys { key in
             let range = KeyRange.of(key)
             if !own.contains(range) { foreign.append(range) }
+            (hasSeveral, isLeaving) = (
+                hasSeveral || exchange(&first, with: range) ?? range != range, isLeaving || own.isLeaving(range)
+            )
         }
-        guard !foreign.isEmpty, let host = loop.configuration.node?.host else { return nil }
+        guard
+            !foreign.isEmpty
+                || isLeaving
+                    && (hasSeveral || transaction.isWatched
+                        || [.transaction, .fingerprint].contains(loop.encoder.operation)),
+            let host = loop.configuration.node?.host
+        else { return nil }
         guard case .transactions(let transact) = host.reach else {
             // ◆ A MULTI may have been queued while the host had transactions. The state machine refuses only ranges that it has seen move.
             guard let range = foreign.first(where: { !own.hasSeenMove(of: $0) }), let node = loop.configuration.node
@@ -149,6 +163,7 @@ extension RespConnection {
         }
         let spread: KeyValueSpread
         do { spread = try KeyValueSpread(loop.encoder.command) } catch {
+            guard !foreign.isEmpty else { return nil }
             noteRefusal()
             return refuse(error.text)
         }
@@ -266,8 +281,10 @@ extension RespError {
         "-UNKNOWN the command has waited for a lock, and this replica has not learnt its outcome: read the keys, or retry in a session\r\n"
     fileprivate static let forgottenWaiter: String =
         "-ERR the command has waited for a lock long ago, and its outcome is forgotten: read the keys to learn it\r\n"
-    fileprivate static let lockedAsGuest: String =
-        "-UNKNOWN the key has stayed locked for too long, or the replica is busy, and another copy of the command may still wait: send the same number again\r\n"
+    fileprivate static let repeatInSession: String =
+        "-UNKNOWN this copy of the command was not executed, and another one may have been: send the same number again\r\n"
+    fileprivate static let forgottenNumber: String =
+        "-ERR the outcome of this number is forgotten, since it is below an oldest-unanswered, or the shard had no room for it: read the keys to learn it\r\n"
     fileprivate static let invalidSlot: String = "-ERR Invalid slot\r\n"
     fileprivate static let invalidSlotOrCount: String = "-ERR Invalid slot or number of keys\r\n"
     static let fixedCluster: String =

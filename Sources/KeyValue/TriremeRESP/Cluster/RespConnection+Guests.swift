@@ -16,37 +16,45 @@ extension RespConnection {
         }
         waiting.hasCommandsBefore = route.way(isRead: false, mayUseLog: false) == .later
         guard !waiting.hasCommandsBefore else { return false }
-        var header = KeyValueSessionCommand(
+        let bytes = KeyValueSessionCommand(
             session: envelope.session, shard: sessions.foreignShard ?? node.shard, number: envelope.number,
-            oldestUnanswered: envelope.oldestUnanswered, isGuest: isGuest)
-        let refusal = header.bytes(around: command).withUnsafeBytes {
-            loop.submit($0, isGuest ? nil : envelope, tag: nextTag)
-        }
+            oldestUnanswered: envelope.oldestUnanswered, isGuest: isGuest
+        ).bytes(around: command)
+        let refusal = bytes.withUnsafeBytes { loop.submit($0, isGuest ? nil : envelope, tag: nextTag) }
         if refusal == nil, isGuest {
-            sessions.guests.insert(submitted)
-        } else if refusal == nil, ranges.contains(where: node.ranges.hasSeenMove) {
-            header.isGuest = true
-            sessions.spares[submitted] = header.bytes(around: command)
+            sessions.guests[submitted] = sessions.foreignShard
+        } else if refusal == nil {
+            sessions.spares[submitted] = (bytes, ranges)
+            if sessions.alone > 0 { (route.fence, sessions.alone) = (submitted, sessions.alone - 1) }
         }
         return finishSubmitting(refusal, .log, isRead: false)
     }
 
     /// A session repeats its first reply for good. If that is a refusal, the keys may have come back since, or the command may have been
-    /// executed elsewhere ◆. So it is sent once more without the session's envelope. Returns whether it is.
-    func repeatsAsGuest(_ number: UInt32, after refusal: KeyValueRefusal) -> Bool {
-        switch refusal {
-        case .moved, .split, .overdue: break
+    /// executed elsewhere ◆. And a session that has ended here may have lived on with its keys. So the command is sent once more without
+    /// the session's envelope. Returns whether it is.
+    @inline(never)
+    func repeatsAsGuest(_ number: UInt32, after outcome: CommandOutcome) -> Bool {
+        let refusal = outcome.reply.flatMap(KeyValueRefusal.init)
+        switch (refusal, outcome) {
+        case (.moved, _), (.split, _), (.overdue, _), (.unnumbered, _), (_, .refused(.ruledOut(.sessionEnded))): break
         default: return false
         }
-        guard let spare = sessions.spares.removeValue(forKey: number), let node = loop.configuration.node else {
+        guard let spare = sessions.spares.removeValue(forKey: number), let node = loop.configuration.node,
+            refusal == .unnumbered || spare.ranges.contains(where: node.ranges.hasSeenMove)
+        else { return false }
+        // ◆ It must not be executed after a later command of its pipeline, nor such a one's second copy before it.
+        guard submitted == number &+ 1, sessions.doubtful.isEmpty else {
+            sessions.doubtful.insert(number)
+            sessions.alone += 1
             return false
         }
-        sessions.guests.insert(number)
-        // ◆ It must not be executed after a later command of its pipeline.
-        guard submitted == number &+ 1 else { return false }
+        sessions.guests[number] = node.shard
         route.fence = number
         // Outcomes are being collected, and nothing may be submitted meanwhile.
-        node.host.post(to: loop.eventLoop) { [loop, index] in loop.resubmit(spare, as: number, ofConnection: index) }
+        node.host.post(to: loop.eventLoop) { [loop, index] in
+            loop.resubmit(KeyValueSessionCommand.asGuest(spare.bytes), as: number, ofConnection: index)
+        }
         return true
     }
 }

@@ -5,13 +5,13 @@ import Trireme
 final class RespOwnRanges: @unchecked Sendable {
     private let shard: Int
     private let founding: [ClosedRange<Int>]
-    /// One bit for each range.
-    private let words: UnsafeMutablePointer<Atomic<UInt64>> = .allocate(capacity: KeyRange.count / 64)
+    /// One bit for each range that it has, and then one for each that is leaving.
+    private let words: UnsafeMutablePointer<Atomic<UInt64>> = .allocate(capacity: KeyRange.count / 32)
     private let view: Mutex<RangeView> = Mutex(RangeView())
 
     init(shard: Int, founding: [ClosedRange<Int>]) {
         (self.shard, self.founding) = (shard, founding)
-        for place in 0..<KeyRange.count / 64 { (words + place).initialize(to: Atomic(0)) }
+        for place in 0..<KeyRange.count / 32 { (words + place).initialize(to: Atomic(0)) }
         note(RangeView())
     }
     deinit { words.deallocate() }
@@ -20,6 +20,8 @@ final class RespOwnRanges: @unchecked Sendable {
         words[range &>> 6].load(ordering: .relaxed) &>> (range & 63) & 1 != 0
     }
 
+    @inline(__always) func isLeaving(_ range: Int) -> Bool { contains(KeyRange.count &+ range) }
+
     /// Whether the state machine has an entry for the range, and so checks its keys itself.
     func hasSeenMove(of range: Int) -> Bool { view.withLock { $0.places[range] != nil } }
     func expects(_ range: Int) -> Bool { view.withLock { $0.expected.contains(range: range) } }
@@ -27,7 +29,7 @@ final class RespOwnRanges: @unchecked Sendable {
 
     func note(_ view: RangeView) {
         self.view.withLock { $0 = view }
-        var next = [UInt64](repeating: 0, count: KeyRange.count / 64)
+        var next = [UInt64](repeating: 0, count: KeyRange.count / 32)
         func set(_ ranges: some Sequence<Int>, _ isOwn: Bool) {
             for range in ranges {
                 if isOwn { next[range / 64] |= 1 << (range % 64) } else { next[range / 64] &= ~(1 << (range % 64)) }
@@ -37,6 +39,7 @@ final class RespOwnRanges: @unchecked Sendable {
         for run in view.places.runs { set(run.ranges, run.shard == shard) }
         // Their source may already send clients here.
         set(view.arriving.all, true)
+        set(view.leaving.all.map { KeyRange.count + $0 }, true)
         for (place, word) in next.enumerated() { words[place].store(word, ordering: .relaxed) }
     }
 }

@@ -5,7 +5,7 @@ import TriremeTerminal
 
 final class RangeControl: Sendable {
     /// The requests that need no administrator.
-    static let questions: [Substring] = ["ranges", "knows-all", "disputed", "moving", "sizes"]
+    static let questions: [Substring] = ["ranges", "knows-all", "disputed", "moving", "move-obstacle", "sizes"]
     /// A pause ends so long after its backup has died.
     static let pauseLimit: Duration = .seconds(15)
     /// The command that asks gives up after 20 s.
@@ -36,6 +36,7 @@ final class RangeControl: Sendable {
             return try blocking { "\(try await rounds.disputedRanges(timeout: Self.stepTimeout))" }
         case ("move", 3, let target?): return try begin(KeyRanges(words: words[2]), to: Int(clamping: target), log)
         case ("moving", 2, let ticket?): return try report(ticket)
+        case ("move-obstacle", 2, let ticket?): return jobs.withLock { $0[ticket]?.progress.obstacle } ?? ""
         case ("move-stop", 2, let ticket?): jobs.withLock { $0[ticket]?.task }?.cancel()
         case ("pause", 2, let id?):
             guard !links.isWithoutTransactions else { return "none" }

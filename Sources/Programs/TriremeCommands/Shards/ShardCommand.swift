@@ -173,7 +173,7 @@ struct ShardReload: ParsableCommand {
 /// Such as "1.5 MiB".
 func shortSize(_ bytes: Int) -> String {
     let (shift, unit) = bytes >= 1 << 20 ? (20, "MiB") : (10, "KiB")
-    return "\(Format.grouped(UInt64(clamping: bytes >> shift))).\((bytes & (1 << shift - 1)) * 10 >> shift) \(unit)"
+    return "\(Format.grouped(UInt64(clamping: bytes >> shift))).\(((bytes & (1 << shift - 1)) * 10) >> shift) \(unit)"
 }
 
 /// Such as "0,1,2".

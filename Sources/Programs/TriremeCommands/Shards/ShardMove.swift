@@ -85,18 +85,23 @@ struct MoveRun: ParsableArguments {
                 let ticket = try link.ask(
                     "move \(move.target) \(KeyRanges(move.ranges.spans[first...].prefix(Self.spansInRequest).joined()))"
                 )
-                tally = try follow(ticket, at: link, after: tally) {
+                tally = try follow(ticket, at: link, after: tally) { tally in
+                    // A host of an earlier release cannot tell.
+                    var obstacle: String {
+                        (try? link.ask("move-obstacle \(ticket)")).flatMap { $0.isEmpty ? nil : "; waiting, as \($0)" }
+                            ?? ""
+                    }
                     progress.wait(
-                        "\(Format.grouped(UInt64($0.ranges))) of \(KeyRanges.words(total)) have moved, and \($0.mebibytes) are copied"
+                        "so far: \(Format.grouped(UInt64(tally.ranges))) of \(KeyRanges.words(total)) moved, \(tally.mebibytes) copied\(obstacle)"
                     )
                 }
             }
         }
         Terminal.say(
-            "moved \(KeyRanges.words(tally.ranges)) with \(tally.mebibytes); none refused writes for more than \((tally.freezeMicroseconds + 999) / 1_000) ms"
+            "moved \(KeyRanges.words(tally.ranges)) with \(tally.mebibytes); their writes waited for \((tally.freezeMicroseconds + 999) / 1_000) ms at most"
         )
         guard tally.stuck.isEmpty else { throw CLIError(Mover.tooLarge(KeyRanges(spans: tally.stuck)).message) }
-        if try !plan(link.presentMap().map).isEmpty {
+        if try tally.ranges < total || !plan(link.presentMap().map).isEmpty {
             Terminal.complain("somebody else has moved ranges meanwhile: see trireme shard list")
         }
     }
@@ -110,7 +115,13 @@ struct MoveRun: ParsableArguments {
                 _ = try? link.ask("move-stop \(ticket)")
                 throw CLIError("it was interrupted, and each range is whole in one shard: run it again to go on")
             }
-            let words = try link.ask("moving \(ticket)").split(separator: " ")
+            let words: [Substring]
+            do { words = try link.ask("moving \(ticket)").split(separator: " ") } catch {
+                guard (try? link.hostStatus()) == nil else { throw error }
+                throw CLIError(
+                    "the host has stopped answering, and each range is whole in one shard: run the command again, at any host"
+                )
+            }
             let numbers = words.prefix(4).compactMap { Int($0) }
             guard numbers.count == 4, words.count == 5 else {
                 throw CLIError("the host's answer is not understood: use the program that the host runs")

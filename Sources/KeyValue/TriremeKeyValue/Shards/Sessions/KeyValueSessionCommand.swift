@@ -17,7 +17,7 @@ package struct KeyValueSessionCommand {
     let number: UInt64
     let oldestUnanswered: UInt64
     /// It has no envelope, so the shard's own sessions know nothing of it.
-    package var isGuest: Bool
+    let isGuest: Bool
 
     package init(session: UInt64, shard: Int, number: UInt64, oldestUnanswered: UInt64, isGuest: Bool) {
         self.session = KeyValueSessions.Name(shard: UInt16(truncatingIfNeeded: shard), number: session)
@@ -36,6 +36,11 @@ package struct KeyValueSessionCommand {
     }
     static func command(in bytes: UnsafeRawBufferPointer) -> KeyValueCommand? {
         KeyValueCommand(.init(rebasing: bytes[headerBytes...]))
+    }
+
+    package static func asGuest(_ bytes: consuming [UInt8]) -> [UInt8] {
+        bytes[headerBytes - 1] = 1
+        return bytes
     }
 
     package func bytes(around command: UnsafeRawBufferPointer) -> [UInt8] {

@@ -12,7 +12,7 @@ final class KeyValueSessions {
         /// `nil` for a command with keys of several.
         let range: UInt16?
         /// `nil` where it is too long.
-        let reply: [UInt8]?
+        var reply: [UInt8]?
         var bytes: Int { 64 + (reply?.count ?? 0) }
     }
     struct Session {
@@ -23,35 +23,44 @@ final class KeyValueSessions {
         var usedAt: UInt64
         /// The shard will hear of its end.
         var isOwn: Bool = false
-        /// Of a guest: those that have come with it.
-        var ranges: KeyRanges = KeyRanges([])
+        /// Of a guest: the place among the shard's sets of those that have come with it.
+        var ranges: Int?
         var outcomes: [UInt64: Outcome] = [:]
     }
-    typealias Stored = [Name: Session]
 
     static var guestMicroseconds: UInt64 { 3_600_000_000 }
-    private static var bytesMaximum: Int { 8 << 20 }
+    private static var bytesMaximum: Int { 16 << 20 }
+    /// Such a reply takes less than its number does.
+    private static var shortBytes: Int { 64 }
     private static var replyBytesMaximum: Int { 64 << 10 }
 
-    @exclusivity(unchecked) private(set) var stored: Stored = [:]
+    @exclusivity(unchecked) private var sessions: [Name: Session] = [:]
+    /// Most guests have the same ranges, so each set stands once.
+    private var guestRanges: [KeyRanges] = []
     /// Of the outcomes.
     @exclusivity(unchecked) private var bytes: Int = 0
     /// The shards that the own sessions name: one, but for a cluster that has begun with another's backup.
     private var ownShards: Set<UInt16> = []
 
-    func restore(_ sessions: Stored) {
-        stored = sessions
-        bytes = sessions.values.reduce(0) { $0 + $1.outcomes.values.reduce(0) { $0 + $1.bytes } }
-        ownShards = Set(sessions.lazy.filter(\.value.isOwn).map(\.key.shard))
+    var stored: KeyValueSessionList { KeyValueSessionList(Array(sessions), sets: guestRanges) }
+    var isEmpty: Bool { sessions.isEmpty }
+
+    func restore(_ list: KeyValueSessionList) {
+        (sessions, guestRanges, bytes, ownShards) = (Dictionary(minimumCapacity: list.count), list.sets, 0, [])
+        list.visit { name, session in
+            sessions[name] = session
+            bytes += session.bytes
+            if session.isOwn { ownShards.insert(name.shard) }
+        }
     }
     /// The replies follow from the store, so their size will do.
-    var digest: UInt64 { (UInt64(bytes) << 24 &+ UInt64(stored.count)) &* 0x9E37_79B9_7F4A_7C15 }
+    var digest: UInt64 { (UInt64(bytes) << 24 &+ UInt64(sessions.count)) &* 0x9E37_79B9_7F4A_7C15 }
 
     // MARK: Commands
 
     /// The reply to a retry.
     func earlierReply(to command: KeyValueSessionCommand) -> [UInt8]? {
-        stored[command.session]?.outcomes[command.number].map { $0.reply ?? KeyValueRefusal.dropped.reply }
+        sessions[command.session]?.outcomes[command.number].map { $0.reply ?? KeyValueRefusal.dropped.reply }
     }
 
     /// Why a command that has no reply here must not be executed.
@@ -60,9 +69,11 @@ final class KeyValueSessions {
     func refusal(of command: KeyValueSessionCommand, in ranges: [Int], hasMoved: Bool, at now: UInt64)
         -> KeyValueRefusal?
     {
-        guard let session = stored[command.session] else { return command.isGuest ? .stranger : nil }
+        guard let session = sessions[command.session] else { return command.isGuest ? .stranger : nil }
         guard command.isGuest else { return hasMoved && command.number < session.floor ? .retired : nil }
-        guard !session.hasExpired(at: now), session.isOwn || ranges.allSatisfy(session.ranges.contains) else {
+        guard !session.hasExpired(at: now),
+            session.isOwn || session.ranges.map({ ranges.allSatisfy(guestRanges[$0].contains) }) == true
+        else {
             return .stranger
         }
         return command.number < max(session.floor, session.knownFrom) ? .retired : nil
@@ -71,41 +82,56 @@ final class KeyValueSessions {
     /// Call it before the command is executed or waits. A guest stays unknown.
     func noteUse(_ command: KeyValueSessionCommand, at now: UInt64) {
         let name = command.session
-        if !command.isGuest, stored[name]?.isOwn != true {
-            stored[name, default: Session(floor: 0, knownFrom: command.number, usedAt: now)].isOwn = true
+        if !command.isGuest, sessions[name]?.isOwn != true {
+            sessions[name, default: Session(floor: 0, knownFrom: command.number, usedAt: now)].isOwn = true
+            sessions[name]?.ranges = nil
             ownShards.insert(name.shard)
         }
-        guard let index = stored.index(forKey: name), !stored.values[index].hasExpired(at: now) else { return }
-        stored.values[index].usedAt = now
-        bytes -= stored.values[index].raiseFloor(to: min(command.oldestUnanswered, command.number))
+        guard let index = sessions.index(forKey: name), !sessions.values[index].hasExpired(at: now) else { return }
+        sessions.values[index].usedAt = now
+        bytes -= sessions.values[index].raiseFloor(to: min(command.oldestUnanswered, command.number))
     }
 
-    func keep(_ reply: [UInt8], to command: KeyValueSessionCommand, range: Int?) {
-        guard let index = stored.index(forKey: command.session), command.number >= stored.values[index].floor else {
+    func keep(_ reply: [UInt8], to command: KeyValueSessionCommand, range: Int?, at now: UInt64) {
+        guard let index = sessions.index(forKey: command.session), command.number >= sessions.values[index].floor else {
             return
         }
+        sessions.values[index].usedAt = now
         let outcome = Outcome(range: range.map(UInt16.init), reply: reply.count <= Self.replyBytesMaximum ? reply : nil)
         bytes +=
-            outcome.bytes - (stored.values[index].outcomes.updateValue(outcome, forKey: command.number)?.bytes ?? 0)
+            outcome.bytes - (sessions.values[index].outcomes.updateValue(outcome, forKey: command.number)?.bytes ?? 0)
         if bytes > Self.bytesMaximum { makeRoom() }
     }
 
-    /// The sessions that were used least recently lose their replies. Their floors rise, so none of those numbers is executed again ◆.
+    /// Long replies go first, and then the numbers of the sessions that were used least recently. Their floors rise, so none of those is
+    /// executed again ◆.
     private func makeRoom() {
-        let holders = stored.lazy.filter { !$0.value.outcomes.isEmpty }.map { (time: $0.value.usedAt, name: $0.key) }
+        let holders = sessions.lazy.filter { !$0.value.outcomes.isEmpty }.map { (time: $0.value.usedAt, name: $0.key) }
             .sorted(by: <)
         for (_, name) in holders where bytes > Self.bytesMaximum / 4 * 3 {
-            guard let index = stored.index(forKey: name) else { continue }
-            for number in stored.values[index].outcomes.keys.sorted() where bytes > Self.bytesMaximum / 4 * 3 {
-                bytes -= stored.values[index].raiseFloor(to: number == .max ? number : number + 1)
+            guard let index = sessions.index(forKey: name) else { continue }
+            let long = sessions.values[index].outcomes.filter { $0.value.reply?.count ?? 0 > Self.shortBytes }
+            for number in long.keys.sorted() where bytes > Self.bytesMaximum / 4 * 3 {
+                bytes -= sessions.values[index].outcomes[number]?.reply.take()?.count ?? 0
+            }
+        }
+        for (_, name) in holders where bytes > Self.bytesMaximum / 4 * 3 {
+            guard let index = sessions.index(forKey: name) else { continue }
+            for number in sessions.values[index].outcomes.keys.sorted() where bytes > Self.bytesMaximum / 4 * 3 {
+                bytes -= sessions.values[index].raiseFloor(to: number == .max ? number : number + 1)
             }
         }
     }
 
+    /// Whether one of this shard's own sessions has sent a command with its number.
+    func knows(_ number: UInt64) -> Bool {
+        ownShards.contains { sessions[Name(shard: $0, number: number)]?.isOwn == true }
+    }
+
     /// One of this shard's own sessions has ended.
     func end(_ number: UInt64) {
-        for name in ownShards.map({ Name(shard: $0, number: number) }) where stored[name]?.isOwn == true {
-            bytes -= stored.removeValue(forKey: name)?.outcomes.values.reduce(0) { $0 + $1.bytes } ?? 0
+        for name in ownShards.map({ Name(shard: $0, number: number) }) where sessions[name]?.isOwn == true {
+            bytes -= sessions.removeValue(forKey: name)?.bytes ?? 0
         }
     }
 
@@ -113,56 +139,70 @@ final class KeyValueSessions {
 
     /// Whether a guest's command in these ranges may still be retried. Only a stream takes its reply along.
     func hasGuestReplies(in ranges: KeyRanges, at now: UInt64) -> Bool {
-        stored.values.contains { !$0.isOwn && !$0.hasExpired(at: now) && !$0.outcomes(in: ranges).isEmpty }
+        sessions.values.contains { !$0.isOwn && !$0.hasExpired(at: now) && !$0.outcomes(in: ranges).isEmpty }
     }
 
     /// A session without replies there goes along too, since its floor may stand for a command in these ranges ◆.
-    func export(_ ranges: KeyRanges, at now: UInt64) -> Stored {
-        var shared: Memo = Memo { $0.intersection(ranges) }
-        return stored.compactMapValues { session in
-            let known = session.isOwn ? ranges : shared[session.ranges]
-            guard !session.hasExpired(at: now), !known.isEmpty else { return nil }
-            return Session(
-                floor: session.floor, knownFrom: session.knownFrom, usedAt: session.isOwn ? now : session.usedAt,
-                ranges: known,
-                outcomes: session.outcomes(in: known))
+    func export(_ ranges: KeyRanges, at now: UInt64) -> KeyValueSessionList {
+        let sets = guestRanges.map { $0.intersection(ranges) } + [ranges]
+        let leaving: [(key: Name, value: Session)] = sessions.compactMap { name, session in
+            guard let place = session.isOwn ? sets.count - 1 : session.ranges, !session.hasExpired(at: now),
+                !sets[place].isEmpty
+            else { return nil }
+            let usedAt = session.isOwn ? now : session.usedAt
+            return (
+                name,
+                Session(
+                    floor: session.floor, knownFrom: session.knownFrom, usedAt: usedAt, ranges: place,
+                    outcomes: session.outcomes(in: sets[place]))
+            )
         }
+        return KeyValueSessionList(leaving, sets: sets)
     }
 
     /// The ranges have arrived with these sessions. Only moves bring guests, so this is also where the expired ones go.
-    func insert(_ others: Stored, with ranges: KeyRanges, at now: UInt64) {
-        var rest: Memo = Memo { $0.subtracting(ranges) }
-        var all = stored.mapValues { session in
-            var session = session
-            session.ranges = rest[session.ranges]
-            return session
-        }
-        all.merge(others) { own, other in
-            var joined = own
-            (joined.knownFrom, joined.usedAt) = (max(own.knownFrom, other.knownFrom), max(own.usedAt, other.usedAt))
-            if !own.isOwn { joined.ranges = own.ranges.union(other.ranges) }
-            joined.outcomes.merge(other.outcomes.filter { $0.key >= own.floor }) { first, _ in first }
-            _ = joined.raiseFloor(to: other.floor)
-            return joined
-        }
-        restore(all.filter { !$0.value.hasExpired(at: now) })
-        if bytes > Self.bytesMaximum { makeRoom() }
-    }
-
-    /// Most guests have the same ranges.
-    private struct Memo {
-        let compute: (KeyRanges) -> KeyRanges
-        var known: [KeyRanges: KeyRanges] = [:]
-        subscript(ranges: KeyRanges) -> KeyRanges {
-            mutating get {
-                if known[ranges] == nil { known[ranges] = compute(ranges) }
-                return known[ranges] ?? ranges
+    func insert(_ others: KeyValueSessionList, with ranges: KeyRanges, at now: UInt64) {
+        var sets = guestRanges.map { $0.subtracting(ranges) }
+        var unions: [SIMD2<Int>: Int] = [:]
+        others.visit { name, other in
+            var own = sessions.removeValue(forKey: name) ?? Session(floor: 0, knownFrom: 0, usedAt: 0)
+            let pair = SIMD2(own.ranges ?? -1, other.ranges ?? -1)
+            if unions[pair] == nil {
+                unions[pair] = sets.count
+                sets.append(
+                    (own.ranges.map { sets[$0] } ?? KeyRanges([])).union(
+                        other.ranges.map { others.sets[$0] } ?? KeyRanges([])))
             }
+            bytes -= own.bytes
+            own.merge(other, ranges: own.isOwn ? nil : unions[pair])
+            bytes += own.bytes
+            sessions[name] = own
         }
+        for name in sessions.compactMap({ $1.hasExpired(at: now) ? $0 : nil }) {
+            bytes -= sessions.removeValue(forKey: name)?.bytes ?? 0
+        }
+        let renumbered = KeyValueSessionList.renumber(sets, used: sessions.values.lazy.compactMap(\.ranges))
+        var index = sessions.startIndex
+        while index != sessions.endIndex {
+            if let place = sessions.values[index].ranges { sessions.values[index].ranges = renumbered.places[place] }
+            sessions.formIndex(after: &index)
+        }
+        guestRanges = renumbered.sets
+        if bytes > Self.bytesMaximum { makeRoom() }
     }
 }
 
 extension KeyValueSessions.Session {
+    fileprivate var bytes: Int { outcomes.values.reduce(0) { $0 + $1.bytes } }
+
+    fileprivate mutating func merge(_ other: Self, ranges: Int?) {
+        (knownFrom, usedAt, self.ranges) = (max(knownFrom, other.knownFrom), max(usedAt, other.usedAt), ranges)
+        for (number, outcome) in other.outcomes where number >= floor && outcomes[number] == nil {
+            outcomes[number] = outcome
+        }
+        _ = raiseFloor(to: other.floor)
+    }
+
     fileprivate func hasExpired(at now: UInt64) -> Bool {
         !isOwn && now - min(now, usedAt) > KeyValueSessions.guestMicroseconds
     }

@@ -10,9 +10,11 @@ public struct MoveProgress: Sendable, Equatable {
     public fileprivate(set) var copiedBytes: Int = 0
     /// How many ranges are still in other shards.
     public fileprivate(set) var leftRanges: Int = 0
-    /// No range has refused writes for longer.
+    /// No range has kept its writes waiting for longer.
     public fileprivate(set) var longestFreeze: Duration = .zero
 
+    /// Why the last attempt has failed, while the mover tries again.
+    package fileprivate(set) var obstacle: String?
     /// They are too large, and stay where they are.
     package fileprivate(set) var stuck: KeyRanges = KeyRanges([])
 
@@ -54,6 +56,7 @@ package struct Mover: Sendable {
             }
             progress.leftRanges = left.count + progress.stuck.count
             tell?(progress)
+            progress.obstacle = nil
             guard let owner = left.first?.owner else {
                 guard progress.stuck.isEmpty else { throw Self.tooLarge(progress.stuck) }
                 return progress
@@ -92,6 +95,7 @@ package struct Mover: Sendable {
                 case .refused(.tooLarge, _) where chunk.count > 1, .refused(.outrun, _) where chunk.count > 1:
                     (count, movedAt) = ((chunk.count + 3) / 4, .now)
                 case .refused(.busy, _):
+                    progress.obstacle = "other ranges are leaving shard \(owner)"
                     try? await Task.sleep(for: .milliseconds(100))
                     movedAt = .now
                 case .refused(.tooLarge, _):
@@ -100,6 +104,7 @@ package struct Mover: Sendable {
                     if case .moved(let runs) = refusal { rounds.router.atlas.learn(runs) }
                     let (error, mayPass) = refusal.explanation(of: "the move of \(chunk.brief)", at: shard)
                     guard mayPass, hasTime() else { throw error }
+                    progress.obstacle = error.message
                     try? await Task.sleep(for: .milliseconds(100))
                 }
             } catch {
@@ -107,9 +112,10 @@ package struct Mover: Sendable {
                 else {
                     throw TriremeError(
                         error.code,
-                        "\(progress.movedRanges) ranges have moved, and \(left.count) are left for the next try: \(error.message)",
+                        "\(progress.movedRanges) of \(progress.movedRanges + left.count) ranges have moved, and the next try goes on with the rest: \(error.message)",
                         cause: error)
                 }
+                progress.obstacle = error.message
                 try? await Task.sleep(for: .milliseconds(200))
             }
         }

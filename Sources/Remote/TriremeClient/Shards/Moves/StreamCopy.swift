@@ -56,7 +56,9 @@ struct StreamCopy {
                 return .refused(.outrun, shard: stream.request.source)
             }
             guard !Task.isCancelled else { throw .moveIsCancelled }
-            let pause = isFrozen ? .zero : pace.note(took: begin.duration(to: .now), isBehind: backlog > 0)
+            // The last two hold where large values are replaced while they are copied.
+            let isBehind = backlog > 0 || cursor.walk == nil || stream.bytes > 0 && bytes > stream.bytes
+            let pause = isFrozen ? .zero : pace.note(took: begin.duration(to: .now), isBehind: isBehind)
             if pause > .zero { try? await Task.sleep(for: pause) }
         }
     }

@@ -68,7 +68,7 @@ struct Transfer: Sendable {
         let (start, step): (ContinuousClock.Instant, TransactionStep) = (
             .now, copied.map { .stream(.freeze($0.stream)) } ?? .move(.freeze(request))
         )
-        var ahead = copied
+        var (ahead, pausedAt) = (copied, start)
         while true {
             let begin = ContinuousClock.now
             switch try await rounds.send(named: step, to: request.source) {
@@ -77,10 +77,11 @@ struct Transfer: Sendable {
                 if let refusal = try await copy(move) { return refusal }
                 return try await handOver(move, after: ahead, frozenAt: begin)
             // The ranges take no new locks meanwhile.
-            case .refused(.locked) where begin < start + Self.lockTimeout && !Task.isCancelled:
+            case .refused(.locked) where begin < pausedAt + Self.lockTimeout && !Task.isCancelled:
                 try? await Task.sleep(for: .milliseconds(2))
             case .refused(.paused) where begin < start + patience && !Task.isCancelled:
                 try? await Task.sleep(for: .milliseconds(20))
+                pausedAt = .now
             case let standing: return .refused(standing.refusal, shard: request.source)
             }
             if let refusal = try await ahead?.catchUp(isFrozen: false) { return refusal }
