@@ -17,13 +17,15 @@ extension KeyValueStore {
     /// One comparison while no stream leaves.
     @inline(__always)
     func note(_ change: KeyValueChange, _ key: UnsafeRawBufferPointer, _ detail: UnsafeRawBufferPointer? = nil) {
-        if journal != nil { addToJournal(change, key, detail) }
+        journal?.note(change, key, detail)
     }
+}
+
+extension ChangeJournal {
+    /// Not a method of the store, since the compiler would copy all of that for the call.
     @inline(never)
-    private func addToJournal(
-        _ change: KeyValueChange, _ key: UnsafeRawBufferPointer, _ detail: UnsafeRawBufferPointer?
-    ) {
-        guard let journal, journal.covers(range: KeyRange.of(key)) else { return }
-        journal.note(change.rawValue, key, detail ?? UnsafeRawBufferPointer(start: nil, count: 0))
+    fileprivate func note(_ change: KeyValueChange, _ key: UnsafeRawBufferPointer, _ detail: UnsafeRawBufferPointer?) {
+        guard covers(range: KeyRange.of(key)) else { return }
+        note(change.rawValue, key, detail ?? UnsafeRawBufferPointer(start: nil, count: 0))
     }
 }
