@@ -68,6 +68,18 @@ once() { ask "$(port 0 "$1")" session.run "$SESSION" "$2" 0 incr '{bar}once'; }
 [ "$(ask "$(port 0 1)" cluster getkeysinslot 5061 9) $(ask "$(port 0 0)" cluster countkeysinslot 5061)" = '{bar}once 0' ] || die "the keys of a slot are wrong"
 say "moves: a session follows its key"
 
+# Files of single shards, with a move and a transaction between them.
+mkdir apart
+"$TRIREME" shard move --ranges 3300 --to 0 --data 0 >/dev/null
+"$TRIREME" backup apart/shard-0 --shard 0 --data 0 >/dev/null
+is_set "$(port 0 0)" mset bar 0 '{b}' 0 || die "MSET over two shards fails"
+"$TRIREME" shard move --ranges 5061 --to 0 --data 0 >/dev/null
+for shard in 1 2; do "$TRIREME" backup apart/shard-$shard --shard $shard --data 0 >/dev/null; done
+refuses 'no file has the ranges 5061, and the files of shards 0 and 1 have half of a transaction' "$TRIREME" backup collect apart --config cluster.json
+says 'has all 3 shards' "$TRIREME" backup collect apart --config cluster.json --accept-loss 5061 --accept-torn
+refuses 'accept-loss 5061 --accept-torn' "$TRIREME" backup verify apart --accept-torn
+say "moves: files that do not fit together are refused"
+
 # Until the file `stop` is there, the ranges go round, and transfers keep the sum of two keys at 0.
 (while ! [ -e stop ]; do for shard in 1 2 0; do "$TRIREME" shard move --ranges 0-8191 --to $shard --data 0 || true; done; done) >circle.log 2>&1 &
 CIRCLE=$!

@@ -84,8 +84,9 @@ protocol HandShards { var shards: [HandShard] { get } }
 
 extension HandShards {
     func header(commands: Int) -> TransactionHeader {
-        .init(
-            id: .init(.random(in: 0 ... .max)),
+        let isCounted = shards.allSatisfy { $0.version >= 6 }
+        return .init(
+            id: isCounted ? TransactionHeader.ID.random().counted : .random(),
             members: (0..<2).map { .init(shard: $0, deadline: shards[$0].now * 1_000 + 5_000_000) },
             commandCount: commands)
     }

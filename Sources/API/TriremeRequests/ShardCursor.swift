@@ -40,6 +40,12 @@ public struct ShardCursor: Hashable, Sendable, LosslessStringConvertible {
         "[" + positions.sorted { $0.key < $1.key }.map { "\($0)=\($1)" }.joined(separator: ",") + "]"
     }
 
+    /// Whether the shard was added after a consumer of all shards had stored this. It needs all of that shard's entries then ◆.
+    package func predates(_ shard: ShardMap.Entry, in map: ShardMap) -> Bool {
+        !positions.isEmpty && positions[shard.id] == nil
+            && shard.cluster == Configuration.Shard(id: shard.id, hosts: [], ranges: []).clusterID(in: map.cluster)
+    }
+
     /// Notes that this entry is handled.
     public mutating func advance<Value>(past entry: ShardEntry<Value>) { positions[entry.shard] = entry.entry.position }
 }

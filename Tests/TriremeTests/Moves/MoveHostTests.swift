@@ -120,6 +120,23 @@ extension ShardHostTests {
             }
         }
 
+        @Test func aStoredCursorGetsAllEventsOfAShardThatWasAddedMeanwhile() async throws {
+            let cluster = try Hosts(1, shards: [[0]])
+            let host = try await cluster.start(0, format: true, service: Vault())
+            try await eventually { host.raw.replicas[0]?.status.stateMachineVersion == 3 }
+            _ = try await host.transact([.init(account: 7, action: .add(1))], timeout: .seconds(60))
+            var first = host.events(after: nil).makeAsyncIterator()
+            _ = try await first.next()
+            try await host.raw.reload(cluster.configuration.addingShard(on: [0]), founding: 1)
+            try await eventually { host.raw.replicas[1]?.status.stateMachineVersion == 3 }
+            try await host.move(ranges: [ShardKey(7).range], to: 1)
+            for account in [7, 8] {
+                _ = try await host.transact([.init(account: account, action: .add(1))], timeout: .seconds(60))
+            }
+            var second = host.events(after: first.cursor).fromNewest().makeAsyncIterator()
+            #expect(try await second.next()?.shard == 1)
+        }
+
         @Test func aShardThatHasForgottenAMoveIsFound() async throws {
             let cluster = try Hosts(1, shards: [[0], [0]])
             let host = try await start(cluster)[0]

@@ -9,10 +9,11 @@ package final class Participant: LockKeeper {
         var pauses: Pauses
         var ranges: RangeTable.Stored?
     }
-    /// What follows ``Stored`` in a snapshot, where the shard has either.
+    /// What follows ``Stored`` in a snapshot, where the shard has any of it.
     package struct Additions {
         var queue: LockQueue.Stored?
         var streams: StreamTable.Stored?
+        var tally: CommitTally
     }
     private static let times: Wire<UInt64> = TransactionCoding.wire()
 
@@ -20,6 +21,7 @@ package final class Participant: LockKeeper {
     @exclusivity(unchecked) package private(set) var hasObstacles: Bool = false
     private var votes: VoteTable = VoteTable()
     private var pauses: Pauses = Pauses()
+    private var tally: CommitTally = CommitTally()
     private let moves: MoveDesk = MoveDesk()
     private var ranges: RangeTable { _read { yield moves.ranges } }
     private let room: WaitingRoom
@@ -192,6 +194,7 @@ package final class Participant: LockKeeper {
         guard let outputs = vote.move.map({ commit($0, replies, contents) }) ?? contents.commit(vote, replies: replies)
         else { return .done }
         votes.finish(id, replies: replies)
+        tally.note(vote.header, member: vote.member)
         room.release(id)
         figures.commits += 1
         contents.noteRelease()
@@ -307,12 +310,13 @@ package final class Participant: LockKeeper {
     }
 
     package var additions: Additions? {
-        let all = Additions(queue: queue.stored, streams: moves.storedStreams)
-        return all.queue == nil && all.streams == nil ? nil : all
+        let all = Additions(queue: queue.stored, streams: moves.storedStreams, tally: tally)
+        return all.queue == nil && all.streams == nil && tally.entries.isEmpty ? nil : all
     }
 
     package func restore(_ stored: Stored?, _ additions: Additions?) {
         room.restore(additions?.queue)
+        tally = additions?.tally ?? CommitTally()
         moves.restore(stored?.ranges, streams: additions?.streams)
         (votes, pauses, toldChanges) = (VoteTable(stored?.votes ?? .init()), stored?.pauses ?? Pauses(), nil)
         publish()

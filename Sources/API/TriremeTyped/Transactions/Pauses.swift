@@ -9,6 +9,7 @@ struct Pauses {
     private var all: [Pause] = []
 
     var isEmpty: Bool { all.isEmpty }
+    var ids: [TransactionHeader.ID] { all.map(\.id) }
 
     mutating func begin(_ id: TransactionHeader.ID, microseconds: UInt64, at now: UInt64) {
         all.append(Pause(id: id, until: now + min(microseconds, .max - now)))

@@ -108,10 +108,18 @@ import TriremeWire
         if let additions = copy?.additions { try additionsWire.write(additions, to: &writer) }
     }
 
+    static func read(from reader: inout SnapshotReader) throws -> Copy? {
+        guard reader.leftBytes > 0 else { return nil }
+        return Copy(
+            stored: try storedWire.read(from: &reader),
+            additions: reader.leftBytes == 0 ? nil : try additionsWire.read(from: &reader))
+    }
+
     /// Reads the rest of the snapshot. A service without transactions leaves it unread, so the replica refuses the snapshot.
     func restore(from reader: inout SnapshotReader) throws {
         guard transactionsVersion != nil else { return }
-        let stored = reader.leftBytes == 0 ? nil : try Self.storedWire.read(from: &reader)
+        let copy = try Self.read(from: &reader)
+        let stored = copy?.stored
         for (feature, found, own) in [
             ("transactions", stored?.transactionsVersion, transactionsVersion),
             ("moves", stored?.movesVersion, movesVersion),
@@ -122,7 +130,7 @@ import TriremeWire
                     "the snapshot has \(feature) since version \(found), and this program's \(feature)Version is \(own.map(String.init) ?? "missing"): set it to \(found)"
             )
         }
-        core.restore(stored?.core, reader.leftBytes == 0 ? nil : try Self.additionsWire.read(from: &reader))
+        core.restore(stored?.core, copy?.additions)
         (waiting, hasObstacles, journal) = (stored?.waiting ?? WaitingWork(), core.hasObstacles, nil)
     }
 }

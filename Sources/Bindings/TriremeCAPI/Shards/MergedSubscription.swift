@@ -41,7 +41,11 @@ final class MergedSubscription {
             guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
                 throw ends.map.unknown(shard)
             }
-            lanes[shard] = Lane(place: place, start: cursor.positions[shard].map(FeedStart.after) ?? request.start)
+            let wasAway =
+                request.shards == nil && request.start.kind == .newest
+                && cursor.predates(ends.map.shards[place], in: ends.map)
+            lanes[shard] = Lane(
+                place: place, start: cursor.positions[shard].map(FeedStart.after) ?? (wasAway ? .first : request.start))
         }
         do throws(TriremeError) {
             for shard in lanes.keys { try follow(shard) }

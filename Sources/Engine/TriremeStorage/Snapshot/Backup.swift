@@ -63,6 +63,24 @@ public enum Backup {
         return BackupDescription(header)
     }
 
+    /// Shows the payload in checked pieces while `body` returns true. It gets the cluster version that wrote them.
+    package static func readPayload(of backup: BackupPlace, _ body: (UnsafeRawBufferPointer, _ level: UInt8) -> Bool)
+        throws(StorageError)
+    {
+        let reader = try BackupReader(backup)
+        let file = try reader.header().file
+        do {
+            try file.forEachBlock(damaged: backup.damaged) { (_, into) throws(StorageError) in
+                try reader.read(into: into)
+            } _: { (_, bytes, count) throws(StorageError) in
+                let content = UnsafeRawBufferPointer(rebasing: bytes[SnapshotBlock.headerBytes...].prefix(count))
+                guard body(content, file.description.cut.versions.level) else {
+                    throw StorageError(.interrupted, "the reader has all that it needs")
+                }
+            }
+        } catch { guard error.code == .interrupted else { throw error } }
+    }
+
     /// Reads a whole backup and checks it. With a `place` it writes a copy meanwhile.
     public static func check(
         _ backup: BackupPlace, copyingTo place: BackupPlace? = nil, progress: Progress

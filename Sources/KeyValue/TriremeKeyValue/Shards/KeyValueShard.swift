@@ -291,20 +291,27 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     }
     package mutating func endRestore() throws { try store.endRestore() }
 
+    /// Whether a length and the participant's state follow this first word of a snapshot.
+    package static func hasPrefix(format: UInt32) -> Bool { format == snapshotFormat || format == queuedFormat }
+    package static func facts(format: UInt32, _ bytes: [UInt8]) throws -> CopyFacts {
+        let prefix = try prefix(format: format, bytes)
+        return CopyFacts(prefix.participant, prefix.additions)
+    }
+    private static func prefix(format: UInt32, _ bytes: [UInt8]) throws -> Queued {
+        format == queuedFormat
+            ? try queuedWire.decode(bytes) : Queued(participant: try storedWire.decode(bytes), sweepsAt: 0)
+    }
+
     /// Returns false and reads nothing where the piece ends too early.
     private mutating func readPrefix(_ reader: inout SnapshotReader) throws -> Bool {
         guard reader.leftBytes >= 12 || reader.isLast else { return false }
         var stored = Queued(sweepsAt: 0)
-        if [Self.snapshotFormat, Self.queuedFormat].contains(reader.peek(UInt32.self)) {
+        if reader.peek(UInt32.self).map(Self.hasPrefix) == true {
             guard
                 reader.isLast
                     || reader.unread.loadUnaligned(fromByteOffset: 4, as: UInt64.self) <= reader.leftBytes - 12
             else { return false }
-            let (format, bytes) = (try reader.read(UInt32.self), try reader.read([UInt8].self))
-            stored =
-                format == Self.queuedFormat
-                ? try Self.queuedWire.decode(bytes)
-                : Queued(participant: try Self.storedWire.decode(bytes), sweepsAt: 0)
+            stored = try Self.prefix(format: reader.read(UInt32.self), reader.read([UInt8].self))
         }
         guard stored.sessions.isWellFormed else { throw SnapshotError.malformed("its sessions do not fit together") }
         participant.restore(stored.participant, stored.additions)

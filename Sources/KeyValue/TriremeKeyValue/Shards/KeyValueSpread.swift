@@ -55,7 +55,7 @@ package struct KeyValueSpread: Sendable {
                         "-CROSSSLOT a transaction with keys of other shards cannot have a command for all keys, such as DBSIZE or FLUSHALL: send that alone\r\n"
                 )
             }
-            try add(Coordinator.Command(ranges: ranges, bytes: Array(bytes)))
+            try add(Coordinator.Command(ranges: ranges, bytes: Array(bytes), mayWrite: !command.operation.isRead))
             if command.operation != .unchanged { elements.append(.joined(first..<first + 1)) }
         }
     }
@@ -89,7 +89,9 @@ package struct KeyValueSpread: Sendable {
             bytesMaximum: KeyValueEncoder.bytes(count: arguments.count, bytes: arguments.reduce(0) { $0 + $1.count }))
         encoder.begin(operation, flags, count: arguments.count)
         for argument in arguments { encoder.add(argument) }
-        try add(Coordinator.Command(ranges: [KeyRange.of(arguments[0])], bytes: Array(encoder.command)))
+        try add(
+            Coordinator.Command(
+                ranges: [KeyRange.of(arguments[0])], bytes: Array(encoder.command), mayWrite: !operation.isRead))
     }
 
     private mutating func add(_ command: Coordinator.Command) throws(Refusal) {

@@ -35,6 +35,7 @@ struct BackupCommand: ParsableCommand {
     @OptionGroup var shard: ShardOption
     @Option(help: ArgumentHelp("For collect: the file of the cluster that the backups are from.", valueName: "file"))
     var config: String?
+    @OptionGroup var loss: AcceptedLossOptions
     @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
     /// "verify" or "collect".
@@ -47,6 +48,11 @@ struct BackupCommand: ParsableCommand {
         }
         guard (verb == "collect") == (config != nil) else {
             throw ValidationError("collect and --config belong together: give both, or neither")
+        }
+        guard verb != nil || loss.acceptLoss == nil && !loss.acceptTorn else {
+            throw ValidationError(
+                "--accept-loss and --accept-torn are for verify and collect: for a backup that may not be whole, give --allow-stale"
+            )
         }
         // A host's directory leads to the shards of other hosts.
         if shard.id != nil || data.flatMap({ try? HostDirectory.record(at: $0) }) == nil {
@@ -63,7 +69,7 @@ struct BackupCommand: ParsableCommand {
             } else if BackupSet.isDirectory(words[1]) {
                 let set = try BackupSet(in: words[1])
                 try set.verify(in: words[1], key: key)
-                describe(set)
+                describe(set, fault: try prove(set))
             } else {
                 try verify()
             }
@@ -77,12 +83,22 @@ struct BackupCommand: ParsableCommand {
             throw CLIError("the cluster file has no shards, so one file is its whole backup: restore that")
         }
         let set = try BackupSet(of: cluster) { try BackupSet.check(shard: $0.id, in: words[1], key: key) }
+        let fault = try prove(set)
         try set.write(to: words[1])
-        describe(set)
+        describe(set, fault: fault)
     }
 
-    private func describe(_ set: BackupSet) {
-        Terminal.say("\(words[1]) is whole: it has all \(set.shards.count) shards of the cluster \(set.clusterID)")
+    /// Returns the fault that the operator has accepted.
+    private func prove(_ set: BackupSet) throws -> String? {
+        let proof = try SetProof(set, in: words[1], key: key)
+        try proof.check(accepting: loss.accepted)
+        return proof.fault
+    }
+
+    private func describe(_ set: BackupSet, fault: String?) {
+        Terminal.say(
+            "\(words[1]) \(fault == nil ? "is whole: it " : "")has all \(set.shards.count) shards of the cluster \(set.clusterID)"
+        )
         let rows = set.shards.map { ["\($0.shard)", "\($0.slot)", utcText(microseconds: $0.timestamp)] }
         Format.table([["shard", "slot", "time"]] + rows).forEach(Terminal.say)
     }
@@ -154,6 +170,7 @@ struct RestoreCommand: ParsableCommand {
     @Option(help: ArgumentHelp("The key file of an encrypted backup.", valueName: "file"))
     var key: String?
     @OptionGroup var shard: ShardOption
+    @OptionGroup var loss: AcceptedLossOptions
 
     func run() throws {
         do {
@@ -161,7 +178,7 @@ struct RestoreCommand: ParsableCommand {
             let configuration = try ClusterFile.load(config)
             guard configuration.shards.isEmpty else {
                 return try SetRestore(configuration, host: replica, data: data).restore(
-                    from: file, only: shard.id, key: key)
+                    from: file, only: shard.id, key: key, accepting: loss.accepted)
             }
             guard shard.id == nil, !BackupSet.isDirectory(file) else {
                 throw CLIError(

@@ -42,6 +42,15 @@ struct SetBackup {
             }
             try pause?.end()
             _ = try host.ask("knows-all")
+            // ◆ This host may be wrong in thinking that no other one runs transactions.
+            if let fault = try SetProof(set, in: partial, key: key).fault {
+                guard copier.allowsStale else {
+                    throw CLIError(
+                        "\(fault), since transactions or moves went on, or a restore has lost them: give every host a clientPort and the present cluster file, or add --allow-stale"
+                    )
+                }
+                Terminal.complain("trireme backup: \(fault)")
+            }
             try set.write(to: partial)
             try Backup.checkNew(target)
             guard rename(partial, target) == 0, trm_directory_sync(target + "/..") == 0 else {

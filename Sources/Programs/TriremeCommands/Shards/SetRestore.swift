@@ -16,7 +16,9 @@ package struct SetRestore {
     /// Checks the whole set and all directories before it writes anything.
     ///
     /// - Parameter only: restores this shard alone.
-    package func restore(from directory: String, only: Int? = nil, key: String? = nil) throws {
+    package func restore(
+        from directory: String, only: Int? = nil, key: String? = nil, accepting loss: AcceptedLoss = AcceptedLoss()
+    ) throws {
         guard BackupSet.isDirectory(directory) else {
             throw CLIError(
                 "the new cluster has shards, and \(directory) is not a directory: name the one that trireme backup has written without --shard"
@@ -33,6 +35,7 @@ package struct SetRestore {
         }
         try parts.forEach(checkIsNew)
         try set.verify(in: directory, key: key)
+        try SetProof(set, in: directory, key: key).check(accepting: loss)
         guard mkdir(data, 0o700) == 0 || errno == EEXIST else {
             throw CLIError("\(data) cannot be made (\(String(cString: strerror(errno))))")
         }

@@ -27,6 +27,7 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
     /// The same feed, but a shard without a position in the cursor begins with the oldest entry that is kept.
     public func fromOldestKept() -> MergedFeed { starting(at: .oldestKept) }
     /// The same feed, but a shard without a position in the cursor begins with what it executes after the first call of `next`.
+    /// If a feed of all shards goes on after a stored cursor, a shard that was added since then still begins with its first entry.
     public func fromNewest() -> MergedFeed { starting(at: .newest) }
     private func starting(at start: FeedStart) -> MergedFeed {
         var feed = self
@@ -98,7 +99,8 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
         private mutating func presentMerger() throws(TriremeError) -> Merger {
             if let merger, !merger.isOutdated { return merger }
             if let merger, feed.otherStart != .first { cursor.positions.merge(merger.origins) { own, _ in own } }
-            let shards = Set(feed.shards ?? feed.router.map.shards.map(\.id)).sorted()
+            let map = feed.router.map
+            let shards = Set(feed.shards ?? map.shards.map(\.id)).sorted()
             guard !shards.isEmpty else {
                 throw TriremeError(.invalidArgument, "the list of shards is empty; name one at least, or none for all")
             }
@@ -106,9 +108,12 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
             var sources: [Int: any ShardSource] = [:]
             for shard in shards {
                 // ◆ A shard that was added meanwhile may have entries already.
+                let wasAway =
+                    feed.shards == nil && feed.otherStart == .newest
+                    && map[shard].map { feed.cursor.predates($0, in: map) } == true
                 let start =
                     cursor.positions[shard].map(FeedStart.after)
-                    ?? (firstShards.contains(shard) ? feed.otherStart : .first)
+                    ?? (firstShards.contains(shard) && !wasAway ? feed.otherStart : .first)
                 sources[shard] = try feed.router.link(to: shard).follow(feed.kind, from: start)
             }
             let next = Merger(sources, allOf: feed.shards == nil ? feed.router.atlas : nil)

@@ -31,7 +31,7 @@ final class TransferNetwork {
         let members = members.map {
             TransactionHeader.Member(shard: $0, deadline: shards[$0].now + TransactionHeader.lifeMicroseconds)
         }
-        return TransactionHeader(id: newID(), members: members, commandCount: commands)
+        return TransactionHeader(id: newID().counted, members: members, commandCount: commands)
     }
 
     func request<Answer>(

@@ -8,7 +8,10 @@ package final class Coordinator: Sendable {
         /// One at least. One shard has to own them all.
         package let ranges: [Int]
         package let bytes: [UInt8]
-        package init(ranges: [Int], bytes: [UInt8]) { (self.ranges, self.bytes) = (ranges, bytes) }
+        let mayWrite: Bool
+        package init(ranges: [Int], bytes: [UInt8], mayWrite: Bool = true) {
+            (self.ranges, self.bytes, self.mayWrite) = (ranges, bytes, mayWrite)
+        }
     }
     package enum Outcome: Sendable {
         /// A shard's outputs are missing where somebody else has sent it the commit, or its answer was lost.
@@ -44,7 +47,10 @@ package final class Coordinator: Sendable {
             for share in shares { try await awaitShard(share.shard, &retries) }
             if shares.count > 1 { try admit(commands, at: shares.map(\.shard)) }
             let isInTurn = hasMetLock ? await hasQueues(shares.map(\.shard), timeout: retries.timeLeft) : false
-            let header = header(for: shares.map(\.shard), commandCount: commands.count)
+            // Copies can tear only what writes to several shards.
+            let canTear = shares.count { $0.commands.contains { commands[$0.index].mayWrite } } > 1
+            let isCounted = canTear ? await hasQueues(shares.map(\.shard), timeout: retries.timeLeft) : false
+            let header = header(for: shares.map(\.shard), commandCount: commands.count, isCounted: isCounted)
             let prepares = shares.enumerated().map {
                 isInTurn
                     ? TransactionStep.prepareInTurn(header, member: $0, commands: $1.commands)
@@ -72,12 +78,14 @@ package final class Coordinator: Sendable {
         return true
     }
 
-    func header(for shards: [Int], commandCount: Int) -> TransactionHeader {
+    func header(for shards: [Int], commandCount: Int, isCounted: Bool = false) -> TransactionHeader {
         let end = Self.wallClock &+ TransactionHeader.lifeMicroseconds
         let members = leads.withLock { leads in
             shards.map { TransactionHeader.Member(shard: $0, deadline: end &+ leads[$0, default: 0]) }
         }
-        return TransactionHeader(id: .random(), members: members, commandCount: commandCount)
+        return TransactionHeader(
+            id: isCounted ? TransactionHeader.ID.random().counted : .random(), members: members,
+            commandCount: commandCount)
     }
 
     /// One attempt, with one prepare for each member.
