@@ -50,6 +50,7 @@ private struct Counts: MovableService {
         let sections = (level >= 9 ? word(11) + filler(11) : []) + (level >= 10 ? feeds : [])
         let states = [
             try afterMove(KeyValueShard(), version: 5), try afterMove(ServiceMachine(Counts()), version: 1), filler(40),
+            [4, 0, 0, 0] + word(9) + filler(9),
         ]
         let missing = states.map { state in
             var reader = FactsReader(level: level)
@@ -57,8 +58,10 @@ private struct Counts: MovableService {
             for first in stride(from: 0, to: payload.count, by: pieceBytes) {
                 _ = payload[first...].prefix(pieceBytes).withUnsafeBytes { reader.take($0) }
             }
-            return CopyProof([.init(0, founding: KeyRanges(spans: [0...16_383]), facts: reader.facts)]).missing.all
+            return reader.facts.map {
+                CopyProof([.init(0, founding: KeyRanges(spans: [0...16_383]), facts: $0)]).missing.all
+            }
         }
-        #expect(missing == [[5], [5], []])
+        #expect(missing == [[5], [5], [], nil])
     }
 }

@@ -13,6 +13,8 @@ final class Finisher: Sendable {
     private struct State {
         var watched: [TransactionHeader.ID: Watched] = [:]
         var traces: StallWatch<MoveTrace> = StallWatch()
+        /// When it last took a transaction over.
+        var tookOverAt: ContinuousClock.Instant?
         var isReviewing: Bool = false
         var isSweeping: Bool = false
         var warnedAt: ContinuousClock.Instant?
@@ -53,49 +55,44 @@ final class Finisher: Sendable {
             !state.withLock({ exchange(&$0.isReviewing, with: true) })
         else { return }
         Task { [rounds = TransactionRounds(links.router, encoder)] in
-            // A dead coordinator may have more transactions in the queue, and each gets its turn when the one before is finished.
-            var left = 1
-            repeat {
-                left = await review(replica, rounds) ? 5 : left - 1
-                if left > 0 { try? await Task.sleep(for: .milliseconds(10)) }
-            } while left > 0
+            await review(replica, rounds)
             state.withLock { $0.isReviewing = false }
         }
     }
 
-    /// Returns whether it has begun to finish a transaction.
-    private func review(_ replica: Replica, _ rounds: TransactionRounds) async -> Bool {
-        guard let backlog = await backlog(of: shard, .local, rounds) else { return false }
+    private func review(_ replica: Replica, _ rounds: TransactionRounds) async {
+        guard let backlog = await backlog(of: shard, .local, rounds) else { return }
         let isFirst = replica.status.role == .sequencer
         await streams.review(rounds, isFirst: isFirst)
-        let due = overdue(in: backlog, after: .seconds(isFirst ? 1 : 3), time: replica.agreedTime)
-        for header in due { Task { await finish(header, rounds) } }
+        for header in overdue(in: backlog, after: .seconds(isFirst ? 1 : 3), time: replica.agreedTime) {
+            Task { await finish(header, rounds) }
+        }
         for trace in state.withLock({ $0.traces.stalled(among: backlog.moves, after: .seconds(isFirst ? 1.5 : 3)) }) {
             Task { _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout) }
         }
         guard let now = replica.agreedTime, let dueAt = backlog.dueAt, now > dueAt,
             isFirst || now - dueAt > TransactionHeader.lifeMicroseconds,
             !state.withLock({ exchange(&$0.isSweeping, with: true) })
-        else { return !due.isEmpty }
+        else { return }
         Task {
             await sweep(backlog, before: now, rounds)
             state.withLock { $0.isSweeping = false }
         }
-        return !due.isEmpty
     }
 
-    /// - Parameter time: the shard's. It tells how long a transaction has waited before its vote.
+    /// - Parameter time: the shard's.
     private func overdue(in backlog: TransactionBacklog, after age: Duration, time: UInt64?) -> [TransactionHeader] {
         state.withLock { state in
             let (former, now) = (exchange(&state.watched, with: [:]), ContinuousClock.now)
+            // A dead coordinator may have more in the queue, and each votes when the one before is finished. Those get one review, and no more.
+            let isClearingUp = state.tookOverAt.map { now < $0 + .seconds(1) } == true
             return backlog.prepared.filter { header in
-                let deadline = header.members.first { $0.shard == shard }?.deadline ?? .max
-                let left = min(TransactionHeader.lifeMicroseconds, deadline - min(deadline, time ?? 0))
-                var watched =
-                    former[header.id] ?? Watched(since: now - .microseconds(TransactionHeader.lifeMicroseconds - left))
+                let isSuspect = isClearingUp && header.age(at: shard, time: time ?? 0) >= age
+                var watched = former[header.id] ?? Watched(since: isSuspect ? now - age + Self.pause * 0.9 : now)
                 let isDue = !watched.isFinishing && watched.since + age <= now
                 watched.isFinishing = watched.isFinishing || isDue
                 state.watched[header.id] = watched
+                if isDue { state.tookOverAt = now }
                 return isDue
             }
         }
@@ -141,5 +138,13 @@ final class Finisher: Sendable {
             return true
         }
         if isDue { logger.warning("transactions: \(consequence) (\(failure))") }
+    }
+}
+
+extension TransactionHeader {
+    /// If its coordinator's clock is right.
+    fileprivate func age(at shard: Int, time: UInt64) -> Duration {
+        let deadline = members.first { $0.shard == shard }?.deadline ?? .max
+        return .microseconds(Self.lifeMicroseconds - min(Self.lifeMicroseconds, deadline - min(deadline, time)))
     }
 }

@@ -49,11 +49,6 @@ struct BackupCommand: ParsableCommand {
         guard (verb == "collect") == (config != nil) else {
             throw ValidationError("collect and --config belong together: give both, or neither")
         }
-        guard verb != nil || loss.acceptLoss == nil && !loss.acceptTorn else {
-            throw ValidationError(
-                "--accept-loss and --accept-torn are for verify and collect: for a backup that may not be whole, give --allow-stale"
-            )
-        }
         // A host's directory leads to the shards of other hosts.
         if shard.id != nil || data.flatMap({ try? HostDirectory.record(at: $0) }) == nil {
             try remote.checkHasAddress()
@@ -130,7 +125,8 @@ struct BackupCommand: ParsableCommand {
         do { found = try copier.copy(from: replica, to: place) } catch {
             guard shard.id == nil, MissingShard.isCause(of: error) else { throw error }
             return try SetBackup(
-                copier: copier, key: key, credentials: remote.credentials, host: replica, address: remote.at
+                copier: copier, key: key, credentials: remote.credentials, host: replica, address: remote.at,
+                loss: loss.accepted
             ).write(
                 to: words[0])
         }

@@ -18,7 +18,8 @@ package struct FactsReader {
     private var skipped: UInt64 = 0
     private var wanted: UInt64 = 0
     private var bytes: [UInt8] = []
-    private var found: CopyFacts?
+    /// Any other state machine has neither transactions nor moves.
+    private var found: CopyFacts? = CopyFacts()
 
     package init(level: UInt8) {
         (stage, hasFeeds) = (.sessions, level >= Versions.feedLevel)
@@ -38,10 +39,9 @@ package struct FactsReader {
         return wanted > 0
     }
 
-    /// Any other state machine has neither transactions nor moves.
-    package var facts: CopyFacts {
-        if case .afterService = stage, let typed = try? CopyFacts(afterService: bytes) { return typed }
-        return found ?? CopyFacts()
+    /// `nil` where they do not decode.
+    package var facts: CopyFacts? {
+        if case .afterService = stage { try? CopyFacts(afterService: bytes) } else { found }
     }
 
     private mutating func expect(_ next: Stage, _ count: UInt64, after passed: UInt64 = 0) {

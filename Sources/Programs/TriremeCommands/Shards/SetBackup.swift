@@ -13,6 +13,7 @@ struct SetBackup {
     let host: any ReplicaLink
     /// Its admin address, unless it is on this machine.
     let address: String?
+    let loss: AcceptedLoss
 
     func write(to name: String) throws {
         guard name != "-" else {
@@ -43,14 +44,7 @@ struct SetBackup {
             try pause?.end()
             _ = try host.ask("knows-all")
             // ◆ This host may be wrong in thinking that no other one runs transactions.
-            if let fault = try SetProof(set, in: partial, key: key).fault {
-                guard copier.allowsStale else {
-                    throw CLIError(
-                        "\(fault), since transactions or moves went on, or a restore has lost them: give every host a clientPort and the present cluster file, or add --allow-stale"
-                    )
-                }
-                Terminal.complain("trireme backup: \(fault)")
-            }
+            try SetProof(set, in: partial, key: key).check(accepting: copier.allowsStale ? .everything : loss)
             try set.write(to: partial)
             try Backup.checkNew(target)
             guard rename(partial, target) == 0, trm_directory_sync(target + "/..") == 0 else {

@@ -18,9 +18,11 @@ struct AcceptedLossOptions: ParsableArguments {
     }
 }
 
-package struct AcceptedLoss {
+package struct AcceptedLoss: Sendable {
     let ranges: KeyRanges
     let transactions: Bool
+
+    static let everything: AcceptedLoss = AcceptedLoss(ranges: KeyRanges(0..<KeyRange.count), transactions: true)
 
     package init(ranges: KeyRanges = KeyRanges([]), transactions: Bool = false) {
         (self.ranges, self.transactions) = (ranges, transactions)
@@ -28,25 +30,31 @@ package struct AcceptedLoss {
 }
 
 package struct SetProof {
-    private let proof: CopyProof
+    /// `nil` where a file may be of a newer release, or of a state machine that only begins like ours.
+    private let proof: CopyProof?
 
     package init(_ set: BackupSet, in directory: String, key: String?) throws {
-        proof = CopyProof(
-            try set.shards.map { part in
-                var reader: FactsReader?
-                let place = try BackupPlace.file(BackupSet.file(ofShard: part.shard, in: directory)).encrypted(
-                    withKeyFile: key)
-                try Backup.readPayload(of: place) { piece, level in
-                    if reader == nil { reader = FactsReader(level: level) }
-                    return reader?.take(piece) == true
-                }
-                return CopyProof.Shard(
-                    part.shard, founding: KeyRanges(spans: part.ranges), facts: reader?.facts ?? CopyFacts())
-            })
+        let shards: [CopyProof.Shard] = try set.shards.compactMap { part in
+            var reader: FactsReader?
+            let path = BackupSet.file(ofShard: part.shard, in: directory)
+            try Backup.readPayload(of: BackupPlace.file(path).encrypted(withKeyFile: key)) { piece, level in
+                if reader == nil { reader = FactsReader(level: level) }
+                return reader?.take(piece) == true
+            }
+            guard let facts = (reader ?? FactsReader(level: 1)).facts else {
+                Terminal.complain(
+                    "this program cannot read the ranges and votes in \(path), so it does not check that the files fit together"
+                )
+                return nil
+            }
+            return CopyProof.Shard(part.shard, founding: KeyRanges(spans: part.ranges), facts: facts)
+        }
+        proof = shards.count == set.shards.count ? CopyProof(shards) : nil
     }
 
     /// What does not fit, in words; `nil` for a whole set.
     package var fault: String? {
+        guard let proof else { return nil }
         let pairs = proof.torn.prefix(4).map { "shards \($0) and \($1)" }.joined(separator: ", of ")
         let faults = [
             proof.missing.isEmpty ? nil : "no file has the ranges \(proof.missing.brief)",
@@ -57,7 +65,7 @@ package struct SetProof {
     }
 
     package func check(accepting loss: AcceptedLoss) throws {
-        guard let fault else { return }
+        guard let proof, let fault else { return }
         let ranges = proof.missing.union(proof.disputed)
         guard !ranges.subtracting(loss.ranges).isEmpty || !proof.torn.isEmpty && !loss.transactions else {
             return Terminal.complain("as accepted, \(fault)")
@@ -65,7 +73,7 @@ package struct SetProof {
         let options =
             (ranges.isEmpty ? [] : ["--accept-loss \(ranges)"]) + (proof.torn.isEmpty ? [] : ["--accept-torn"])
         throw CLIError(
-            "\(fault): back up all shards in one run, or while no range moves and no transaction writes; or take these files with \(options.joined(separator: " "))"
+            "\(fault): back up all shards in one run at a host that reaches all others, or while no range moves and no transaction writes; or accept that with \(options.joined(separator: " "))"
         )
     }
 }
