@@ -89,8 +89,8 @@ let remote = layer(
 let sharding = layer(
     "Sources/Sharding",
     module(
-        "TriremeShards", "CTrireme", "Trireme", "TriremeClient", "TriremeExecution", "TriremeServer", "TriremeWire",
-        logging))
+        "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClient", "TriremeClientProtocol",
+        "TriremeExecution", "TriremeRuntime", "TriremeServer", "TriremeWire", encryption, logging))
 
 /// Keys, TLS and users. Only the trait Encryption builds them.
 let security = layer(
@@ -193,6 +193,7 @@ let tests = layer(
         name: "TriremeCoreTests", dependencies: ["CoreCluster", "TriremeCore"], exclude: ["README.md"],
         resources: [.copy("Transcripts")], swiftSettings: unoptimized),
     suite("TriremeWireTests", "CAllocations", "TriremeStateMachine", "TriremeWire"),
+    suite("TriremeShardsTests", "TriremeShards"),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
     suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeEncryption", "TriremeTransport"),

@@ -33,10 +33,9 @@ says 'knows shards 0, 1, 2' "$TRIREME" shard reload --found 2 --data 0
 start 2 cluster --found 2
 eventually 60 ready 2 || die "the new host is not ready"
 eventually 20 "$TRIREME" shard move --ranges 0 --to 2 --data 0 >/dev/null || die "no range moves to the new shard"
-eventually 20 grep -q 'cluster file lacks' replica-1.log || die "a host that lacks the new shard does not say so"
-says cluster_state:fail redis-cli -p "$(port 1 0)" cluster info
-refuses 'cluster file lacks' "$TRIREME" backup half --allow-stale --data 1
-says 'knows shards 0, 1, 2' "$TRIREME" shard reload --data 1
+# Host 1 has not read the file again.
+knows_shard() { grep -q '^shard 2 is on hosts 0, 2' <("$TRIREME" status 1); }
+eventually 20 knows_shard || die "the directory does not bring the new shard to host 1"
 says '2,730 ranges would go from shard 0 to shard 2' "$TRIREME" shard balance --dry-run --data 1
 [ "$(counts)" = '8,191 8,192 1' ] || die "a dry run has moved ranges: $(counts)"
 refuses 'names no ranges' "$TRIREME" shard move --ranges 9-1 --to 2 --data 1

@@ -60,6 +60,13 @@ benchmark "$SECOND"
 eventually 60 names "$SECOND" "$SPREAD" || die "host 0 is back, and the primaries are $(primaries "$SECOND")"
 say "redis-cluster: the clients go on without a host, and return to it"
 
+cd "$WORK"
+says 'Host 3 has started' "$TRIREME" host add --address 127.0.0.1 --data "$DIR/1"
+says 'Shard 4 runs' "$TRIREME" shard add --hosts 1,2,3 --data "$DIR/3"
+says 'moved 4,096 ranges' "$TRIREME" shard move --ranges 0-4095 --to 4 --data "$DIR/3"
+has_keys "$FIRST" || die "redis-cli -c does not find its keys in a new shard"
+say "redis-cluster: the cluster gains a host and a shard"
+
 kill -TERM "$CLUSTER_PID"
 wait "$CLUSTER_PID" || die "the cluster ended with exit code $?"
 grep -q 'shards is 2, but .* says 4' <("$TRIREME" cluster --data "$DIR" --shards 2 2>&1) || die "another number of shards was not refused"

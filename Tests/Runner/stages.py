@@ -49,6 +49,7 @@ LONG: list[Stage] = [
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
+    slow("directory", "Tests/EndToEnd/directory.sh", "build"),
     slow("budgets", "Tests/EndToEnd/budgets.sh", "build"),
     slow("busy-poll", "Tests/EndToEnd/busy-poll.sh", "build"),
     slow("counts", "make bench-check"),

@@ -139,7 +139,7 @@ import TriremeTerminal
         #expect(throws: CLIError.self) { try open(shards: 3, respPort: 65_530) }
         let grid = Configuration.QuorumSystem.grid(rows: 2, columns: 2)
         let first = try open(shards: 3, respPort: 7_001, quorums: grid)
-        #expect((0..<4).flatMap(first.respPorts).map(\.port) == Array(7_001...7_012))
+        #expect((0..<4).flatMap(first.configuration.respPorts).map(\.port) == Array(7_001...7_012))
         #expect(first.configuration.shards.map(\.quorums) == [grid, grid, grid])
         #expect(try first.needsFormat(0))
         #expect(try open(shards: nil, quorums: grid).configuration == first.configuration)

@@ -9,6 +9,7 @@ final class HandStream: HandShards {
     private(set) var cursor = StreamCursor()
     private(set) var pieces = 0
     private(set) var bytes = 0
+    private(set) var sent: [StreamFragment] = []
     private let numbers: [Int]
 
     init(_ keys: [String], in all: [HandShard], from source: Int = 0, to target: Int = 1) throws {
@@ -31,6 +32,7 @@ final class HandStream: HandShards {
         case .piece(let contents, let next, let backlog):
             for fragment in StreamFragment.all(of: contents, piece: pieces, in: stream).reversed() {
                 try shards[1].insist(.stream(.fragment(fragment)))
+                sent.append(fragment)
             }
             (cursor, pieces, bytes) = (next, pieces + (contents.isEmpty ? 0 : 1), bytes + contents.count)
             return backlog == 0 && next.hasSeenAll

@@ -187,6 +187,46 @@ import TriremeKeyValue
         #expect(target.run(.get, ["bar"]) == "$1\r\n1\r\n")
     }
 
+    @Test func aSourceThatHasVotedDoesNotThaw() throws {
+        source.run(.set, ["bar", "1"])
+        let stream = try HandStream(["bar"], in: shards)
+        try stream.finish(voted: {
+            try stream.abandon()
+            #expect(source.run(.set, ["bar", "2"]) != "+OK\r\n")
+        })
+    }
+
+    @Test(arguments: [false, true]) func aLateCopyOfAPieceChangesNothing(isOfEarlierStream: Bool) throws {
+        source.run(.set, ["bar", "1"])
+        var stream = try HandStream(["bar"], in: shards)
+        try stream.catchUp()
+        let late = stream.sent
+        source.run(.set, ["bar", "2"])
+        if isOfEarlierStream {
+            try stream.abandon()
+            stream = try HandStream(["bar"], in: shards)
+        } else {
+            try stream.catchUp()
+        }
+        for fragment in late { try target.send(.stream(.fragment(fragment))) }
+        try stream.finish()
+        #expect(target.run(.get, ["bar"]) == "$1\r\n2\r\n")
+    }
+
+    @Test func aFencedShardTakesNoRangeUntilANewerFenceOpens() throws {
+        let cluster = ClusterID.random()
+        func fence(_ version: UInt64, isClosed: Bool) throws {
+            try target.insist(.move(.fence(ShardFence(cluster: cluster, version: version, isClosed: isClosed))))
+        }
+        let stream = try HandStream(["bar"], in: shards)
+        try fence(5, isClosed: true)
+        try fence(4, isClosed: false)
+        #expect(throws: TransactionRefusal.fenced) { try stream.finish() }
+        try stream.abandon()
+        try fence(6, isClosed: false)
+        try HandStream(["bar"], in: shards).finish()
+    }
+
     @Test func aKeyThatHasExpiredAtTheSourceDoesNotComeBack() throws {
         source.run(.setUntil, ["bar", "1"], amount: 10)
         try HandStream(["bar"], in: shards).finish(frozen: { source.now += 50 })

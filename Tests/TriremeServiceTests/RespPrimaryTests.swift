@@ -88,7 +88,7 @@ struct RespPrimaryTests {
         var (hosts, servers) = ([RespClusterHost](), [RespServer]())
         // Host 0 starts last, with the ports that the others have got. Host 2 would be the primary.
         for (id, shard) in [(2, 1), (1, 1), (0, 0)] {
-            hosts.append(try RespClusterHost(file, host: id))
+            hosts.append(try RespClusterHost(file, host: id, gossip: RespGossip(isInUse: { false }) { $3(nil) }))
             var settings = RespConfiguration()
             settings.keepsTime = false
             settings.node = hosts.last?.node(of: shard) { RespNodeState(isReady: id != 2) }

@@ -26,7 +26,7 @@ import Testing
         ("docs/coding/events.md", "Feeds/FeedExamples"),
         (
             "docs/coding/sharding.md",
-            "Shards/ShardExamples Remote/RemoteExamples Transactions/TransactionExamples Moves/MoveExamples"
+            "Shards/ShardExamples Shards/DirectoryExamples Remote/RemoteExamples Transactions/TransactionExamples Moves/MoveExamples"
         ),
     ])
     func everyBlockIsCompiled(page: String, files: String) throws {

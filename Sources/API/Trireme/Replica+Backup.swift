@@ -243,6 +243,12 @@ extension ReplicaHost {
         }
         return report.snapshotRequest >= request
     }
+    /// The slot of the snapshot for a request, once its state is fixed.
+    package func begunSnapshot(_ request: UInt64) throws(TriremeError) -> UInt64? {
+        _ = try hasSnapshot(request)
+        let begun = board.report.begunSnapshot
+        return begun.request >= request ? begun.slot : nil
+    }
     package func hasImage(_ errand: ImageErrand) throws(TriremeError) -> Bool {
         guard errand.image == nil, errand.isGivenUp else { return errand.image != nil }
         if let failure = errand.failure { throw TriremeError(.stateMachine, failure) }

@@ -278,6 +278,7 @@ package final class ReplicaHost: Sendable {
     package func nominate(_ member: Int) { reactor.send(.nominate(ReplicaID(member))) }
     package func askForSnapshot() -> UInt64 { reactor.askForSnapshot() }
     package func allowReadmission() { reactor.send(.readmit) }
+    package var secrets: [any SharedSecret] { keys?.ring.secrets ?? [] }
     package func reloadKeys() throws(TriremeError) {
         guard let keys else {
             throw TriremeError(

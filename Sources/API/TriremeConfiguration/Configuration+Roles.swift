@@ -57,6 +57,9 @@ extension Configuration {
                 : QuorumSystem(.majorities(of: acceptors.count), among: acceptors))
     }
 
+    /// Only then does the cluster choose the quorums after a change of its voters.
+    package var hasMajorities: Bool { (try? listedQuorums.checked(among: acceptors).quorums.areMajorities) == true }
+
     /// The ids in words: "0 to 2", or "1, 3, 4".
     package var memberIDs: String { Self.words(members.map(\.id)) }
     package static func words(_ ids: [Int]) -> String {

@@ -195,6 +195,7 @@ public struct Configuration: Sendable, Equatable {
     public var members: [Member]
     /// Several orders, each for some keys. ``members`` are then the hosts, and a `ShardHost` runs the shards of one. Empty: one order.
     public var shards: [Shard] = []
+    package var removedShards: [RemovedShard] = []
     /// Set in the configuration of one shard.
     package var share: HostShare?
     /// Set once the cluster's members, roles or quorums have changed. ``members`` and ``quorums`` then only inform: the log decides.

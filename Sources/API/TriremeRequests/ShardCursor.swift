@@ -46,6 +46,29 @@ public struct ShardCursor: Hashable, Sendable, LosslessStringConvertible {
             && shard.cluster == Configuration.Shard(id: shard.id, hosts: [], ranges: []).clusterID(in: map.cluster)
     }
 
+    /// Goes past the ends of the removed shards.
+    ///
+    /// - Parameters:
+    ///   - shards: those that the feed follows; `nil` for all.
+    ///   - otherStart: where a shard without a position begins.
+    /// - Throws: `trimmed` where the consumer has missed entries of one ◆.
+    package mutating func pass(removedIn map: ShardMap, of kind: FeedKind, among shards: [Int]?, otherStart: FeedStart)
+        throws(TriremeError)
+    {
+        let wasAway = shards == nil && otherStart == .newest && !positions.isEmpty
+        for removed in map.removed where shards?.contains(removed.id) != false {
+            guard let last = (kind == .events ? removed.lastEvent : removed.lastCommand).flatMap(FeedPosition.init)
+            else { continue }
+            guard positions[removed.id].map({ $0 >= last }) ?? (otherStart != .first && !wasAway) else {
+                throw TriremeError(
+                    .trimmed,
+                    "shard \(removed.id) was removed with its \(kind) up to position \(last): put that into the cursor to go on without them; a hold would have kept the shard",
+                    cause: TrimmedFeed(oldest: last))
+            }
+            positions[removed.id] = positions[removed.id] ?? last
+        }
+    }
+
     /// Notes that this entry is handled.
     public mutating func advance<Value>(past entry: ShardEntry<Value>) { positions[entry.shard] = entry.entry.position }
 }

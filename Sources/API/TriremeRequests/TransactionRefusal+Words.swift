@@ -105,6 +105,12 @@ extension TransactionRefusal {
                     "shard \(shard) has keys of these ranges and does not own them: remove those through its clientPort, or restore a whole backup of all shards",
                     false
                 )
+            case .fenced:
+                (
+                    .invalidArgument,
+                    "shard \(shard) is being removed, and takes no ranges: choose another one, or run trireme shard remove \(shard) --cancel",
+                    false
+                )
             case .unsortedParts:
                 (
                     .invalidArgument,

@@ -16,10 +16,12 @@ extension ReplicaAdmin {
     ///   - host: its id in the configuration.
     ///   - configuration: the whole one, with its shards.
     ///   - address: `nil`: the host's `adminAddress`.
+    ///   - inForce: gives the host's `configurationInForce`, so the pages follow changes of hosts and shards.
     ///   - shards: called for each request and once a second, so the pages follow a shard that is restarted.
     /// - Throws: as ``Replica/serveAdmin(on:)``.
     public static func serve(
-        host: Int, of configuration: Configuration, on address: String? = nil, shards: @escaping @Sendable () -> Shards
+        host: Int, of configuration: Configuration, on address: String? = nil,
+        inForce: (@Sendable () -> Configuration)? = nil, shards: @escaping @Sendable () -> Shards
     ) async throws(TriremeError) -> ReplicaAdmin {
         guard !configuration.shards.isEmpty, configuration.member(host) != nil else {
             throw TriremeError(
@@ -28,29 +30,33 @@ extension ReplicaAdmin {
             )
         }
         let wanted = try configuration.adminAddress(address, of: host)
-        return try await listen(try EmbeddedHostSite(configuration, host: host, shards: shards), at: wanted)
+        return try await listen(
+            try EmbeddedHostSite(inForce ?? { configuration }, host: host, shards: shards), at: wanted)
     }
 }
 
 /// A ``HostSite`` that looks for itself which replicas run.
 private final class EmbeddedHostSite: AdminPages {
     private let site: HostSite
-    private let configuration: Configuration
+    private let present: @Sendable () -> Configuration
     private let host: Int
     private let shards: @Sendable () -> ReplicaAdmin.Shards
     private let pages: Mutex<[Int: AdminSite]> = Mutex([:])
 
-    init(_ configuration: Configuration, host: Int, shards: @escaping @Sendable () -> ReplicaAdmin.Shards)
+    init(
+        _ present: @escaping @Sendable () -> Configuration, host: Int,
+        shards: @escaping @Sendable () -> ReplicaAdmin.Shards
+    )
         throws(TriremeError)
     {
-        let log = RecentLogLines()
+        let (configuration, log) = (present(), RecentLogLines())
         let warn = shards().replicas.values.first?.host.warn
         let gate = try AdminGate(configuration) {
             log.note($0, isWarning: true)
             warn?($0)
         }
         site = HostSite(configuration, host: host, log: log, wording: .library(), gate: gate)
-        (self.configuration, self.host, self.shards) = (configuration, host, shards)
+        (self.present, self.host, self.shards) = (present, host, shards)
     }
 
     var gate: AdminGate { site.gate }
@@ -65,19 +71,26 @@ private final class EmbeddedHostSite: AdminPages {
     }
 
     private func refresh() {
-        let (replicas, failures) = shards()
+        let ((replicas, failures), configuration) = (shards(), present())
+        site.adopt(configuration)
         pages.withLock { pages in
+            for shard in pages.keys where configuration.shard(shard)?.seat(of: host) == nil {
+                pages[shard] = nil
+                site.drop(shard)
+            }
             for shard in configuration.shards {
                 guard let seat = shard.seat(of: host) else { continue }
                 let replica = replicas[shard.id]
                 let isNew = pages[shard.id].map { page in replica.map { $0.host !== page.host } ?? false } ?? true
-                if isNew { pages[shard.id] = add(replica, as: seat.id, ofShard: shard.id) }
+                if isNew { pages[shard.id] = add(replica, as: seat.id, ofShard: shard.id, in: configuration) }
                 if replica == nil, let failure = failures[shard.id] { pages[shard.id]?.note(failure: failure.message) }
             }
         }
     }
 
-    private func add(_ replica: Replica?, as member: Int, ofShard shard: Int) -> AdminSite? {
+    private func add(_ replica: Replica?, as member: Int, ofShard shard: Int, in configuration: Configuration)
+        -> AdminSite?
+    {
         guard let own = try? configuration.ofShard(shard) else { return nil }
         let directory = replica?.dataDirectory ?? ""
         let page = AdminSite(
@@ -85,7 +98,7 @@ private final class EmbeddedHostSite: AdminPages {
             log: replica?.host.recentLogLines ?? RecentLogLines(), wording: .library(directory: directory), gate: gate,
             shard: shard)
         if let replica { page.attach(replica.host) }
-        site.add(page, asShard: shard, of: configuration)
+        site.add(page, asShard: shard)
         return page
     }
 }

@@ -14,7 +14,8 @@ struct Cluster: ParsableCommand {
             ends all.
 
             With --shards, each process is a host that runs a replica of every shard, and the cluster is a Redis Cluster: use \
-            `redis-cli -c`. Shard s of host i answers at --resp-port + i × shards + s, and is stored in DIR/i/shard-s.
+            `redis-cli -c`. Shard s of host i answers at --resp-port + i × shards + s, and is stored in DIR/i/shard-s. \
+            `trireme host` and `trireme shard` change it with --data DIR/i, and it starts the hosts that they add.
             """)
 
     @Option(help: ArgumentHelp("Replicas, 1 to 15 (default: 3, or as DIR or the quorums have them).", valueName: "n"))

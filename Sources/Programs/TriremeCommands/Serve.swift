@@ -32,7 +32,8 @@ struct Serve: ParsableCommand {
             file, and keeps it in its directory: later starts need only --data.
 
             Where the cluster file has shards, --replica is a host, and this process runs all its shards. A shard that fails stops no \
-            other. --join then concerns only the shards whose directories are empty.
+            other. --join then concerns only the shards whose directories are empty. The file only founds such a cluster: \
+            `trireme host` and `trireme shard` change it later.
             """)
 
     @Option(help: ArgumentHelp("The cluster's JSON file, the same at every replica.", valueName: "file"))
@@ -175,12 +176,15 @@ struct Serve: ParsableCommand {
             signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
             onReload: served.links.reloadAccess
         ) { served.keys }
-        let control = HostControl(served, directory: data)
-        for part in host.plan.parts { try served.start(part, of: file, joins: join, founds: part.shard == founding) }
+        let control = HostControl(served, directory: data, isLocalCluster: parent != nil)
+        try served.start(host.plan, joins: join, founding: founding)
         served.site.control.attach(control)
         var watch = HostWatch(host: member.id, announcer)
-        var anyRuns: Bool { served.shards.contains { $0.failure == nil } }
-        while anyRuns, signals.goesOn() {
+        var anyRuns: Bool { served.shards.isEmpty || served.shards.contains { $0.failure == nil || $0.isLeaving } }
+        // The command that has removed this host may be asking it.
+        var leftAt: ContinuousClock.Instant?
+        while anyRuns, leftAt.map({ .now < $0 + .seconds(2) }) != false, signals.goesOn() {
+            if leftAt == nil, served.links.steward.hasLeft { leftAt = .now }
             control.serve(milliseconds: 100)
             watch.review(served.shards)
             served.recordRanges()
@@ -188,6 +192,7 @@ struct Serve: ParsableCommand {
         let hasFailed = !anyRuns
         Announcer.warn(announcer.manager.stopping())
         let stuck = served.end()
+        if leftAt != nil { announcer.say("host \(member.id) was removed from the cluster, and ends") }
         if hasFailed, let first = served.shards.first {
             throw CLIError("no shard runs; shard \(first.id): \(first.failure?.message ?? "")")
         }
@@ -199,15 +204,21 @@ struct Serve: ParsableCommand {
         guard placement == nil else {
             throw CLIError("--placement is for one replica, and a host places its shards itself: leave it out")
         }
-        let plan = try HostPlan(member.configuration, host: member.id, dataDirectory: data)
-        guard !plan.parts.isEmpty else {
+        let present = try HostBase.configuration(from: member.configuration, host: member.id, dataDirectory: data)
+        let plan = try HostPlan(present, host: member.id, dataDirectory: data)
+        guard
+            try !plan.parts.isEmpty || join || DirectoryFile(in: data, of: present.clusterID).read() != nil
+                || host.found != nil
+        else {
             throw CLIError(
-                "no shard in \(member.source) has this host among its members: add it to one with trireme member add")
+                "no shard in \(member.source) has this host among its members: start it with --join, and it waits for shards"
+            )
         }
         let hasClients = plan.parts.contains { $0.configuration.member($0.member)?.role != .witness }
         let access = try access(for: member, hasClients: hasClients)
         let served = try ServedHost(
-            member, plan: plan, path: data, format: format, access: access, user: try host.user(), announcer: announcer,
+            member, present, plan: plan, path: data, format: format, access: access, user: try host.user(),
+            announcer: announcer,
             logger: logger
         ) { [config, data, own, skipLost] in
             var again = try ServedMember(file: config, id: member.id, directory: data, joins: false)

@@ -44,6 +44,11 @@ public struct RemoteSettings: Sendable {
     /// Asked for each connection, where ``secret`` comes from a file.
     package var renewedSecret: (@Sendable () -> String?)?
 
+    /// For a host's link to one shard: the present addresses of its members, or why there are none.
+    package var directions: (@Sendable () -> Result<[String], TriremeError>)?
+    /// For a host's link: asked for each connection. Its session takes the place of ``tls`` and of the user.
+    package var keyedTLS: (@Sendable () -> TLSSession?)?
+
     /// Of a typed client, which compares it with the service's.
     package var schema: ServiceSchema?
 

@@ -6,6 +6,8 @@ package enum ClientProtocol {
     package static let version: UInt8 = 3
     /// From this version on a typed client gets the schema, and a service's refusals are outcomes.
     package static let schemaVersion: UInt8 = 3
+    /// From this version on the map names the removed shards.
+    package static let removalsVersion: UInt8 = 3
     /// It has no shard map and no time marks, and its hello names no cluster.
     package static let firstVersion: UInt8 = 1
     /// Each end begins with these bytes and a version.

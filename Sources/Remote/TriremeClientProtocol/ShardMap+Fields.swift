@@ -16,7 +16,15 @@ extension FieldReader {
         let shards = try list(of: "shards", atMost: Configuration.Shard.ids.count) { (fields) throws(Malformed) in
             try fields.shard()
         }
-        do { return try ShardMap(cluster: cluster, shards: shards) } catch {
+        var removed: [RemovedShard] = []
+        if !rest.isEmpty {
+            removed = try list(of: "removed shards", atMost: Configuration.Shard.ids.count) {
+                (fields) throws(Malformed) in
+                guard let shard = RemovedShard(try fields.text()) else { throw Malformed("a removed shard is damaged") }
+                return shard
+            }
+        }
+        do { return try ShardMap(cluster: cluster, shards: shards, removed: removed) } catch {
             throw Malformed("its map is wrong (\(error))")
         }
     }
@@ -50,5 +58,8 @@ extension StreamBuffer {
             append(UInt32(shard.addresses.count))
             for address in shard.addresses { append(address) }
         }
+        guard !map.removed.isEmpty else { return }
+        append(UInt32(map.removed.count))
+        for shard in map.removed { append(shard.description) }
     }
 }

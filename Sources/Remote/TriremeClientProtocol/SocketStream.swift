@@ -5,7 +5,7 @@ import Glibc
     @_exported import TriremeTLS
 #else
     /// Without the trait Encryption there is no TLS.
-    package enum TLSSession {}
+    package enum TLSSession { package var isKeyed: Bool { false } }
 #endif
 
 /// It owns its descriptor. One thread at a time uses it.
@@ -18,6 +18,8 @@ package final class SocketStream {
         case tls(String)
     }
 
+    /// A host sends it before a handshake with the cluster's key. No greeting and no TLS record begins with it.
+    private static let hostMark: UInt8 = 0xFE
     private static let readBytesMaximum: Int = 256 << 10
 
     package let input: StreamBuffer = StreamBuffer()
@@ -33,19 +35,26 @@ package final class SocketStream {
     /// The last ``receive()`` may have left bytes in the socket.
     package private(set) var hasMore: Bool = false
 
-    private let tls: TLSSession?
+    private var tls: TLSSession?
+    private let keyedTLS: (() -> TLSSession?)?
     /// What goes to the socket: with TLS, the encrypted output.
-    private let outgoing: StreamBuffer
+    private var outgoing: StreamBuffer
     /// It grows while reads fill it, so an idle connection takes little memory.
     private var readBytes: Int = 2_048
 
-    package init(descriptor: Int32, tls: TLSSession?) {
-        (self.descriptor, self.tls) = (descriptor, tls)
+    /// - Parameter keyedTLS: at a listener, what takes the place of `tls` if the other end is a host with the cluster's key.
+    package init(descriptor: Int32, tls: TLSSession?, keyedTLS: (() -> TLSSession?)? = nil) {
+        (self.descriptor, self.tls, self.keyedTLS) = (descriptor, tls, keyedTLS)
         outgoing = tls == nil ? output : StreamBuffer()
+        if tls?.isKeyed == true { outgoing.append(Self.hostMark) }
         var on: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, 4)
     }
     deinit { close() }
+
+    package var hasTLS: Bool { tls != nil }
+    /// Whether all of ``input`` comes from somebody with the cluster's key.
+    package var isKeyed: Bool { tls?.isKeyed == true }
 
     /// Drops what is buffered.
     package func close() {
@@ -66,6 +75,11 @@ package final class SocketStream {
         }
         if hasMore { readBytes = min(2 * readBytes, Self.readBytesMaximum) }
         received += count
+        if received == count, room.load(as: UInt8.self) == Self.hostMark, let keyed = keyedTLS?() {
+            (tls, outgoing) = (keyed, StreamBuffer())
+            if count > 1 { try decrypt(room + 1, count: count - 1) }
+            return true
+        }
         if tls == nil { input.commit(count) } else { try decrypt(room, count: count) }
         return true
     }

@@ -44,6 +44,9 @@ public final class ClientListener: Sendable {
             advertised?.description
             ?? "\(socket.address == 0 ? Self.ownHost(of: replica) : IPv4.description(socket.address)):\(port)"
         let signpost = Signpost(served: try ServedReplica(replica, address: address, mailbox), directory: directory)
+        // Clients must not learn of a port that refuses them.
+        // On the caller's thread, so that of a replica's two listeners the later one is announced.
+        if gate.hosts?.isForHostsOnly != true { signpost.served?.bulletin.begin() }
         try ListenerLoop(signpost, socket, gate, mailbox, limits, warn: replica.host.warn).start()
         if advertised == nil, socket.address >> 24 == 127, !replica.configuration.members.allSatisfy(Self.isOnThisHost)
         {

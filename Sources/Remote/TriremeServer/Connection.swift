@@ -20,7 +20,6 @@ final class Connection {
     let id: UInt64
     let peer: HostPort
     let stream: SocketStream
-    let hasTLS: Bool
     private(set) var stage: Stage = .greeting
     /// When the stage began, or bytes of a large message last came.
     var since: UInt64
@@ -65,10 +64,11 @@ final class Connection {
     /// When its socket last took a part of a larger output.
     var drainedAt: UInt64 = 0
 
-    init(id: UInt64, descriptor: Int32, peer: HostPort, tls: TLSSession?, limits: ListenerLimits) {
-        (self.id, self.peer, self.limits, hasTLS) = (id, peer, limits, tls != nil)
+    init(id: UInt64, descriptor: Int32, peer: HostPort, gate: Gate, limits: ListenerLimits) {
+        (self.id, self.peer, self.limits) = (id, peer, limits)
         window = ReplyWindow(first: 16, counts: 1...CommandID.window, expectedBytes: limits.expectedBytes)
-        (stream, since) = (SocketStream(descriptor: descriptor, tls: tls), monotonicNanoseconds())
+        stream = SocketStream(descriptor: descriptor, tls: gate.makeTLS(), keyedTLS: gate.hosts?.keyedTLS)
+        since = monotonicNanoseconds()
     }
 
     func enter(_ next: Stage) {

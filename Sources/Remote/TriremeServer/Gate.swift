@@ -19,15 +19,20 @@ enum Admission: Sendable {
     case refused
     /// The secret was not checked.
     case busy
+    case onlyHosts
 }
 
 #if Encryption
     final class Gate: Sendable {
+        let hosts: HostAdmission?
         private let access: Access
         private let least: Permission
         private let tls: Mutex<TLSContext?> = Mutex(nil)
 
-        init(_ configuration: Configuration, onlyAdministrators: Bool = false) throws(TriremeError) {
+        init(_ configuration: Configuration, onlyAdministrators: Bool = false, hosts: HostAdmission? = nil)
+            throws(TriremeError)
+        {
+            self.hosts = hosts
             (access, least) = (try Access(configuration), onlyAdministrators ? .administer : .read)
             try adoptCertificates()
         }
@@ -70,7 +75,12 @@ enum Admission: Sendable {
     }
 #else
     final class Gate: Sendable {
-        init(_ configuration: Configuration, onlyAdministrators: Bool = false) throws(TriremeError) {
+        let hosts: HostAdmission?
+
+        init(_ configuration: Configuration, onlyAdministrators: Bool = false, hosts: HostAdmission? = nil)
+            throws(TriremeError)
+        {
+            self.hosts = hosts
             guard configuration.tls == nil, configuration.usersFile == nil else {
                 throw TriremeError(
                     .invalidConfiguration,

@@ -1,4 +1,4 @@
-// The ports of a host with shards: its clientPort, which hands out the map, and one for each shard. Any thread.
+// The ports of a host with shards: one for each shard, and its clientPort, which hands out the map. Any thread.
 import Synchronization
 import Trireme
 import TriremeClientProtocol
@@ -7,54 +7,62 @@ import TriremeClientProtocol
 package final class HostListeners: Sendable {
     private let gate: Gate
     private let directory: ShardDirectory
-    private let mailbox: Mailbox
+    /// `nil` without a `clientPort`. The shards' ports then admit only other hosts.
+    private let mailbox: Mailbox?
     private let listeners: Mutex<[Int: ClientListener]> = Mutex([:])
 
-    /// Opens the host's `clientPort`.
+    /// Opens the host's `clientPort`, if it has one.
     ///
     /// - Parameters:
     ///   - file: the whole configuration, with its shards.
     ///   - onlyAdministrators: other users do not get in.
     package init(
-        _ file: Configuration, host: Int, onlyAdministrators: Bool = false, warn: @escaping @Sendable (String) -> Void
+        _ file: Configuration, host: Int, onlyAdministrators: Bool = false, hosts: HostAdmission? = nil,
+        warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
-        guard let own = file.member(host), let port = own.clientPort else {
-            throw TriremeError(
-                .invalidConfiguration,
-                "member \(host) has no clientPort; remote clients need one: add it to the cluster file"
-            )
+        var hosts = hosts
+        hosts?.isForHostsOnly = file.member(host)?.clientPort == nil
+        let gate = try Gate(file, onlyAdministrators: onlyAdministrators, hosts: hosts)
+        let directory = ShardDirectory(try file.shardMap)
+        var mailbox: Mailbox?
+        if let own = file.member(host), let port = own.clientPort {
+            let made = try Mailbox()
+            try ListenerLoop(
+                Signpost(served: nil, directory: directory), ListeningSocket(Self.place(own.address, port)), gate, made,
+                ListenerLimits(), warn: warn
+            ).start()
+            mailbox = made
+            for warning in gate.warnings { warn("clients: \(warning)") }
         }
-        let (gate, directory, mailbox) = (
-            try Gate(file, onlyAdministrators: onlyAdministrators), ShardDirectory(try file.shardMap), try Mailbox()
-        )
-        try ListenerLoop(
-            Signpost(served: nil, directory: directory), ListeningSocket(Self.place(own.address, port)), gate, mailbox,
-            ListenerLimits(), warn: warn
-        ).start()
         // The properties are set last. A throw after that would run `deinit`, which waits for the loop.
         (self.gate, self.directory, self.mailbox) = (gate, directory, mailbox)
-        for warning in gate.warnings { warn("clients: \(warning)") }
     }
     deinit { stop() }
 
-    /// It follows the members of the shards that this host serves.
-    package var map: ShardMap { directory.map }
+    /// It follows the members of the shards that this host serves; `nil` without a `clientPort`.
+    package var map: ShardMap? { mailbox == nil ? nil : directory.map }
 
-    /// Takes a configuration with added shards.
     package func adopt(_ file: Configuration) throws(TriremeError) { directory.ofFile = try file.shardMap }
 
     /// Listens for a shard until its replica ends, in the place of an earlier replica of that shard. A witness gets no port.
     package func serve(shard: Int, _ replica: Replica) throws(TriremeError) {
         listeners.withLock { $0.removeValue(forKey: shard) }?.stop()
         guard !replica.host.isWitness else { return }
-        guard let own = replica.configuration.member(replica.host.board.report.me), let port = own.shardPort else {
-            throw TriremeError(.invalidArgument, "the replica is not shard \(shard) of a host with a clientPort")
+        guard let own = replica.configuration.member(replica.host.board.report.me) else {
+            throw TriremeError(.invalidArgument, "the replica is not one of shard \(shard)")
         }
-        let listener = try ClientListener(
-            replica, on: Self.place(own.address, port), advertising: "\(own.address):\(port)", gate, directory,
-            ListenerLimits())
-        directory.add(replica, shard: shard, at: listener.address)
-        listeners.withLock { $0[shard] = listener }
+        let port = replica.configuration.linkPort(of: own)
+        do {
+            let listener = try ClientListener(
+                replica, on: Self.place(own.address, port), advertising: "\(own.address):\(port)", gate, directory,
+                ListenerLimits())
+            if mailbox != nil { directory.add(replica, shard: shard, at: listener.address) }
+            listeners.withLock { $0[shard] = listener }
+        } catch {
+            // Nobody has asked for this port, so the shard runs without it.
+            guard mailbox == nil else { throw error }
+            replica.host.warn("hosts: other hosts cannot reach this replica (\(error))")
+        }
     }
 
     /// As ``ClientListener/reloadAccess()``, for all ports.
@@ -65,7 +73,7 @@ package final class HostListeners: Sendable {
 
     /// Closes all ports and connections, and waits for that.
     package func stop() {
-        mailbox.stopAndWait()
+        mailbox?.stopAndWait()
         for listener in listeners.withLock({ exchange(&$0, with: [:]) }).values { listener.stop() }
     }
 

@@ -49,8 +49,6 @@ final class ListenerLoop: @unchecked Sendable {
     deinit { Glibc.close(epoll) }
 
     func start() throws(TriremeError) {
-        // On the caller's thread, so that of a replica's two listeners the later one is announced.
-        served?.bulletin.begin()
         do { try detachThread(named: "trireme-clients") { self.run() } } catch {
             mailbox.close()
             throw error

@@ -23,7 +23,7 @@ struct Reception {
 
     /// Returns the new connection, and the one that has to give way.
     mutating func open(_ descriptor: Int32, id: UInt64, peer: HostPort) -> (Connection, loser: Connection?) {
-        let connection = Connection(id: id, descriptor: descriptor, peer: peer, tls: gate.makeTLS(), limits: limits)
+        let connection = Connection(id: id, descriptor: descriptor, peer: peer, gate: gate, limits: limits)
         let loser = strangers.add(connection, id: ObjectIdentifier(connection), from: peer.host)
         if let loser { note(.crowded, of: loser) }
         return (connection, loser)
@@ -37,7 +37,7 @@ struct Reception {
     func read(from connection: Connection) throws(Malformed) -> Admission? {
         let input = connection.stream.input
         if connection.stage == .greeting {
-            if !connection.hasTLS, let first = input.bytes.first,
+            if !connection.stream.hasTLS, let first = input.bytes.first,
                 let refusal = limits.admission.refusal(ofFirstByte: first, hasTLS: false)
             {
                 note(refusal, of: connection)
@@ -66,6 +66,7 @@ struct Reception {
         connection.statusTicks = max(1, min(status, range.upperBound) / range.lowerBound)
         (connection.purpose, connection.wantsSchema) = (purpose, wantsSchema)
         connection.enter(.checking)
+        if let verdict = gate.hosts?.verdict(on: connection) { return verdict }
         return gate.check(user: user, secret: secret) { [mailbox, id = connection.id] verdict in
             mailbox.post { $0.settle(id: id, verdict) }
         }
@@ -93,6 +94,13 @@ struct Reception {
                 TriremeError(
                     .unauthenticated,
                     "the user's name or secret is missing or wrong: give those that trireme user add has shown"))
+        case .onlyHosts:
+            note(.wrongSecret, of: connection, detail: "it is not a host of this cluster")
+            connection.dismiss(
+                TriremeError(
+                    .unauthenticated,
+                    "this port admits only the cluster's hosts, by their key or else by their address: give all hosts the same keyFile, and clients a clientPort"
+                ))
         case .busy:
             note(.busy, of: connection)
             connection.dismiss(TriremeError(.unavailable, "it is checking too many secrets"))

@@ -26,7 +26,10 @@ final class ShardDirectory: Sendable {
     }
 
     // Other addresses cannot make a map invalid.
-    var map: ShardMap { (try? ShardMap(cluster: ofFile.cluster, shards: ofFile.shards.map(updated))) ?? ofFile }
+    var map: ShardMap {
+        let map = ofFile
+        return (try? ShardMap(cluster: map.cluster, shards: map.shards.map(updated), removed: map.removed)) ?? map
+    }
     func shard(with cluster: ClusterID) -> ShardMap.Entry? {
         ofFile.shards.first { $0.cluster == cluster }.map(updated)
     }

@@ -12,7 +12,7 @@ struct Signpost {
     func admits(_ connection: Connection) -> Bool {
         do throws(TriremeError) {
             switch connection.purpose {
-            case .map: connection.leave(with: .map(try map()))
+            case .map: connection.leave(with: .map(try map(forVersion: connection.version)))
             // A client that does not name the shard has not chosen it by a key ◆.
             case .anyCluster where served == nil || served?.shard != nil: throw .needsRouter
             case .cluster(let wanted) where served == nil || (served?.shard != nil && served?.cluster != wanted):
@@ -27,8 +27,11 @@ struct Signpost {
         return false
     }
 
-    private func map() throws(TriremeError) -> ShardMap {
-        if let directory { return directory.map }
+    private func map(forVersion version: UInt8) throws(TriremeError) -> ShardMap {
+        if let map = directory?.map {
+            return version >= ClientProtocol.removalsVersion
+                ? map : try ShardMap(cluster: map.cluster, shards: map.shards)
+        }
         guard let served, served.shard == nil else {
             throw TriremeError(
                 .invalidConfiguration, "this port serves one shard, and has no shard map: name a host's clientPort")
@@ -40,6 +43,11 @@ struct Signpost {
     /// Sends the addresses of the shard that the client wants, and returns its goodbye.
     private func redirect(_ connection: Connection, to wanted: ClusterID) -> TriremeError {
         guard let entry = directory?.shard(with: wanted) else {
+            if let map = directory?.ofFile,
+                let gone = map.removed.first(where: { $0.clusterID(in: map.cluster) == wanted })
+            {
+                return .removed(shard: gone.id)
+            }
             guard wanted != directory?.cluster else { return .needsRouter }
             return TriremeError(
                 .wrongCluster,

@@ -4,11 +4,13 @@
 #include <CNIOBoringSSL_bio.h>
 #include <CNIOBoringSSL_err.h>
 #include <CNIOBoringSSL_evp.h>
+#include <CNIOBoringSSL_mem.h>
 #include <CNIOBoringSSL_pem.h>
 #include <CNIOBoringSSL_ssl.h>
 #include <CNIOBoringSSL_x509.h>
 #include <arpa/inet.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct trm_tls_context {
     SSL_CTX *settings;
@@ -17,6 +19,11 @@ struct trm_tls_context {
 struct trm_tls {
     SSL *connection;
     const char *failure;
+    size_t key_count;
+    struct {
+        char name[TRM_TLS_KEY_NAME_BYTES];
+        uint8_t bytes[TRM_TLS_KEY_BYTES];
+    } keys[TRM_TLS_KEYS];
 };
 
 /// These calls fail only without memory. To go on would skip a check.
@@ -98,14 +105,19 @@ bool trm_tls_context_trust_file(trm_tls_context *context, const char *path) {
     return settle(SSL_CTX_load_verify_locations(context->settings, path, NULL));
 }
 
-trm_tls *trm_tls_new(trm_tls_context *context, const char *server) {
+static trm_tls *begin(SSL_CTX *settings) {
     trm_tls *tls = calloc(1, sizeof *tls);
     if (!tls) abort();
     tls->failure = "no reason";
-    tls->connection = SSL_new(context->settings);
+    tls->connection = SSL_new(settings);
     BIO *in = BIO_new(BIO_s_mem()), *out = BIO_new(BIO_s_mem());
     must(tls->connection && in && out);
     SSL_set_bio(tls->connection, in, out);
+    return tls;
+}
+
+trm_tls *trm_tls_new(trm_tls_context *context, const char *server) {
+    trm_tls *tls = begin(context->settings);
     if (!server) {
         SSL_set_accept_state(tls->connection);
         return tls;
@@ -121,8 +133,66 @@ trm_tls *trm_tls_new(trm_tls_context *context, const char *server) {
     return tls;
 }
 
+/// Copies the first of this end's keys whose name is among `names`, and returns its place; -1 where there is none.
+static int find_key(SSL *connection, const char *names, uint8_t *key, unsigned capacity) {
+    const trm_tls *tls = SSL_get_ex_data(connection, 0);
+    size_t count = names && capacity >= TRM_TLS_KEY_BYTES ? strlen(names) / TRM_TLS_KEY_NAME_BYTES : 0;
+    for (size_t own = 0; own < tls->key_count; own++) {
+        for (size_t other = 0; other < count; other++) {
+            if (memcmp(tls->keys[own].name, names + other * TRM_TLS_KEY_NAME_BYTES, TRM_TLS_KEY_NAME_BYTES)) continue;
+            memcpy(key, tls->keys[own].bytes, TRM_TLS_KEY_BYTES);
+            return (int)own;
+        }
+    }
+    return -1;
+}
+
+static unsigned server_key(SSL *connection, const char *name, uint8_t *key, unsigned capacity) {
+    return find_key(connection, name, key, capacity) < 0 ? 0 : TRM_TLS_KEY_BYTES;
+}
+
+/// The server's hint lists its keys, so the ends agree while the keys rotate.
+static unsigned client_key(SSL *connection, const char *hint, char *name, unsigned name_capacity, uint8_t *key,
+                           unsigned capacity) {
+    const trm_tls *tls = SSL_get_ex_data(connection, 0);
+    int place = find_key(connection, hint, key, capacity);
+    if (place < 0 || name_capacity <= TRM_TLS_KEY_NAME_BYTES) return 0;
+    memcpy(name, tls->keys[place].name, TRM_TLS_KEY_NAME_BYTES);
+    name[TRM_TLS_KEY_NAME_BYTES] = 0;
+    return TRM_TLS_KEY_BYTES;
+}
+
+trm_tls *trm_tls_new_keyed(const void *keys, size_t count, bool is_server) {
+    SSL_CTX *settings = SSL_CTX_new(TLS_method());
+    must(count <= TRM_TLS_KEYS && settings && SSL_CTX_set_min_proto_version(settings, TLS1_2_VERSION) &&
+         SSL_CTX_set_max_proto_version(settings, TLS1_2_VERSION) &&
+         SSL_CTX_set_strict_cipher_list(settings, "ECDHE-PSK-CHACHA20-POLY1305"));
+    SSL_CTX_set_options(settings, SSL_OP_NO_TICKET);
+    SSL_CTX_set_session_cache_mode(settings, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_mode(settings, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    trm_tls *tls = begin(settings);
+    SSL_CTX_free(settings);
+    tls->key_count = count;
+    memcpy(tls->keys, keys, count * sizeof tls->keys[0]);
+    must(SSL_set_ex_data(tls->connection, 0, tls));
+    if (!is_server) {
+        SSL_set_psk_client_callback(tls->connection, client_key);
+        SSL_set_connect_state(tls->connection);
+        return tls;
+    }
+    char hint[TRM_TLS_KEYS * TRM_TLS_KEY_NAME_BYTES + 1] = {0};
+    for (size_t place = 0; place < count; place++) {
+        memcpy(hint + place * TRM_TLS_KEY_NAME_BYTES, tls->keys[place].name, TRM_TLS_KEY_NAME_BYTES);
+    }
+    must(SSL_use_psk_identity_hint(tls->connection, hint));
+    SSL_set_psk_server_callback(tls->connection, server_key);
+    SSL_set_accept_state(tls->connection);
+    return tls;
+}
+
 void trm_tls_free(trm_tls *tls) {
     SSL_free(tls->connection);
+    OPENSSL_cleanse(tls->keys, sizeof tls->keys);
     free(tls);
 }
 

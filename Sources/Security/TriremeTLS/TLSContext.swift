@@ -72,7 +72,16 @@ package final class TLSSession {
 
     private let handle: OpaquePointer
 
-    fileprivate init(_ handle: OpaquePointer) { self.handle = handle }
+    /// Whether both ends prove that they hold one of the cluster's keys.
+    package let isKeyed: Bool
+
+    fileprivate init(_ handle: OpaquePointer) { (self.handle, isKeyed) = (handle, false) }
+    /// - Parameter keys: up to eight, each with a name of 8 characters and 32 bytes.
+    package init(keys: [(name: String, bytes: [UInt8])], isServer: Bool) {
+        let all = keys.flatMap { Array($0.name.utf8) + $0.bytes }
+        precondition(all.count == keys.count * Int(TRM_TLS_KEY_NAME_BYTES + TRM_TLS_KEY_BYTES))
+        (handle, isKeyed) = (trm_tls_new_keyed(all, keys.count, isServer), true)
+    }
     deinit { trm_tls_free(handle) }
 
     package func received(_ encrypted: UnsafeRawPointer, count: Int) { trm_tls_received(handle, encrypted, count) }

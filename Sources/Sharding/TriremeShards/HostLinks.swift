@@ -13,29 +13,38 @@ package final class HostLinks: Sendable {
     private let schema: ServiceSchema?
     private let file: Shared<Configuration>
 
-    package init(
-        _ configuration: Configuration, host: Int, user: ShardHost.User?, local: ShardSupervisor,
-        schema: ServiceSchema? = nil
-    )
-        throws(TriremeError)
-    {
-        let file = Shared(configuration)
-        (self.local, id, self.user, self.file, self.schema) = (local, host, user, file, schema)
-        usage = configuration.rangesFollowSeconds == nil ? nil : UsageCounter()
-        router = ShardRouter(ShardAtlas(try configuration.shardMap)) {
-            NearestLink(to: $0, local, OtherHosts(file.value, user: user, schema: schema))
+    private let base: HostBase
+
+    package init(_ base: HostBase, user: ShardHost.User?, schema: ServiceSchema? = nil) throws(TriremeError) {
+        let file = Shared(base.configuration)
+        (self.base, local, id, self.user, self.file, self.schema) = (base, base.supervisor, base.id, user, file, schema)
+        usage = base.configuration.rangesFollowSeconds == nil ? nil : UsageCounter()
+        router = ShardRouter(ShardAtlas(try base.configuration.shardMap)) {
+            NearestLink(to: $0, base.supervisor, OtherHosts({ file.value }, user: user, schema: schema, base.network))
         }
     }
 
     var isRunning: Bool { !local.hasStopped }
-    var configuration: Configuration { file.value }
-    var others: OtherHosts { OtherHosts(configuration, user: user, schema: schema) }
+    /// It follows the directory.
+    package var configuration: Configuration { file.value }
+    var others: OtherHosts { OtherHosts({ [file] in file.value }, user: user, schema: schema, base.network) }
 
-    /// Takes a configuration that has passed `checkFollows`.
-    package func adopt(_ configuration: Configuration) throws(TriremeError) {
-        file.value = configuration
+    func adopt(_ configuration: Configuration) throws(TriremeError) {
         router.atlas.extend(to: try configuration.shardMap)
+        file.value = configuration
+        router.dropRemoved()
+        try local.listeners?.adopt(configuration)
     }
+
+    /// Why this host could not reach a shard that it lacks; `nil` where it could.
+    var obstacleToSpreading: String? {
+        Self.isLockedOut(configuration, hasUser: user != nil)
+            ? "the hosts have to reach each other's shards, and the cluster has users: \(Self.remedy)" : nil
+    }
+    private static func isLockedOut(_ file: Configuration, hasUser: Bool) -> Bool {
+        file.usersFile != nil && !hasUser && file.encryptionInUse == .off
+    }
+    private static let remedy: String = "give the cluster a keyFile, or the host a user"
 
     /// Starts to finish what others have left in this host's shards, and to let ranges follow their users.
     package func tend(_ signals: ShardSignals, _ encoder: TransactionCoding.Encoder, logger: Logger) {
@@ -52,14 +61,10 @@ package final class HostLinks: Sendable {
         guard file.maximumReplyBytes >= 1 << 20 else {
             return "maximumReplyBytes is \(file.maximumReplyBytes), and transactions need \(1 << 20) at least: raise it"
         }
-        guard file.shards.contains(where: { $0.seat(of: host) != nil }) else { return nil }
-        for shard in file.shards where [nil, .witness].contains(shard.seat(of: host)?.role) {
-            let lacksPort = shard.members.allSatisfy { file.member($0.host)?.clientPort == nil }
-            guard lacksPort || file.usersFile != nil && !hasUser else { continue }
-            return "host \(host) does not have shard \(shard.id), and has to reach it to finish transactions: "
-                + (lacksPort ? "give that shard's hosts a clientPort" : "give the host a user")
-        }
-        return nil
+        guard isLockedOut(file, hasUser: hasUser), file.shards.contains(where: { $0.seat(of: host) != nil }),
+            let shard = file.shards.first(where: { [nil, .witness].contains($0.seat(of: host)?.role) })
+        else { return nil }
+        return "host \(host) does not have shard \(shard.id), and has to reach it to finish transactions: \(remedy)"
     }
 }
 

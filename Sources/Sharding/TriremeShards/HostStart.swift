@@ -12,7 +12,8 @@ package struct HostStart: Sendable {
     let logger: Logger
     let onFailure: ShardHost.FailureHandler?
     var hasTransactions: Bool = false
-    var hasMoves: Bool = false
+    /// Set for a service whose ranges can move.
+    var moves: TransactionCoding.Encoder?
     var schema: ServiceSchema?
 
     package init(
@@ -40,6 +41,7 @@ package struct ShardStart: Sendable {
     let onFailure: @Sendable (TriremeError) async -> Void
 
     package var id: Int { part.shard }
+    package var isWitness: Bool { part.configuration.member(part.member)?.role == .witness }
 
     package func replica(_ machine: StateMachines) async throws(TriremeError) -> Replica {
         try await Replica(

@@ -3,11 +3,12 @@ import Glibc
 import Synchronization
 import TriremeServer
 
-final class LocalShards: Sendable {
+final class LocalShards: HostRunner {
     let start: HostStart
-    let supervisor: ShardSupervisor
+    let base: HostBase
     private let starting: ShardStart.Starter
-    private let parts: Mutex<[HostPlan.Part]>
+    private let present: Mutex<Configuration>
+    var supervisor: ShardSupervisor { base.supervisor }
 
     init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
         guard !start.format || !start.joins else {
@@ -15,14 +16,20 @@ final class LocalShards: Sendable {
                 .invalidArgument, "format is for a host that has never run, and joins for one that has: set one of them"
             )
         }
-        let (parts, supervisor) = try await awayFromTasks {
+        let (parts, base) = try await awayFromTasks {
             Result { () throws(TriremeError) in try Self.open(start) }
         }.get()
-        (self.start, self.starting, self.supervisor) = (start, starting, supervisor)
-        self.parts = Mutex(parts)
+        (self.start, self.starting, self.base) = (start, starting, base)
+        present = Mutex(base.configuration)
         let errors = await withTaskGroup { group in
             for part in parts {
-                group.addTask { (part.shard, await self.run(part, .start(format: start.format, joins: start.joins))) }
+                group.addTask {
+                    (
+                        part.shard,
+                        await self.run(
+                            part, base.intent(for: part.shard) ?? .start(format: start.format, joins: start.joins))
+                    )
+                }
             }
             return await group.reduce(into: [Int: TriremeError]()) { $0[$1.0] = $1.1 }
         }.sorted { $0.key < $1.key }
@@ -30,49 +37,67 @@ final class LocalShards: Sendable {
             await awayFromTasks { self.stop() }
             throw first
         }
-        for (shard, error) in errors {
-            start.logger.critical("\(error)")
-            Task { await start.onFailure?(shard, error) }
-        }
+        for (shard, error) in errors { report(error, of: shard) }
     }
 
-    private static func open(_ start: HostStart) throws(TriremeError) -> ([HostPlan.Part], ShardSupervisor) {
+    private static func open(_ start: HostStart) throws(TriremeError) -> ([HostPlan.Part], HostBase) {
         let file = start.configuration
-        let warn: @Sendable (String) -> Void = { start.logger.warning("\($0)") }
-        let plan = try HostPlan(file, host: start.id, dataDirectory: start.dataDirectory)
+        let present = try HostBase.configuration(from: file, host: start.id, dataDirectory: start.dataDirectory)
+        let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory)
         if start.format { try file.checkFounds(host: start.id) }
-        let directory = try HostDirectory(at: start.dataDirectory, file, plan: plan, format: start.format, warn: warn)
-        let listeners =
-            file.member(start.id)?.clientPort == nil ? nil : try HostListeners(file, host: start.id, warn: warn)
-        return (plan.parts, ShardSupervisor(directory, listeners: listeners, callersAreRemote: false))
+        let base = try HostBase(
+            file, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format, isDaemon: false
+        ) {
+            start.logger.warning("\($0)")
+        }
+        return (plan.parts, base)
     }
+
+    private func report(_ error: TriremeError, of shard: Int) {
+        start.logger.critical("\(error)")
+        Task { [start] in await start.onFailure?(shard, error) }
+    }
+
+    // MARK: What the directory asks for
+
+    func adopt(_ configuration: Configuration) { present.withLock { $0 = configuration } }
+
+    func start(_ part: HostPlan.Part, of configuration: Configuration, _ intent: ShardSupervisor.Intent) async {
+        if let error = await run(part, intent), !supervisor.hasStopped { report(error, of: part.shard) }
+    }
+    func stop(shard: Int) async { await supervisor.replicas[shard]?.stop(within: .seconds(2)) }
 
     // MARK: Starts
 
-    func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
-        guard let part = parts.withLock({ $0.first { $0.shard == shard } }) else {
-            throw TriremeError(.invalidArgument, start.configuration.absence(ofShard: shard, at: start.id))
-        }
-        if let error = await run(part, .start(format: start.format && !joins, joins: joins)) { throw error }
-    }
-
-    func reload(_ file: Configuration, founding: Int?) async throws(TriremeError) {
-        let (planned, added) = try await awayFromTasks { [self] in
+    /// Lists the shards that are new to this host.
+    private func plan() async throws(TriremeError) -> [HostPlan.Part] {
+        let file = present.withLock { $0 }
+        return try await awayFromTasks { [self] in
             Result { () throws(TriremeError) in
-                let planned = try HostPlan(file, host: start.id, dataDirectory: start.dataDirectory).parts
-                try supervisor.listeners?.adopt(file)
-                let added = parts.withLock { parts in
-                    let added = planned.filter { part in !parts.contains { $0.shard == part.shard } }
-                    parts += added
-                    return added
-                }
-                try supervisor.list(added, of: file)
-                return (planned, added.map(\.shard))
+                let parts = try HostPlan(file, host: start.id, dataDirectory: start.dataDirectory).parts
+                try supervisor.list(parts.filter { supervisor[$0.shard] == nil }, of: file)
+                return parts
             }
         }.get()
+    }
+
+    func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
+        guard let part = try await plan().first(where: { $0.shard == shard }) else {
+            throw TriremeError(.invalidArgument, present.withLock { $0 }.absence(ofShard: shard, at: start.id))
+        }
+        if let error = await run(part, base.intent(for: shard) ?? .start(format: start.format && !joins, joins: joins))
+        {
+            throw error
+        }
+    }
+
+    /// Starts the shards that a configuration has added. Those that the directory has given this host start by themselves.
+    func startAdded(founding: Int?) async throws(TriremeError) {
         var failure: TriremeError?
-        for part in planned
-        where added.contains(part.shard) || part.shard == founding && supervisor.replicas[part.shard] == nil {
+        for part in try await plan()
+        where base.intent(for: part.shard) == nil
+            && (part.shard == founding ? supervisor.replicas[part.shard] == nil : supervisor[part.shard] == nil)
+        {
             let error = await run(part, part.shard == founding ? .found : .start(format: false, joins: false))
             failure = failure ?? error
         }
@@ -112,17 +137,20 @@ final class LocalShards: Sendable {
 
     func stop() {
         let (replicas, directory) = supervisor.retire()
+        base.stop()
         supervisor.listeners?.stop()
         for replica in replicas { replica.stop() }
         extendLifetime(directory)
     }
+    func waitForStarts() { while supervisor.shards.contains(where: \.isClaimed) { usleep(1_000) } }
     func stop(within timeout: Duration) async {
         let (replicas, directory) = supervisor.retire()
         await withDiscardingTaskGroup { group in
             for replica in replicas { group.addTask { await replica.stop(within: timeout) } }
         }
-        await awayFromTasks { [supervisor] in
-            while supervisor.shards.contains(where: \.isClaimed) { usleep(1_000) }
+        await awayFromTasks { [self] in
+            base.stop()
+            waitForStarts()
             supervisor.listeners?.stop()
         }
         extendLifetime(directory)

@@ -40,7 +40,7 @@ final class NearestLink: ShardLink {
 
     /// Only refusals that say "not executed", and that concern this replica alone ◆.
     private var reasonsToLeave: [TriremeError.Code] {
-        shard.addresses.count > 1 ? [.stopped, .diskFull, .damagedLog] : []
+        others.count(of: shard.id) > 1 ? [.stopped, .diskFull, .damagedLog] : []
     }
 
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
@@ -57,10 +57,10 @@ final class NearestLink: ShardLink {
     private func remoteLink() throws(TriremeError) -> any ShardLink {
         // A host that has stopped sends nothing more.
         _ = try local.replica(of: shard.id)
-        let failure = local.failure(of: shard.id)
+        try local.checkIsNotAlone(in: shard.id, members: others.count(of: shard.id))
         return try remote.withLock { (remote) throws(TriremeError) in
             if let remote { return remote }
-            let link = try others.link(to: shard, failure: failure)
+            let link = try others.link(to: shard)
             remote = link
             return link
         }

@@ -2,8 +2,15 @@
 
 struct OtherHosts: Sendable {
     private var settings: RemoteSettings
+    private let present: @Sendable () -> Configuration
 
-    init(_ configuration: Configuration, user: ShardHost.User?, schema: ServiceSchema?) {
+    /// - Parameter present: gives the host's configuration, which follows the directory.
+    init(
+        _ present: @escaping @Sendable () -> Configuration, user: ShardHost.User?, schema: ServiceSchema?,
+        _ network: HostNetwork
+    ) {
+        let configuration = present()
+        self.present = present
         settings = RemoteSettings(addresses: configuration.guideAddresses, user: user?.name, secret: user?.secret)
         settings.schema = schema
         settings.renewedSecret = user?.renewedSecret
@@ -12,6 +19,13 @@ struct OtherHosts: Sendable {
             return RemoteSettings.TLS(
                 authority: tls.authority, certificate: presents ? tls.certificate : nil,
                 privateKey: presents ? tls.privateKey : nil)
+        }
+        // Until there is a directory, other hosts may run a release that lets them in only as clients.
+        let isClient =
+            configuration.members.allSatisfy { $0.clientPort != nil } && (configuration.usersFile == nil || user != nil)
+        settings.keyedTLS = {
+            guard network.version > 0 || !isClient, !network.hearsKeyless else { return nil }
+            return network.cipher.session(isServer: false)
         }
     }
 
@@ -22,13 +36,17 @@ struct OtherHosts: Sendable {
         return hosts
     }
 
-    /// - Parameter failure: why this host's own replica does not run, where it has one.
-    func link(to shard: ShardMap.Entry, failure: TriremeError?) throws(TriremeError) -> any ShardLink {
-        guard shard.addresses.isEmpty else { return try makeRemoteLink(settings, to: shard) }
-        if let failure { throw TriremeError(.stopped, failure.message, cause: failure) }
-        throw TriremeError(
-            .invalidConfiguration,
-            "shard \(shard.id) does not run on this host, and none of its hosts has a clientPort: give them one in the configuration"
-        )
+    /// How many members of a shard take commands.
+    func count(of shard: Int) -> Int { present().shard(shard)?.members.count { $0.role != .witness } ?? 0 }
+
+    func link(to shard: ShardMap.Entry) throws(TriremeError) -> any ShardLink {
+        let directions: @Sendable () -> Result<[String], TriremeError> = { [present] in
+            let file = present()
+            return file.removedShards.contains { $0.id == shard.id }
+                ? .failure(.removed(shard: shard.id)) : .success(file.linkAddresses(ofShard: shard.id))
+        }
+        var (settings, entry) = (settings, shard)
+        (settings.directions, entry.addresses) = (directions, try directions().get())
+        return try makeRemoteLink(settings, to: entry)
     }
 }

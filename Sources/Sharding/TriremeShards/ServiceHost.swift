@@ -9,7 +9,7 @@ import TriremeExecution
 /// let balance = try await host.submit(.deposit(account: 7, amount: 100))
 /// ```
 public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
-    /// The same host in the raw layer, with the map, the failures and the restarts.
+    /// The same host in the raw layer, with the map, the failures, the restarts, and the changes of hosts and shards.
     public let raw: ShardHost
     private let router: ServiceRouter<Service>
     private var coder: ServiceCoder<Service> { router.coder }
@@ -49,7 +49,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         let coder = try ServiceCoder<Service>()
         var start = start
         start.hasTransactions = Service.self is any TransactionalService.Type
-        start.hasMoves = Service.self is any MovableService.Type
+        start.moves = Service.self is any MovableService.Type ? coder.wires.steps : nil
         start.schema = coder.wires.schema
         try start.configuration.validate()
         try start.checkReach(in: start.configuration)
@@ -103,7 +103,8 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
 
     /// Moves ranges to a shard, from wherever they are. A few ranges at a time refuse commands for a moment, and all others go on.
     ///
-    /// After an error, a cancellation or a crash, each range is whole in one shard. The same call goes on with the rest.
+    /// After an error or a cancellation, each range is whole in one shard, and the same call goes on with the rest. If this host dies, another
+    /// one finishes the move.
     ///
     /// - Parameter progress: called whenever some ranges have moved.
     @discardableResult public func move(
@@ -111,7 +112,8 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     )
         async throws(TriremeError) -> MoveProgress where Service: MovableService
     {
-        try await Mover(router.coordinator, to: shard).move(try KeyRanges(checking: ranges), progress: progress)
+        try await raw.steward.move(
+            try KeyRanges(checking: ranges), to: shard, by: router.coordinator, progress: progress)
     }
 
     /// Asks all shards which ranges they own. The result has every move that had finished before the call.

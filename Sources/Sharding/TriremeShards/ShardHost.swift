@@ -15,7 +15,7 @@ public final class ShardHost: Sendable {
     /// Called once when a shard's replica cannot start, or ends by itself. It may call ``ShardHost/restart(shard:joins:)``.
     public typealias FailureHandler = @Sendable (_ shard: Int, TriremeError) async -> Void
 
-    /// The name and secret under which a host reaches the shards of other hosts, in a cluster with a users file.
+    /// The name and secret under which a host reaches the shards of other hosts, in a cluster with a users file and without a key file.
     public struct User: Sendable, CustomReflectable {
         let name: String
         let secret: String
@@ -33,17 +33,18 @@ public final class ShardHost: Sendable {
     public let id: Int
     let local: LocalShards
     let links: HostLinks
+    let steward: Steward
     package var router: ShardRouter { links.router }
 
     /// Starts the host's shards side by side, and returns when each of them runs or has failed.
     ///
     /// - Parameters:
-    ///   - configuration: one with ``Configuration/shards``, the same at every host.
+    ///   - configuration: one with ``Configuration/shards``, the same at all founders. Later the cluster's own directory has the hosts and shards.
     ///   - id: which of its members this is.
     ///   - dataDirectory: the host's own. It also has the shards' directories, unless the member lists ``Configuration/Member/disks``.
     ///   - format: the operator's word that this host has never run, or that its first start was interrupted.
     ///   - joins: the operator's word that each shard with an empty directory is new here, or has lost its data. The others start as usual.
-    ///   - user: needed where the cluster has a users file, and this host uses shards of others.
+    ///   - user: needed where the cluster has a users file and no key file, and this host uses shards of others.
     ///   - logger: its lines have the shard as metadata.
     ///   - onFailure: told of each shard that does not start while another one does, or that ends by itself.
     ///   - stateMachine: makes a shard's state machine in its initial state, for every start of that shard.
@@ -73,7 +74,7 @@ public final class ShardHost: Sendable {
     }
 
     package init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
-        guard start.configuration.rangesFollowSeconds == nil || start.hasMoves else {
+        guard start.configuration.rangesFollowSeconds == nil || start.moves != nil else {
             throw TriremeError(
                 .invalidConfiguration,
                 "rangesFollowSeconds is set, and only the ranges of a MovableService can move: make the service one, or take the setting out"
@@ -81,8 +82,12 @@ public final class ShardHost: Sendable {
         }
         let local = try await LocalShards(start, starting: starting)
         (self.local, configuration, id) = (local, start.configuration, start.id)
-        links = try HostLinks(
-            start.configuration, host: start.id, user: start.user, local: local.supervisor, schema: start.schema)
+        let links = try HostLinks(local.base, user: start.user, schema: start.schema)
+        (self.links, steward) = (
+            links,
+            Steward(local.base, links, moves: start.moves.map { Coordinator(links.router, $0) }, logger: start.logger)
+        )
+        steward.start(local)
     }
 
     /// The map that remote clients get, which follows changes of members; `nil` without a client port.
@@ -96,8 +101,7 @@ public final class ShardHost: Sendable {
     ///
     /// Where this host has no running replica of that shard, the command goes to another host as a remote client's does.
     ///
-    /// - Throws: as ``Replica/submit(_:id:deadline:durability:whenFull:timeout:)`` or `RemoteCluster.submit`. `invalidConfiguration`
-    ///   where the shard's hosts have no ``Configuration/Member/clientPort``.
+    /// - Throws: as ``Replica/submit(_:id:deadline:durability:whenFull:timeout:)`` or `RemoteCluster.submit`.
     public func submit(_ command: [UInt8], key: ShardKey, deadline: Deadline? = nil, timeout: Duration? = nil)
         async throws(TriremeError) -> [UInt8]
     {
@@ -168,16 +172,16 @@ public final class ShardHost: Sendable {
         try await local.restart(shard, joins: joins)
     }
 
-    /// Takes a configuration with added shards, and starts those of them that list this host. The running shards go on as they are.
+    /// ``change(_:progress:)`` does this at all hosts. This call takes a configuration with added shards, and starts those of them that list this host. The running shards go on as they are.
     ///
     /// - Parameter founding: the operator's word that this added shard has never run, on any host.
     /// - Throws: `invalidConfiguration` where other shards or ranges have changed; or what the start of a new replica throws.
     public func reload(_ configuration: Configuration, founding: Int? = nil) async throws(TriremeError) {
-        try configuration.checkFollows(links.configuration)
         if let founding { try configuration.checkMayFound(added: founding, at: id) }
         try local.start.checkReach(in: configuration)
-        try links.adopt(configuration)
-        try await local.reload(configuration, founding: founding)
+        let present = try await steward.reload(configuration)
+        if let founding { try present.checkMayFound(added: founding, at: id) }
+        try await local.startAdded(founding: founding)
     }
 
     /// Reads the files that `usersFile` and `tls` name again, for remote clients and other hosts.
@@ -190,6 +194,7 @@ public final class ShardHost: Sendable {
         local.stop()
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
+    package func waitForStarts() { local.waitForStarts() }
     /// Ends each replica as ``Replica/stop(within:)`` does, all side by side. It also waits for a restart in progress.
     public func stop(within timeout: Duration) async {
         await local.stop(within: timeout)

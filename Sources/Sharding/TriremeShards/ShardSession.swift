@@ -15,7 +15,8 @@ public final class ShardSession: Sendable {
         let local = host.local
         router = ShardRouter(host.router.atlas) { (shard) throws(TriremeError) in
             guard let replica = try local.replica(of: shard.id) else {
-                return try host.others.forSession(idle: idle).link(to: shard, failure: local.failure(of: shard.id))
+                try local.checkIsNotAlone(in: shard.id, members: host.others.count(of: shard.id))
+                return try host.others.forSession(idle: idle).link(to: shard)
             }
             return SessionLink(replica, idle: idle)
         }

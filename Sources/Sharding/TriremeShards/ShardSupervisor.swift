@@ -16,6 +16,8 @@ package final class ShardSupervisor: Sendable {
         /// From ``begin(_:_:)`` to ``Incarnation/release()``. No other start of the shard begins meanwhile.
         package fileprivate(set) var isClaimed: Bool = true
         package fileprivate(set) var failure: TriremeError?
+        /// The directory takes the shard off this host, so its replica's end is no failure of the host.
+        package fileprivate(set) var isLeaving: Bool = false
         fileprivate var hasServed: Bool = false
 
         package var isStarting: Bool { !hasServed && failure == nil }
@@ -33,6 +35,12 @@ package final class ShardSupervisor: Sendable {
         var slots: [Int: Slot] = [:]
         /// It holds the directory's lock; `nil` once the host has stopped.
         var directory: HostDirectory?
+        var incarnations: Int = 0
+
+        mutating func nextIncarnation() -> Int {
+            incarnations += 1
+            return incarnations
+        }
     }
 
     package let listeners: HostListeners?
@@ -67,10 +75,12 @@ package final class ShardSupervisor: Sendable {
         return replica?.hasEnded == false && replica?.host.isWitness == false ? replica : nil
     }
 
-    /// The error for a caller whose shard can be reached nowhere else.
-    func failure(of shard: Int) -> TriremeError? {
-        guard callersAreRemote else { return self[shard]?.failure }
-        return TriremeError(.stopped, "shard \(shard) does not run on this host at present: ask another one")
+    /// Throws for a shard that has failed here, and can be reached nowhere else.
+    func checkIsNotAlone(in shard: Int, members: Int) throws(TriremeError) {
+        guard members == 1, let status = self[shard], !status.isLeaving, let failure = status.failure else { return }
+        guard callersAreRemote else { throw TriremeError(.stopped, failure.message, cause: failure) }
+        throw TriremeError(
+            .stopped, "shard \(shard) does not run on this host at present, and has no other member: start it again")
     }
 
     private var stopped: TriremeError {
@@ -87,6 +97,34 @@ package final class ShardSupervisor: Sendable {
         for part in parts { directory.list(part.shard, at: part.directory, file) }
     }
 
+    var recordedShards: [Int] { state.withLock { $0.directory }?.shards ?? [] }
+    func hasStarted(_ shard: Int) -> Bool { state.withLock { $0.directory }?.hasStarted(shard) == true }
+    package func noteRanges(of shards: [ShardMap.Entry]) { state.withLock { $0.directory }?.noteRanges(of: shards) }
+
+    func expectEnd(of shards: Set<Int>) {
+        state.withLock { state in
+            for shard in state.slots.keys { state.slots[shard]?.status.isLeaving = shards.contains(shard) }
+        }
+    }
+
+    /// Deletes the data of a shard whose replica was stopped, and forgets the shard. Uses the disk.
+    func discard(_ shard: Int) throws(TriremeError) {
+        let (directory, former) = try state.withLock { (state) throws(TriremeError) in
+            guard let directory = state.directory else { throw stopped }
+            let former = state.slots[shard]
+            // ◆ No start may use the files meanwhile.
+            guard former?.status.isClaimed != true, former?.replica?.hasEnded != false else {
+                throw TriremeError(.unavailable, "shard \(shard) has not closed its files yet")
+            }
+            state.slots[shard] = Slot(status: Status(id: shard, isLeaving: true), incarnation: state.nextIncarnation())
+            return (directory, former)
+        }
+        let problem = directory.discard(shard)
+        state.withLock { $0.slots[shard] = nil }
+        extendLifetime(former)
+        if let problem { throw TriremeError(.storage, problem) }
+    }
+
     /// Claims a shard for one start. Its earlier replica gets no more commands.
     package func begin(_ part: HostPlan.Part, _ intent: Intent) throws(TriremeError) -> Incarnation {
         try state.withLock { (state) throws(TriremeError) in
@@ -95,7 +133,7 @@ package final class ShardSupervisor: Sendable {
                 throw TriremeError(.invalidArgument, "shard \(part.shard) is starting already: wait for that start")
             }
             guard let directory = state.directory else { throw stopped }
-            let number = (last?.incarnation ?? 0) + 1
+            let number = state.nextIncarnation()
             state.slots[part.shard] = Slot(status: Status(id: part.shard), incarnation: number, former: last?.replica)
             return Incarnation(part: part, intent: intent, number: number, supervisor: self, directory: directory)
         }
@@ -110,7 +148,7 @@ package final class ShardSupervisor: Sendable {
         let directory: HostDirectory? = state.withLock { state in
             guard state.slots[shard]?.incarnation == incarnation else { return nil }
             state.slots[shard]?.status.failure = failure
-            return state.directory
+            return state.slots[shard]?.status.isLeaving == true ? nil : state.directory
         }
         directory?.noteFailure(failure.message, of: shard)
         return directory != nil
@@ -161,7 +199,7 @@ extension ShardSupervisor {
 
         package func noteServing() { change { $0.status.hasServed = true } }
 
-        /// Records a failure, also after ``release()``. It returns false once the shard was started again or the host has stopped. Uses the disk.
+        /// Records a failure, also after ``release()``. It returns false once the shard was started again or is leaving, or the host has stopped. Uses the disk.
         package var noteFailure: @Sendable (TriremeError) -> Bool {
             { [weak supervisor, shard = part.shard, number] in
                 supervisor?.note($0, of: shard, incarnation: number) ?? false

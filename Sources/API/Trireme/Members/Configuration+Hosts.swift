@@ -55,18 +55,19 @@ extension Configuration {
         }
     }
 
-    private mutating func equip(at place: Int, like model: Member, adminAddress: String?) {
+    /// Gives a new host ports and disks like those of another one.
+    package mutating func equip(at place: Int, like model: Member, adminAddress: String?) {
         let bare = members[place]
         let isShared = members.count { $0.address == bare.address } > 1
         members[place].disks = model.disks.map { isShared || bare.address.hasPrefix("127.") ? "\($0)-\(bare.id)" : $0 }
         let withoutPorts = members[place]
         // On a shared machine it takes the first ports that the file leaves free.
-        for step in 0..<Shard.mostOnHost {
+        for step in 0..<(isShared ? 1_024 : Shard.mostOnHost) {
             let offset = step * ((shards.last?.id ?? 0) + 2)
             func moved(_ port: UInt16?) -> UInt16? { port.flatMap { UInt16(exactly: Int($0) + offset) } }
             (members[place].respPort, members[place].clientPort) = (moved(model.respPort), moved(model.clientPort))
             members[place].adminAddress = adminAddress ?? model.adminAddress(at: bare.address, port: moved)
-            if (try? validate()) != nil { return }
+            if !isShared || hasOwnPorts(members[place]), (try? validate()) != nil { return }
         }
         members[place] = withoutPorts
     }

@@ -139,6 +139,28 @@ package final class HostDirectory: Sendable {
         }
     }
 
+    package func hasStarted(_ shard: Int) -> Bool { record.withLock { $0[shard]?.stage == .started } }
+    package var shards: [Int] { record.withLock { $0.entries.map(\.shard) } }
+
+    /// Deletes the data of a shard that has left this host, and whose replica has ended. Returns what went wrong.
+    package func discard(_ shard: Int) -> String? {
+        guard let entry = record.withLock({ $0[shard] }) else { return nil }
+        let directory = Self.directory(of: entry, in: path)
+        // A crash leaves no half of a replica's directory.
+        let doomed = directory + ".removed"
+        guard rename(directory, doomed) == 0 || errno == ENOENT, Self.removeTree(doomed) else {
+            return "\(directory) cannot be deleted (\(String(cString: strerror(errno)))): delete it yourself"
+        }
+        change { $0[shard] = nil }
+        return nil
+    }
+    /// It follows no link.
+    private static func removeTree(_ path: String) -> Bool {
+        guard unlink(path) != 0, errno != ENOENT else { return true }
+        return errno == EISDIR && DiskDevice.names(in: path).allSatisfy { removeTree("\(path)/\($0)") }
+            && rmdir(path) == 0
+    }
+
     package func noteFailure(_ failure: String, of shard: Int) { change { $0[shard]?.failure = failure } }
 
     private func change(_ body: (inout HostRecord) -> Void) {

@@ -30,7 +30,10 @@ package struct ShardDisks {
             }
             for (shard, path) in Self.directories(in: root) { found[shard, default: []].append(path) }
         }
-        if let (shard, paths) = found.filter({ whole.shard($0.key) == nil }).min(by: { $0.key < $1.key }) {
+        let removed = whole.removedShards.map(\.id)
+        if let (shard, paths) = found.filter({ whole.shard($0.key) == nil && !removed.contains($0.key) }).min(by: {
+            $0.key < $1.key
+        }) {
             throw TriremeError(
                 .dataDirectory,
                 "\(paths[0]) has the data of shard \(shard), which the configuration does not list; a shard keeps its id and its ranges "

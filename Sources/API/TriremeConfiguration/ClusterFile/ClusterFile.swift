@@ -72,6 +72,12 @@ package enum ClusterFile {
         let file = ClusterSettings(settings)
         var configuration = try read(file, members: members, folder: folder)
         configuration.shards = try shards.shards(file)
+        for (place, text) in file.strings("removedShards").enumerated() {
+            guard let removed = RemovedShard(text) else {
+                throw invalid("removedShards.\(place) is damaged: copy it from trireme member file, or from the backup")
+            }
+            configuration.removedShards.append(removed)
+        }
         (configuration.quorums, configuration.founded) = try quorumsAndFounding(
             file, nested: nestedQuorums, acceptors: configuration.acceptors)
         try configuration.validate()

@@ -117,6 +117,10 @@ package enum ClusterFileText {
         if !configuration.shards.isEmpty {
             all.append(.init(name: "shards", value: .array(configuration.shards.map(json))))
         }
+        if !configuration.removedShards.isEmpty {
+            all.append(
+                .init(name: "removedShards", value: .array(configuration.removedShards.map { .string("\($0)") })))
+        }
         return .object(all)
     }
 
@@ -165,6 +169,7 @@ package enum ClusterFileText {
         let settings = present([
             ("id", .integer(shard.id)), ("members", .array(members)),
             ("ranges", ranges.count == 1 ? ranges[0] : .array(ranges)), ("disk", shard.disk.map(JSON.integer)),
+            ("portOffset", shard.portOffset.map(JSON.integer)),
             ("ordering", shard.ordering.map { .string($0.rawValue) }),
             ("sequencer", shard.sequencer.map { .string($0.word) }), ("interface", shard.interface.map(JSON.string)),
         ])

@@ -63,6 +63,7 @@ struct ShardSettings {
         (shard.disk, shard.interface, shard.epoch) = (
             file.int("disk"), file.string("interface"), file.int("epoch") ?? 1
         )
+        shard.portOffset = file.int("portOffset")
         shard.sequencer = file.string("sequencer").map(Configuration.Sequencer.init(word:))
         if file.string("ordering") != nil {
             shard.ordering = try file.choice("ordering", default: Configuration.Ordering.classic)

@@ -6,15 +6,17 @@ extension Configuration {
     /// - Parameter hosts: its members, of which each is among ``members``.
     /// - Throws: as ``validate()``.
     public func addingShard(on hosts: [Int]) throws(TriremeError) -> Configuration {
-        guard let last = shards.last else {
+        guard !shards.isEmpty else {
             throw TriremeError(
                 .invalidConfiguration, "the cluster has no shards, so none can be added: found it with shards")
         }
         var grown = self
-        grown.shards.append(Shard(id: last.id + 1, hosts: hosts, ranges: []))
+        grown.shards.append(Shard(id: nextShardID, hosts: hosts, ranges: []))
         try grown.validate()
         return grown
     }
+
+    package var nextShardID: Int { ((shards.map(\.id) + removedShards.map(\.id)).max() ?? -1) + 1 }
 
     /// Refuses a configuration that differs from the one in use by more than added shards, hosts and changed members.
     package func checkFollows(_ present: Configuration) throws(TriremeError) {

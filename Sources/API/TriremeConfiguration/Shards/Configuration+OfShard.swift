@@ -19,9 +19,9 @@ extension Configuration {
         }
         var own = self
         (own.shards, own.share, own.clusterID) = ([], HostShare(shard: id), shard.clusterID(in: clusterID))
-        own.members = try shard.members.map { (seat) throws(TriremeError) in try member(seat, of: id) }
+        own.members = try shard.members.map { (seat) throws(TriremeError) in try member(seat, of: shard) }
         (own.quorums, own.founded, own.epoch) = (shard.quorums, shard.founded, shard.epoch)
-        own.rangesFollowSeconds = nil
+        (own.rangesFollowSeconds, own.removedShards) = (nil, [])
         (own.ordering, own.interface) = (shard.ordering ?? ordering, shard.interface ?? interface)
         if case .site(let site) = sequencer, !own.members.contains(where: { $0.site == site }) {
             own.sequencer = .anywhere
@@ -35,7 +35,8 @@ extension Configuration {
         return own
     }
 
-    private func member(_ seat: Shard.Seat, of shard: Int) throws(TriremeError) -> Member {
+    private func member(_ seat: Shard.Seat, of owner: Shard) throws(TriremeError) -> Member {
+        let (shard, offset) = (owner.id, owner.portOffset ?? owner.id)
         guard let host = member(seat.host) else {
             throw TriremeError(
                 .invalidConfiguration,
@@ -48,10 +49,10 @@ extension Configuration {
         (member.role, member.logDevice) = (seat.role, seat.logDevice)
         member.pollsLogDevice = host.pollsLogDevice && seat.logDevice != nil
         if let port = host.respPort {
-            member.respPort = try Self.port(port, plus: shard, "respPort of member \(host.id)", of: shard)
+            member.respPort = try Self.port(port, plus: offset, "respPort of member \(host.id)", of: shard)
         }
         if let port = host.clientPort {
-            member.shardPort = try Self.port(port, plus: 1 &+ shard, "clientPort of member \(host.id)", of: shard)
+            member.shardPort = try Self.port(port, plus: 1 &+ offset, "clientPort of member \(host.id)", of: shard)
         }
         return member
     }
@@ -75,12 +76,13 @@ extension Configuration {
         get throws(TriremeError) {
             let whole = ShardMap.Entry(id: 0, cluster: clusterID, ranges: [0...KeyRange.count - 1], addresses: [])
             let entries = try shards.map { (shard) throws(TriremeError) in
-                let members = try shard.members.map { (seat) throws(TriremeError) in try member(seat, of: shard.id) }
+                let members = try shard.members.map { (seat) throws(TriremeError) in try member(seat, of: shard) }
                 return ShardMap.Entry(
                     id: shard.id, cluster: shard.clusterID(in: clusterID), ranges: shard.ranges,
                     addresses: members.compactMap(\.shardAddress))
             }
-            return try ShardMap(cluster: clusterID, shards: entries.isEmpty ? [whole] : entries)
+            return try ShardMap(
+                cluster: clusterID, founding: entries.isEmpty ? [whole] : entries, removed: removedShards)
         }
     }
 

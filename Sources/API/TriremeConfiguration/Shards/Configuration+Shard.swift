@@ -40,6 +40,8 @@ extension Configuration {
         public var founded: Founding?
         /// With ``founded``: the epoch whose members are listed.
         public var epoch: Int = 1
+        /// How far its TCP ports are above its hosts' first ones, where that is not its number.
+        package var portOffset: Int?
 
         /// A new shard. Its members get their numbers in the order of `hosts`.
         public init(id: Int, hosts: [Int], ranges: [ClosedRange<Int>]) {

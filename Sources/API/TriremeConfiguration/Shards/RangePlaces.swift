@@ -79,6 +79,6 @@ extension ShardMap {
             Entry(id: $0.id, cluster: $0.cluster, ranges: owned[$0.id] ?? [], addresses: $0.addresses)
         }
         // Each range still has one owner.
-        return (try? ShardMap(cluster: cluster, shards: entries)) ?? self
+        return (try? ShardMap(cluster: cluster, shards: entries, removed: removed)) ?? self
     }
 }

@@ -22,11 +22,12 @@ public struct ShardMap: Sendable, Equatable {
     public let cluster: ClusterID
     /// All shards, by rising number.
     public let shards: [Entry]
+    package let removed: [RemovedShard]
     /// For each range, its owner's place in ``shards``.
     private let owners: [UInt16]
 
     /// - Throws: `invalidConfiguration` unless the numbers rise, and each range has exactly one owner.
-    package init(cluster: ClusterID, shards: [Entry]) throws(TriremeError) {
+    package init(cluster: ClusterID, shards: [Entry], removed: [RemovedShard] = []) throws(TriremeError) {
         func invalid(_ text: String) -> TriremeError { TriremeError(.invalidConfiguration, "shards: \(text)") }
         var owners = [UInt16](repeating: .max, count: KeyRange.count)
         for (place, shard) in shards.enumerated() {
@@ -55,7 +56,7 @@ public struct ShardMap: Sendable, Equatable {
                 "no shard has the \(first == last ? "range \(first)" : "ranges \(first) to \(last)"); the shards together need all from 0 to \(KeyRange.count - 1)"
             )
         }
-        (self.cluster, self.shards, self.owners) = (cluster, shards, owners)
+        (self.cluster, self.shards, self.removed, self.owners) = (cluster, shards, removed, owners)
     }
 
     /// The shard with this number.

@@ -54,6 +54,9 @@ struct ShardRules {
                 "shards: shard \(shard.id) has the member \(seat.host) twice; a host keeps one copy of a shard: name another host"
             )
         }
+        if let offset = shard.portOffset, !(0...65_535).contains(offset) {
+            throw invalid("shards: shard \(shard.id) has portOffset \(offset); it must be in 0 ... 65535")
+        }
         let disks = whole.member(seat.host)?.disks.count ?? 0
         if let disk = shard.disk, !(0..<max(1, disks)).contains(disk) {
             throw invalid(

@@ -64,6 +64,7 @@ final class MoveDesk {
             guard streams.outflow == nil else { throw .locked }
             return .frozen(try freeze(request, contents, obstacle))
         case .name(let shard, let proposal): return .named(try ranges.name(shard, proposal))
+        case .fence(let fence): return .named(ranges.set(fence).name)
         case .keep(let id):
             ranges.keep(id)
             streams.keep(id)

@@ -56,6 +56,27 @@ package enum MoveStep: Sendable, Equatable {
     case usage(UsageReport)
     /// Proposes a random name for a shard. The first one stays, and is the answer.
     case name(shard: Int, TransactionHeader.ID)
+    /// The answer is `named`, with the fence that holds afterwards.
+    case fence(ShardFence)
+}
+
+/// Whether a shard takes ranges. One that is being removed takes none ◆, whatever a mover believes.
+package struct ShardFence: Sendable, Equatable {
+    /// Of the cluster whose directory has decided it. A restored cluster has another directory.
+    let cluster: UInt64
+    /// The directory's version, so that a late step undoes no newer one ◆.
+    let version: UInt64
+    package let isClosed: Bool
+
+    package init(cluster: ClusterID, version: UInt64, isClosed: Bool) {
+        (self.cluster, self.version, self.isClosed) = (cluster.low, version, isClosed)
+    }
+    package init(_ name: TransactionHeader.ID) {
+        cluster = UInt64(name.number >> 64)
+        (version, isClosed) = (UInt64(truncatingIfNeeded: name.number) >> 1, name.number & 1 == 1)
+    }
+    /// The form in which a shard stores it.
+    var name: TransactionHeader.ID { .init(UInt128(cluster) << 64 | UInt128(version << 1) | (isClosed ? 1 : 0)) }
 }
 
 /// A host abandons a move whose trace stays the same for too long.

@@ -46,7 +46,7 @@ struct RangeTable {
         var departure: Departure?
         /// By source.
         var arrivals: [Int: Arrival] = [:]
-        /// Of added shards: its own, and in the first shard those of all.
+        /// Of added shards: its own, and in the first shard those of all. The shard's fence has the number -1.
         var names: [Int: TransactionHeader.ID] = [:]
     }
 
@@ -110,6 +110,15 @@ struct RangeTable {
         return name
     }
 
+    private var fence: ShardFence? { stored.names[-1].map(ShardFence.init) }
+
+    /// Returns the fence that holds.
+    mutating func set(_ next: ShardFence) -> ShardFence {
+        if let fence, fence.cluster == next.cluster, fence.version >= next.version { return fence }
+        stored.names[-1] = next.name
+        return next
+    }
+
     /// Closes the ranges to new transactions. A shard gives up the ranges of one request at a time.
     mutating func close(_ request: RangeMove.Request) throws(TransactionRefusal) {
         guard stored.departure?.request != request else { return keep(request.id) }
@@ -126,6 +135,7 @@ struct RangeTable {
 
     func checkCanArrive(_ request: RangeMove.Request) throws(TransactionRefusal) {
         guard stored.own ?? request.target == request.target else { throw .malformed }
+        guard fence?.isClosed != true else { throw .fenced }
         // The shard may not have finished the move by which the ranges left it.
         guard request.ranges.all.allSatisfy({ self[$0] == .gone || self[$0] == .open && stored.places[$0] == nil })
         else { throw .locked }

@@ -64,7 +64,7 @@ package enum TransactionStep: Sendable, Equatable {
     /// Until all members know such a step, it is no step.
     package var needsQueues: Bool {
         switch self {
-        case .prepareInTurn, .claim, .withdraw, .stream, .handOverStream: true
+        case .prepareInTurn, .claim, .withdraw, .stream, .handOverStream, .move(.fence): true
         default: false
         }
     }
@@ -133,6 +133,8 @@ package enum TransactionRefusal: Error, Equatable {
     case occupied
     /// ``StreamableService/parts(of:from:limit:)`` has not given rising numbers.
     case unsortedParts
+    /// The target is being removed.
+    case fenced
 }
 
 /// What a shard still has to finish or to forget.
@@ -146,6 +148,9 @@ package struct TransactionBacklog: Sendable, Equatable {
     package let partners: [Int]
     /// The moves for which the shard has not voted.
     package var moves: [MoveTrace] = []
+
+    package static let empty: TransactionBacklog = TransactionBacklog(
+        prepared: [], finishedCount: 0, dueAt: nil, partners: [])
 }
 
 /// Says which finished transactions a shard may forget.

@@ -18,6 +18,7 @@ final class RemoteEnd: ShardEnd {
     }
 
     var isUsedUp: Bool { false }
+    var isOfRemovedShard: Bool { client.isOfRemovedShard }
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
     var outstanding: Int { client.outstanding }
     var session: trireme_session {

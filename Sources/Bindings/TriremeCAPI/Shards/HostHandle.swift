@@ -7,10 +7,54 @@ import TriremeExecution
 import TriremeShards
 
 final class HostHandle: @unchecked Sendable {
-    /// The shards that have started, also those that have ended since.
-    private final class Started: Sendable { let handles: Mutex<[Int: ReplicaHandle]> = Mutex([:]) }
-    /// Each shard's start takes its own, once.
-    private struct Machines: @unchecked Sendable { let byShard: [Int: CallbackStates] }
+    private final class Started: Sendable {
+        /// The shards that have started, also those that have ended since.
+        let handles: Mutex<[Int: ReplicaHandle]> = Mutex([:])
+        /// Of shards that have left the host and come back. The caller may still hold them.
+        let former: Mutex<[ReplicaHandle]> = Mutex([])
+    }
+    /// The states of the shards. Each start takes its own.
+    private final class Machines: @unchecked Sendable {
+        private struct Made: @unchecked Sendable {
+            var unused: [Int: CallbackStates] = [:]
+            var used: [CallbackStates] = []
+        }
+        private let make: (Int) throws(TriremeError) -> CallbackStates
+        private let made: Mutex<Made> = Mutex(Made())
+
+        /// Makes those of the configuration on the caller's thread.
+        init(_ options: trireme_options, _ configuration: Configuration) throws(TriremeError) {
+            let callbacks = Result { () throws(TriremeError) in try trireme_machine(from: options.machine, "machine") }
+            make = { [user = options.user] (shard) throws(TriremeError) in
+                try CallbackStates(callbacks.get(), user: user, partitions: configuration.partitions, shard: shard)
+            }
+            var first = Made()
+            defer { made.withLock { [first] in $0 = first } }
+            do throws(TriremeError) {
+                for shard in configuration.shards
+                where shard.seat(of: Int(options.id)).map({ $0.role != .witness }) == true {
+                    first.unused[shard.id] = try make(shard.id)
+                }
+            } catch {
+                for states in exchange(&first.unused, with: [:]).values { states.destroy() }
+                throw error
+            }
+        }
+
+        func take(_ shard: Int) throws(TriremeError) -> StateMachines {
+            let taken = try made.withLock { (made) throws(TriremeError) in
+                if made.unused[shard] == nil { made.unused[shard] = try make(shard) }
+                let taken = Made(used: made.unused.removeValue(forKey: shard).map { [$0] } ?? [])
+                made.used += taken.used
+                return taken
+            }
+            return taken.used[0].machines
+        }
+        func destroy() {
+            let all = made.withLock { exchange(&$0, with: Made()) }
+            for states in all.used + all.unused.values { states.destroy() }
+        }
+    }
 
     private let host: ShardHost
     private let started: Started
@@ -22,7 +66,7 @@ final class HostHandle: @unchecked Sendable {
     init(_ options: trireme_options) throws(TriremeError) {
         let (configuration, directory) = try ReplicaHandle.checked(options)
         let (notices, started) = (Notices(options), Started())
-        let machines = try Self.machines(options, configuration)
+        let machines = try Machines(options, configuration)
         let start = HostStart(
             configuration, Int(options.id), directory, Int(options.flags) & TRIREME_FORMAT != 0,
             Int(options.flags) & TRIREME_JOIN != 0, nil, notices.logger
@@ -31,8 +75,11 @@ final class HostHandle: @unchecked Sendable {
             host = try blocking { () throws(TriremeError) in
                 try await ShardHost(start) { (shard) throws(TriremeError) in
                     let replica = try await shard.replica(
-                        machines.byShard[shard.id]?.machines ?? StateMachines(NoStateMachine()))
-                    started.handles.withLock { $0[shard.id] = ReplicaHandle(ofHost: replica) }
+                        shard.isWitness ? StateMachines(NoStateMachine()) : machines.take(shard.id))
+                    let former = started.handles.withLock {
+                        $0.updateValue(ReplicaHandle(ofHost: replica), forKey: shard.id)
+                    }
+                    if let former { started.former.withLock { $0.append(former) } }
                     return replica
                 }
             }
@@ -44,33 +91,17 @@ final class HostHandle: @unchecked Sendable {
         guides = configuration.guideAddresses
     }
 
-    private static func machines(_ options: trireme_options, _ configuration: Configuration) throws(TriremeError)
-        -> Machines
-    {
-        var states: [Int: CallbackStates] = [:]
-        do throws(TriremeError) {
-            for shard in configuration.shards where shard.seat(of: Int(options.id)).map({ $0.role != .witness }) == true
-            {
-                states[shard.id] = try CallbackStates(
-                    trireme_machine(from: options.machine, "machine"), user: options.user,
-                    partitions: configuration.partitions, shard: shard.id)
-            }
-        } catch {
-            for made in states.values { made.destroy() }
-            throw error
-        }
-        return Machines(byShard: states)
-    }
-
     /// No callback is called after it.
     fileprivate func end() {
         host.stop()
+        // A shard that the directory has just brought may still be starting.
+        host.waitForStarts()
         Self.end(started, notices, machines)
     }
     private static func end(_ started: Started, _ notices: Notices, _ machines: Machines) {
-        for handle in started.handles.withLock({ $0.values }) { handle.end() }
+        for handle in started.former.withLock({ $0 }) + started.handles.withLock({ $0.values }) { handle.end() }
         notices.close()
-        for states in machines.byShard.values { states.destroy() }
+        machines.destroy()
     }
 
     fileprivate func stop(within timeout: Duration) throws(TriremeError) {

@@ -34,8 +34,11 @@ final class MergedSubscription {
         guard request.start.position == nil else {
             throw .argument("a position names one shard, and this client routes by key: give the subscription a cursor")
         }
-        let shards = request.shards ?? ends.map.shards.map(\.id)
-        (tag, kind, cursor) = (request.tag, request.kind, request.cursor ?? ShardCursor())
+        let shards = (request.shards ?? ends.map.shards.map(\.id)).filter { !ends.map.wasRemoved($0) }
+        if shards.isEmpty, let gone = request.shards?.first { throw .removed(shard: gone) }
+        var start = request.cursor ?? ShardCursor()
+        try start.pass(removedIn: ends.map, of: request.kind, among: request.shards, otherStart: request.start)
+        (tag, kind, cursor) = (request.tag, request.kind, start)
         (self.ends, self.nextTag, merge) = (ends, nextTag, FeedMerge(shards: shards))
         for shard in shards {
             guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
@@ -43,7 +46,7 @@ final class MergedSubscription {
             }
             let wasAway =
                 request.shards == nil && request.start.kind == .newest
-                && cursor.predates(ends.map.shards[place], in: ends.map)
+                && request.cursor?.predates(ends.map.shards[place], in: ends.map) == true
             lanes[shard] = Lane(
                 place: place, start: cursor.positions[shard].map(FeedStart.after) ?? (wasAway ? .first : request.start))
         }

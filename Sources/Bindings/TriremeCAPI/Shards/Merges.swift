@@ -40,9 +40,10 @@ final class Merges {
     func beginPoll() { if !lastCursors.isEmpty { lastCursors = [:] } }
 
     /// Takes the news of the shards.
-    func receive() {
+    func receive(noteRemoval: (_ shard: Int) -> Void) {
         ends.serve(.feeds) { place, end in
             let polled = copier.poll { end.poll(into: &$0, timeout: .zero) }
+            if end.isOfRemovedShard { noteRemoval(ends.map.shards[place].id) }
             for subscription in running { subscription.take(polled, from: ends.map.shards[place].id, end) }
             return polled.count == PollCopier.capacity
         }

@@ -10,16 +10,21 @@ final class MovedRequests {
     private var places: RangePlaces = RangePlaces()
     /// Asks for the map again, since keys have moved to a shard that it lacks.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant)?
+    /// It was removed, and the map does not say so yet.
+    private var lostShard: Int?
     private let settings: RemoteSettings
     private let epoll: Epoll
 
     init(_ settings: RemoteSettings, _ epoll: Epoll) { (self.settings, self.epoll) = (settings, epoll) }
 
     var count: Int { waiting.count }
-    var isIdle: Bool { draining.isEmpty }
+    var isIdle: Bool { draining.isEmpty && lostShard == nil }
     var knowsMoves: Bool { !places.runs.isEmpty }
     func hasMoved(range: Int) -> Bool { places[range] != nil }
-    func holdsBack(_ shard: Int) -> Bool { draining.contains(shard) }
+    func holdsBack(_ shard: Int) -> Bool { draining.contains(shard) || shard == lostShard }
+
+    func learn(_ map: ShardMap) { places.merge(map.removed.flatMap(\.runs)) }
+    func noteRemoval(of shard: Int, _ ends: ShardEnds) { if !ends.map.wasRemoved(shard) { lostShard = shard } }
 
     func add(_ request: MovedRequest, from shard: Int) {
         waiting.append(request)
@@ -29,10 +34,14 @@ final class MovedRequests {
 
     /// Sends what waits, as far as there is room. Returns whether new requests may go again.
     func advance(_ ends: ShardEnds, into completions: inout Completions) -> Bool {
+        if lostShard != nil {
+            guard (try? fetchMap(for: ends)) != false else { return false }
+            lostShard = nil
+        }
         while !waiting.isEmpty, completions.room > 0 {
             let request = waiting[0]
             do throws(TriremeError) {
-                guard let place = try place(of: request.run.shard, in: ends) else { return false }
+                guard let place = try place(of: request.run, in: ends) else { return false }
                 try (ends.end(at: place, for: .requests) as? RemoteEnd)?.resubmit(request)
             } catch {
                 guard error.code != .overloaded else { return false }
@@ -50,27 +59,36 @@ final class MovedRequests {
     }
 
     /// `nil` while the map is asked for.
-    private func place(of shard: Int, in ends: ShardEnds) throws(TriremeError) -> Int? {
-        if let place = ends.map.shards.firstIndex(where: { $0.id == shard }) { return place }
+    private func place(of run: RangePlaces.Run, in ends: ShardEnds) throws(TriremeError) -> Int? {
+        let shard = run.shard
+        if ends.map[shard] == nil, !ends.map.wasRemoved(shard), try !fetchMap(for: ends) { return nil }
+        // The notice does not say which of its ranges has the key.
+        guard !ends.map.wasRemoved(shard) else { throw .removed(shard: shard) }
+        guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "keys have moved to shard \(shard), which the host that was asked does not know yet: send the request again"
+            )
+        }
+        return place
+    }
+
+    /// Returns whether the map has come.
+    private func fetchMap(for ends: ShardEnds) throws(TriremeError) -> Bool {
         if lookup == nil {
             let client = try RemoteClient(settings, wantsMap: true)
             try epoll.add(client.descriptor)
             lookup = (client, .now)
         }
-        guard let (client, since) = lookup.take() else { return nil }
+        guard let (client, since) = lookup.take() else { return false }
         guard try client.connects(within: .zero), let map = client.map else {
             if let timeout = settings.timeout, .now - since >= timeout { throw client.timedOut(after: timeout) }
             lookup = (client, since)
-            return nil
+            return false
         }
         ends.extend(to: map)
-        guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
-            throw TriremeError(
-                .invalidConfiguration,
-                "keys have moved to shard \(shard), which the host that was asked does not know: let every host reload the cluster's present configuration"
-            )
-        }
-        return place
+        learn(map)
+        return true
     }
 
     /// Gives back the tags of a client that closes.

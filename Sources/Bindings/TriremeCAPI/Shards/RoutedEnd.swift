@@ -49,6 +49,7 @@ final class RoutedEnd: ClientEnd {
 
     private func adopt(_ map: ShardMap) {
         let ends = ShardEnds(map, epoll, make: make)
+        moved?.learn(map)
         (shards, lookup) = ((ends, Merges(ends)), nil)
     }
 
@@ -201,13 +202,14 @@ final class RoutedEnd: ClientEnd {
     private func take(into completions: inout Completions) -> Bool {
         guard let (ends, merges) = shards else { return false }
         ends.look()
-        merges.receive()
+        merges.receive { moved?.noteRemoval(of: $0, ends) }
         // Entries get half of the room first, so that neither kind starves the other.
         merges.deliver(limit: (completions.room + 1) / 2, into: &completions)
         let hadNews =
             completions.room > 0
-            && ends.serve(.requests, untilFull: true) { _, end in
+            && ends.serve(.requests, untilFull: true) { place, end in
                 end.poll(into: &completions, timeout: .zero)
+                if end.isOfRemovedShard { moved?.noteRemoval(of: ends.map.shards[place].id, ends) }
                 return completions.room == 0
             }
         let hasFollowed = moved?.isIdle == false && moved?.advance(ends, into: &completions) == true

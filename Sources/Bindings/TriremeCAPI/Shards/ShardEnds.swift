@@ -14,6 +14,11 @@ protocol ShardEnd: ClientEnd {
     func progress(of tag: UInt64) -> FeedProgress?
     /// Whether it can take no more requests, and has given back all tags.
     var isUsedUp: Bool { get }
+    var isOfRemovedShard: Bool { get }
+}
+
+extension ShardEnd {
+    var isOfRemovedShard: Bool { false }
 }
 
 /// One descriptor for many.
@@ -62,9 +67,15 @@ final class ShardEnds {
 
     /// Takes a map with the same shards and other ranges.
     func adopt(_ moved: ShardMap) { map = moved }
-    /// Takes a map with added shards.
-    func extend(to larger: ShardMap) {
-        guard larger.shards.starts(with: map.shards, by: { $0.cluster == $1.cluster }) else { return }
+    /// Takes a map with added or removed shards. A removed one keeps its place, without ranges.
+    func extend(to next: ShardMap) {
+        let gone = map.shards.filter { next.wasRemoved($0.id) }.map {
+            ShardMap.Entry(id: $0.id, cluster: $0.cluster, ranges: [], addresses: $0.addresses)
+        }
+        let entries = (next.shards + gone).sorted { $0.id < $1.id }
+        guard next.follows(map), entries.starts(with: map.shards, by: { $0.cluster == $1.cluster }),
+            let larger = try? ShardMap(cluster: next.cluster, shards: entries, removed: next.removed)
+        else { return }
         let added = 2 * (larger.shards.count - map.shards.count)
         slots += Array(repeating: Slot(), count: added)
         events += Array(repeating: epoll_event(), count: added)

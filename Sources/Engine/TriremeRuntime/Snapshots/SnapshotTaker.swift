@@ -86,7 +86,12 @@ package struct SnapshotTaker {
     }
 
     func fill(_ report: inout ReplicaReport, core: borrowing ReplicaCore) {
-        if !isAskedFor(core) { report.snapshotRequest = asked.request }
+        if !isAskedFor(core) {
+            report.snapshotRequest = asked.request
+            report.begunSnapshot = .init(request: asked.request, slot: core.snapshot.slot)
+        } else if let slot = inFlight?.slot, slot >= asked.slot {
+            report.begunSnapshot = .init(request: asked.request, slot: slot)
+        }
         report.snapshotFailures = failures.report
         report.isSnapshotRefused = refused != nil
     }

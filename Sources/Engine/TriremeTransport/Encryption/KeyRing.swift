@@ -42,6 +42,8 @@ package final class KeyRing: Sendable {
         }
     }
 
+    package var secrets: [any SharedSecret] { state.withLock { $0.secrets } }
+
     /// Whether the key file was refused when it was last read. A restart would then not give these secrets.
     package var isFileRefused: Bool {
         get { state.withLock { $0.isFileRefused } }

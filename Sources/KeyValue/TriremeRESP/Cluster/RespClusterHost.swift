@@ -20,6 +20,9 @@ package final class RespClusterHost: Sendable {
         var usage: UsageCounter?
         var catchUp: (@Sendable (Int) async -> Bool)?
         var lateReplies: @Sendable (Int) -> LateReplies = { _ in LateReplies() }
+        var gossip: RespGossip?
+        /// The nodes that serve here, by shard.
+        var nodes: [Int: RespClusterNode] = [:]
         var isStopped: Bool = false
     }
     let id: Int
@@ -34,15 +37,16 @@ package final class RespClusterHost: Sendable {
     private let threads: [MultiThreadedEventLoopGroup]
 
     /// It starts a thread for the probes, and one for each of the host's shards, but no more than there are cores.
-    package convenience init(_ configuration: Configuration, host: Int) throws(TriremeError) {
+    package convenience init(_ configuration: Configuration, host: Int, gossip: RespGossip) throws(TriremeError) {
         let map = try configuration.shardMap
         let servers = MultiThreadedEventLoopGroup(
             numberOfThreads: min(Self.nodeCount(configuration, host), System.coreCount))
         let probes = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let probing = probes.next()
         self.init(configuration, map, host: host, servers: servers, probing: probing, threads: [probes, servers]) {
-            RespProbe.ask($0, on: probing)
+            RespProbe.ask($0, by: gossip, on: probing)
         }
+        state.withLock { $0.gossip = gossip }
     }
 
     /// For tests, which move the event loop and answer the probes.
@@ -97,12 +101,25 @@ package final class RespClusterHost: Sendable {
         set { state.withLock { $0.usage = newValue } }
     }
 
-    /// Takes a configuration with added shards.
+    /// Takes the hosts and shards in force.
     package func adopt(_ configuration: Configuration) throws(TriremeError) {
-        prober.extend(to: Self.views(configuration, id))
+        prober.follow(Self.views(configuration, id))
         hints.extend(to: try configuration.shardMap)
         state.withLock { $0.configuration = configuration }
     }
+
+    /// Until the cluster has a directory, hosts of an earlier release may probe the RESP ports.
+    var answersPlainProbes: Bool { state.withLock { $0.gossip }?.isInUse() != true }
+
+    /// Answers what ``RespGossip`` has brought from another host. The node's own event loop does, so a node that hangs is silent.
+    package func answer(probe: [UInt8], reply: @escaping @Sendable ([UInt8]) -> Void) {
+        let wanted = String(decoding: probe, as: UTF8.self)
+        guard let node = state.withLock({ $0.nodes.values.first { "\($0.cluster)" == wanted } }) else {
+            return reply([])
+        }
+        post(to: node.eventLoop) { reply(Array(node.probeAnswer.utf8)) }
+    }
+    func note(_ node: RespClusterNode, serves: Bool) { state.withLock { $0.nodes[node.shard] = serves ? node : nil } }
 
     /// A shard's own state has changed.
     package func note(_ view: RangeView, of shard: Int) {
@@ -125,7 +142,9 @@ package final class RespClusterHost: Sendable {
     }
 
     private static func nodeCount(_ configuration: Configuration, _ host: Int) -> Int {
-        max(1, configuration.shards.count { $0.seat(of: host) != nil })
+        let own = configuration.shards.count { $0.seat(of: host) != nil }
+        // A new host gets its shards later.
+        return own > 0 ? own : min(4, configuration.shards.count)
     }
 
     /// The node of a shard whose replica on this host is not a witness. It does not keep the replica alive.
@@ -157,7 +176,7 @@ package final class RespClusterHost: Sendable {
         of shard: Int, storeVersion: @escaping @Sendable () -> Int = { 1 },
         state: @escaping @Sendable () -> RespNodeState
     ) -> RespClusterNode {
-        guard let place = configuration.shards.firstIndex(where: { $0.id == shard }) else {
+        guard let place = prober.place(ofShard: shard) else {
             preconditionFailure("a node of a shard that the configuration does not have")
         }
         prober.note(runsHere: true, at: place)
@@ -181,7 +200,7 @@ package final class RespClusterHost: Sendable {
 /// One replica of a shard, as Redis Cluster's clients see it.
 package struct RespClusterNode: Sendable {
     let host: RespClusterHost
-    /// The shard's index in the cluster file.
+    /// The index of the shard's view.
     let place: Int
     let shard: Int
     /// The shard's.
@@ -196,6 +215,11 @@ package struct RespClusterNode: Sendable {
 
     var id: String { RespNodeAddress.id(cluster: cluster, host: host.id) }
 
+    /// Its server listens.
+    package func arrive() { host.note(self, serves: true) }
     /// Its server has stopped.
-    func leave() { host.prober.note(runsHere: false, at: place) }
+    func leave() {
+        host.note(self, serves: false)
+        host.prober.note(runsHere: false, at: place)
+    }
 }

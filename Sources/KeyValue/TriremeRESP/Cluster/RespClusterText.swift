@@ -83,7 +83,7 @@ struct RespClusterText {
             ("slots_assigned", assigned), ("slots_ok", assigned - failed), ("slots_pfail", 0),
             ("slots_fail", failed), ("known_nodes", views.reduce(0) { $0 + $1.nodes.count }),
             ("size", views.count { !ranges($0).isEmpty }), ("current_epoch", views.count),
-            ("my_epoch", own.place + 1),
+            ("my_epoch", (views.firstIndex { $0.shard.id == own.shard } ?? 0) + 1),
         ]
         return "cluster_state:\(failed == 0 && assigned == KeyRange.count ? "ok" : "fail")\r\n"
             + numbers.map { "cluster_\($0):\($1)\r\n" }.joined()

@@ -239,7 +239,9 @@ extension RespConnection {
         let answer = {
             self.reply {
                 fill(
-                    RespClusterText(views: node.host.prober.views, owners: node.host.hints.presentShards, own: node),
+                    RespClusterText(
+                        views: node.host.prober.views.filter { !$0.isRemoved }, owners: node.host.hints.presentShards,
+                        own: node),
                     &$0)
             }
         }
@@ -250,12 +252,12 @@ extension RespConnection {
 
 extension RespClusterNode {
     fileprivate func redirection(of range: Int, to owner: Int) -> String {
-        guard owner != shard else {
-            return RespError.behind
-        }
+        // A shard may still name one that has passed the range on, and was removed.
+        let owner = host.hints.wasRemoved(owner) ? host.hints.owner(ofRange: range) : owner
+        guard owner != shard else { return RespError.behind }
         guard let place = host.prober.place(ofShard: owner) else {
             return
-                "-CLUSTERDOWN the key has moved to shard \(owner), which this host's cluster file lacks: replace the file, and run trireme shard reload\r\n"
+                "-CLUSTERDOWN the key has moved to shard \(owner), which this host does not know yet: try again\r\n"
         }
         return RespError.moved(range, to: host.prober.view(place))
     }
@@ -288,12 +290,12 @@ extension RespError {
     fileprivate static let invalidSlot: String = "-ERR Invalid slot\r\n"
     fileprivate static let invalidSlotOrCount: String = "-ERR Invalid slot or number of keys\r\n"
     static let fixedCluster: String =
-        "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT, MYID and MYSHARDID are served: the cluster file lists the shards, 'trireme shard' moves their ranges, and 'trireme member' changes their members\r\n"
+        "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT, MYID and MYSHARDID are served: 'trireme shard' changes the shards and moves their ranges, and 'trireme host' changes the hosts\r\n"
 
     fileprivate static func moved(_ range: Int, to view: RespShardView) -> String {
         guard let node = view.primary?.address else {
             return
-                "-CLUSTERDOWN no member of shard \(view.shard.id) has a respPort in this host's cluster file: give them one, and restart this host\r\n"
+                "-CLUSTERDOWN no member of shard \(view.shard.id) has a respPort: give them one, and restart them\r\n"
         }
         return "-MOVED \(range) \(node.name):\(node.port)\r\n"
     }

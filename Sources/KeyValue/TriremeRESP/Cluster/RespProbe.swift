@@ -1,4 +1,5 @@
-// How one host asks a Redis node whether it serves: one line each way on the RESP port, before TLS and without a user.
+// How one host asks a Redis node whether it serves: through the hosts' gossip. While the cluster may have hosts of a release without that, it
+// sends one line each way on the RESP port, before TLS and without a user.
 import NIOCore
 import NIOPosix
 import Trireme
@@ -37,6 +38,29 @@ package struct RespNodeState: Sendable, Equatable {
     }
 }
 
+/// What a Redis Cluster needs of the hosts' gossip.
+package struct RespGossip: Sendable {
+    package typealias Ask =
+        @Sendable (_ host: Int, [UInt8], Duration, _ settle: @escaping @Sendable ([UInt8]?) -> Void) -> Void
+
+    /// Whether all hosts take part.
+    let isInUse: @Sendable () -> Bool
+    /// It settles at once for a host that the gossip has found dead.
+    let ask: Ask
+
+    package init(isInUse: @escaping @Sendable () -> Bool, ask: @escaping Ask) {
+        (self.isInUse, self.ask) = (isInUse, ask)
+    }
+}
+
+extension RespClusterNode {
+    var probeAnswer: String {
+        var state = state()
+        state.runs = ranges.arrived
+        return state.line
+    }
+}
+
 enum RespProbe {
     /// For two round trips between continents.
     private static var timeout: TimeAmount { .seconds(1) }
@@ -47,7 +71,19 @@ enum RespProbe {
     private static func question(_ cluster: ClusterID) -> String { "\(marker)\(cluster)\n" }
 
     /// Call it on `eventLoop`. The result is `nil` where the node does not answer in time; the future never fails.
-    static func ask(_ node: RespNodeAddress, on eventLoop: any EventLoop) -> EventLoopFuture<RespNodeState?> {
+    static func ask(_ node: RespNodeAddress, by gossip: RespGossip, on eventLoop: any EventLoop) -> EventLoopFuture<
+        RespNodeState?
+    > {
+        guard gossip.isInUse() else { return askPlainly(node, on: eventLoop) }
+        let answer = eventLoop.makePromise(of: RespNodeState?.self)
+        gossip.ask(node.host, Array("\(node.cluster)".utf8), .nanoseconds(timeout.nanoseconds)) { bytes in
+            answer.succeed(
+                bytes.flatMap { $0.isEmpty ? nil : RespNodeState(line: String(decoding: $0, as: UTF8.self)) })
+        }
+        return answer.futureResult
+    }
+
+    static func askPlainly(_ node: RespNodeAddress, on eventLoop: any EventLoop) -> EventLoopFuture<RespNodeState?> {
         let answer = eventLoop.makePromise(of: RespNodeState?.self)
         let deadline = eventLoop.scheduleTask(in: timeout) { answer.succeed(nil) }
         let bootstrap = ClientBootstrap(group: eventLoop).connectTimeout(timeout).channelInitializer { channel in
@@ -97,10 +133,8 @@ enum RespProbe {
                 return context.pipeline.syncOperations.removeHandler(context: context, promise: nil)
             }
             // Whoever does not know the shard's ID learns nothing.
-            if bytes.starts(with: question(node.cluster).utf8) {
-                var state = node.state()
-                state.runs = node.ranges.arrived
-                return context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: state.line))).whenComplete {
+            if bytes.starts(with: question(node.cluster).utf8), node.host.answersPlainProbes {
+                return context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: node.probeAnswer))).whenComplete {
                     [channel = context.channel] _ in
                     channel.close(promise: nil)
                 }

@@ -40,12 +40,21 @@ final class RespProber: @unchecked Sendable {
         gap = .microseconds(Int64(max(10_000, 200 * nodes)))
     }
 
-    /// In the order of the cluster file.
+    /// In the order in which this host has learnt of the shards.
     var views: [RespShardView] { shards.withLock { $0 } }
     func view(_ place: Int) -> RespShardView { shards.withLock { $0[place] } }
     func place(ofShard id: Int) -> Int? { shards.withLock { $0.firstIndex { $0.shard.id == id } } }
-    /// Takes the views after those that it has.
-    func extend(to views: [RespShardView]) { shards.withLock { $0 += views.dropFirst($0.count) } }
+    /// Takes the views of the present shards.
+    func follow(_ views: [RespShardView]) {
+        shards.withLock { known in
+            for place in known.indices {
+                let newer = views.first { $0.shard.id == known[place].shard.id }
+                known[place].isRemoved = newer == nil
+                if let newer { known[place].follow(newer) }
+            }
+            known += views.filter { view in !known.contains { $0.shard.id == view.shard.id } }
+        }
+    }
     func note(runsHere: Bool, at place: Int) { shards.withLock { $0[place].note(runsHere: runsHere) } }
 
     /// Fulfils the promise once the views of these shards are newer than this call, and never during it.

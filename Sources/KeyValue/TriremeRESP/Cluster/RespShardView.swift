@@ -28,13 +28,15 @@ struct RespShardView: Sendable {
         fileprivate func isChecked(since time: NIODeadline) -> Bool { checked.map { $0.start >= time } ?? false }
     }
 
-    let shard: Configuration.Shard
+    private(set) var shard: Configuration.Shard
+    /// Its place stays, since questions name places.
+    var isRemoved: Bool = false { didSet { if isRemoved { nodes = [] } } }
     let cluster: ClusterID
     /// In the order of preference.
     private(set) var nodes: [Node] = []
     /// Of the list of members; 0: any list that a node tells is newer.
     private var epoch: Int
-    private let hosts: [Int: Configuration.Member]
+    private var hosts: [Int: Configuration.Member]
     private let ownHost: Int
     /// This host runs a node of the shard, whatever the others say.
     private var runsHere: Bool = false
@@ -49,13 +51,27 @@ struct RespShardView: Sendable {
 
     // MARK: Members
 
+    /// Takes the members and hosts of a newer view, and keeps what it knows of those that stay.
+    mutating func follow(_ newer: RespShardView) {
+        let isBehind = newer.epoch < epoch && newer.shard == shard
+        let ids = isBehind ? nodes.map(\.address.host) : newer.shard.servingHosts
+        (shard, hosts, epoch) = (newer.shard, newer.hosts, isBehind ? epoch : newer.epoch)
+        nodes = nodes.filter { old in
+            newNode(on: old.address.host).map {
+                ($0.address.name, $0.address.port) == (old.address.name, old.address.port)
+            } == true
+        }
+        list(ids)
+    }
+
     mutating func note(runsHere: Bool) {
         self.runsHere = runsHere
         list(nodes.map(\.address.host))
     }
 
-    /// Only hosts of this host's cluster file count, so an answer cannot send clients out of the cluster.
+    /// Only hosts that this one knows count, so an answer cannot send clients out of the cluster.
     private mutating func list(_ ids: [Int]) {
+        guard !isRemoved else { return }
         let all = Set(ids + (runsHere ? [ownHost] : [])).sorted().compactMap { id in
             nodes.first { $0.address.host == id } ?? newNode(on: id)
         }
@@ -67,7 +83,9 @@ struct RespShardView: Sendable {
     }
 
     private func newNode(on id: Int) -> Node? {
-        guard let host = hosts[id], let port = host.respPort.flatMap({ UInt16(exactly: Int($0) + shard.id) }) else {
+        guard let host = hosts[id],
+            let port = host.respPort.flatMap({ UInt16(exactly: Int($0) + (shard.portOffset ?? shard.id)) })
+        else {
             return nil
         }
         let address = RespNodeAddress(

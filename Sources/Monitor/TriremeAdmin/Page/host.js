@@ -33,6 +33,8 @@ function show(host) {
   document.title = `${ready}/${own.length} shards, Trireme`;
   byId("shards").classList.remove("gone");
   byId("shards").replaceChildren(...host.shards.map(row));
+  byId("cluster").hidden = !host.directory;
+  byId("directory").replaceChildren(...(host.directory ?? []).map((line) => element("div", `${line[0].toUpperCase()}${line.slice(1)}.`)));
   byId("no-events").hidden = host.events.length > 0;
   byId("log").hidden = host.events.length === 0;
   byId("events").replaceChildren(

@@ -24,16 +24,19 @@ package final class HostSite: AdminPages {
     private let host: Int
     private let log: RecentLogLines
     private let owners: @Sendable () -> [ShardMap.Entry]
+    private let directory: @Sendable () -> [String]?
     private let state: Mutex<State>
 
     /// - Parameters:
     ///   - configuration: with shards.
     ///   - owners: tells where ranges have moved.
+    ///   - directory: gives ``HostStatus/directory``.
     package init(
         _ configuration: Configuration, host: Int, log: RecentLogLines, wording: Wording, gate: AdminGate,
-        owners: @escaping @Sendable () -> [ShardMap.Entry] = { [] }
+        owners: @escaping @Sendable () -> [ShardMap.Entry] = { [] },
+        directory: @escaping @Sendable () -> [String]? = { nil }
     ) {
-        self.owners = owners
+        (self.owners, self.directory) = (owners, directory)
         self.gate = gate
         self.host = host
         self.log = log
@@ -42,10 +45,10 @@ package final class HostSite: AdminPages {
     }
 
     /// A shard that starts again gets a new site.
-    package func add(_ site: AdminSite, asShard shard: Int, of configuration: Configuration) {
+    package func add(_ site: AdminSite, asShard shard: Int) {
         let address = state.withLock { state in
             state.left.remove(shard)
-            (state.sites[shard], state.configuration) = (site, configuration)
+            state.sites[shard] = site
             return state.ownAddress
         }
         address.map(site.listens)
@@ -55,6 +58,9 @@ package final class HostSite: AdminPages {
 
     /// The shard has removed this host, and no longer counts for its health.
     package func leave(_ shard: Int) { state.withLock { _ = $0.left.insert(shard) } }
+
+    /// The shard's data is deleted here.
+    package func drop(_ shard: Int) { _ = state.withLock { $0.sites.removeValue(forKey: shard) } }
 
     private var sites: [(shard: Int, site: AdminSite)] {
         state.withLock { state in state.sites.filter { !state.left.contains($0.key) } }.map { ($0.key, $0.value) }
@@ -110,7 +116,14 @@ package final class HostSite: AdminPages {
     package var configurationInForce: Configuration {
         var file = state.withLock { $0.configuration }
         for (shard, site) in sites {
-            if let inForce = site.host?.configurationInForce { file.update(shard: shard, to: inForce, model: host) }
+            guard let inForce = site.host?.configurationInForce, let known = try? file.ofShard(shard) else { continue }
+            // A replica knows the members that were added only by their addresses as numbers.
+            let isKnown =
+                inForce.members.map(\.id) == known.members.map(\.id)
+                && known.members.contains { HostName.isNeeded($0.address) }
+            if inForce.epoch > known.epoch || inForce.epoch == known.epoch && !isKnown {
+                file.update(shard: shard, to: inForce, model: host)
+            }
         }
         return file.withAbsolutePaths
     }
@@ -141,7 +154,9 @@ package final class HostSite: AdminPages {
             guard let site = sites[shard.id] else { return elsewhere(shard, ranges: ranges, configuration) }
             return site.status(asShard: shard.id, ranges: ranges)
         }
-        return HostStatus(host: host, cluster: configuration.clusterID, shards: shards)
+        var status = HostStatus(host: host, cluster: configuration.clusterID, shards: shards)
+        status.directory = directory()
+        return status
     }
 
     private func elsewhere(_ shard: Configuration.Shard, ranges: String, _ configuration: Configuration) -> ShardStatus

@@ -9,6 +9,8 @@ package struct HostStatus: Decodable, Sendable {
     package let host: Int
     package let clusterID: String
     package let shards: [ShardStatus]
+    /// Sentences about the directory, the other hosts and the running changes; `nil` where the host does not run, or has no directory.
+    package var directory: [String]?
 
     package init(host: Int, cluster: ClusterID, shards: [ShardStatus]) {
         self.host = host
@@ -23,18 +25,19 @@ package struct HostStatus: Decodable, Sendable {
 
     /// The shards of this host.
     package var own: [ShardStatus] { shards.filter { $0.state != .elsewhere } }
-    package var isReady: Bool { !own.isEmpty && own.allSatisfy { $0.state == .ready } }
+    package var isReady: Bool { (!own.isEmpty || directory != nil) && own.allSatisfy { $0.state == .ready } }
 
     package var lines: [String] {
         let warnings = shards.flatMap { shard in shard.warnings.map { "shard \(shard.shard): \($0)" } }
         let ready = "host \(host): \(own.count { $0.state == .ready }) of its \(own.count) shards are ready"
-        return (shards.map(\.line) + [ready] + warnings).map(\.printable)
+        return (shards.map(\.line) + [ready] + (directory ?? []) + warnings).map(\.printable)
     }
 
     package var json: [JSON.Member] {
         [
             .init(name: "shards", value: .array(shards.map(\.json))), .init(name: "host", value: .integer(host)),
             .init(name: "clusterID", value: .string(clusterID)), .init(name: "isReady", value: .bool(isReady)),
+            .init(name: "directory", value: directory.map { .array($0.map(JSON.string)) } ?? .null),
         ]
     }
 }

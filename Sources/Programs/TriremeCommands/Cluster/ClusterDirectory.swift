@@ -3,6 +3,7 @@ import Glibc
 import Trireme
 import TriremeCLISupport
 import TriremeEncryption
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 
@@ -85,11 +86,21 @@ package struct ClusterDirectory {
         configuration = try ClusterFile.loadFounding(file)
     }
 
-    /// Those of one process, each with its shard.
-    package func respPorts(of id: Int) -> [(shard: Int, port: UInt16)] {
-        let shards = configuration.shards.filter { $0.seat(of: id) != nil }.map(\.id)
-        guard let first = configuration.member(id)?.respPort else { return [] }
-        return (configuration.shards.isEmpty ? [0] : shards).map { ($0, first + UInt16($0)) }
+    /// The newest directory that any host in `path` has stored.
+    static func newest(in path: String, of cluster: ClusterID) -> Directory? {
+        let hosts = ((try? DirectoryEntries.names(in: path)) ?? []).filter { Int($0) != nil }
+        return hosts.compactMap { try? DirectoryFile(in: "\(path)/\($0)", of: cluster).read()?.directory }.max {
+            $0.version < $1.version
+        }
+    }
+
+    /// Makes the data directory of a host that was added. It has the cluster's directory, since the founders' file lacks the host.
+    func prepare(host id: Int, with directory: Directory) throws {
+        guard mkdir(replica(id), 0o700) == 0 || errno == EEXIST,
+            DirectoryFile(in: replica(id), of: configuration.clusterID).seed(directory)
+        else {
+            throw CLIError("\(replica(id)) cannot be prepared (\(String(cString: strerror(errno))))")
+        }
     }
 
     // MARK: the first start
@@ -102,6 +113,7 @@ package struct ClusterDirectory {
             for directory in [replica(id)] + ShardDisks.directories(in: replica(id)).map(\.path) {
                 for name in [
                     "memory", "counters", "executing", "shards", "access", "access.new", "required-access", "store",
+                    DirectoryFile.name,
                 ] {
                     unlink("\(directory)/\(name)")
                 }
@@ -172,5 +184,16 @@ package struct ClusterDirectory {
             }
         }
         return true
+    }
+}
+
+extension Configuration {
+    /// Those of one process, each with its shard.
+    package func respPorts(of id: Int) -> [(shard: Int, port: UInt16)] {
+        guard let first = member(id)?.respPort else { return [] }
+        guard !shards.isEmpty else { return [(0, first)] }
+        return shards.filter { $0.seat(of: id) != nil }.map {
+            ($0.id, first &+ UInt16(clamping: $0.portOffset ?? $0.id))
+        }
     }
 }

@@ -1,14 +1,17 @@
 // The parent of a local cluster: starts serve processes, says when one ends, starts one again when asked, ends all.
 import ArgumentParser
 import Glibc
-import Trireme
+import TriremeShards
 import TriremeTerminal
 
 final class LocalCluster {
     private let directory: ClusterDirectory
     private let signals: SignalWatch
     private let control: ControlSocket
-    private var children: [ChildProcess] = []
+    private var children: [Int: ChildProcess] = [:]
+    /// The founders' file, with the hosts and shards that the cluster has now.
+    private var configuration: Configuration
+    private var reviewedAt: ContinuousClock.Instant = .now
     private var toldEnd: Set<Int> = []
     /// The start is over.
     private var isUp: Bool = false
@@ -16,49 +19,78 @@ final class LocalCluster {
     init(_ directory: ClusterDirectory, signals: SignalWatch) throws {
         self.directory = directory
         self.signals = signals
+        configuration = directory.configuration
         control = try ControlSocket(in: directory.path)
     }
 
-    private var configuration: Configuration { directory.configuration }
     private var noun: String { directory.noun }
 
     /// Runs until a signal says end.
     /// - Throws: an exit code, when the cluster could not be started whole.
     func run() throws {
-        defer { children.end(patienceMilliseconds: 5_000) }
+        defer { Array(children.values).end(patienceMilliseconds: 5_000) }
+        if !directory.isNew { try followDirectory() }
         for member in configuration.members {
-            for (_, port) in directory.respPorts(of: member.id) where try !waitUntilFree(port) {
+            for (_, port) in configuration.respPorts(of: member.id) where try !waitUntilFree(port) {
                 throw CLIError(
                     "port \(port) for \(noun) \(member.id) is in use (`ss -ltnp` shows by whom): give another --resp-port to "
                         + "a new --data, or free it")
             }
         }
         for member in configuration.members {
-            children.append(try start(member.id, format: directory.needsFormat(member.id)))
+            children[member.id] = try start(member.id, format: directory.needsFormat(member.id))
         }
         for member in configuration.members {
             if try waitUntilItAnswers(member.id) {
                 Terminal.say(line(member.id))
-            } else if directory.isNew || children[member.id].isRunning {
+            } else if directory.isNew || children[member.id]?.isRunning == true {
                 throw ExitCode(1)
             }
         }
         // A member may have been removed since the first start. The others go on without it.
-        guard children.contains(where: \.isRunning) else { throw ExitCode(1) }
+        guard children.values.contains(where: \.isRunning) else { throw ExitCode(1) }
         directory.finishFirstStart()
         isUp = true
         if let page = configuration.members[0].adminAddress.flatMap(HostPort.init), Self.listens(page.port) {
             Terminal.say("\(configuration.tls == nil ? "http" : "https")://\(page)/ shows how they fare")
         }
         if !configuration.shards.isEmpty,
-            let port = children.indices.flatMap(directory.respPorts).first(where: { Self.listens($0.port) })?.port
+            let port = children.keys.sorted().flatMap(configuration.respPorts).first(where: { Self.listens($0.port) })?
+                .port
         {
             Terminal.say(
                 "it is a Redis Cluster: connect with `redis-cli -c -p \(port)`, or with a library's cluster client")
         }
         while signals.wait(milliseconds: 0) == .none {
             control.serve(milliseconds: 50) { try self.answer($0) }
+            if .now > reviewedAt + .milliseconds(500) { startAddedHosts() }
             tellEnds()
+        }
+    }
+
+    /// Takes the hosts and shards that `trireme host` and `trireme shard` have changed.
+    private func followDirectory() throws {
+        reviewedAt = .now
+        guard !configuration.shards.isEmpty,
+            let newest = ClusterDirectory.newest(in: directory.path, of: configuration.clusterID)
+        else { return }
+        (configuration.members, configuration.shards) = (newest.layout.members, newest.layout.shards)
+        for host in configuration.members
+        where directory.configuration.member(host.id) == nil && children[host.id] == nil {
+            try directory.prepare(host: host.id, with: newest)
+        }
+    }
+
+    private func startAddedHosts() {
+        do {
+            try followDirectory()
+            for host in configuration.members where children[host.id] == nil {
+                children[host.id] = try start(host.id, format: false)
+                Terminal.say(line(host.id))
+            }
+        } catch {
+            Terminal.complain("trireme cluster: \(error)")
+            reviewedAt = .now + .seconds(10)
         }
     }
 
@@ -72,17 +104,27 @@ final class LocalCluster {
     }
 
     private func line(_ replica: Int) -> String {
-        let ports = directory.respPorts(of: replica).map(\.port)
-        let span = "\(ports.first ?? 0)" + (ports.dropFirst().last.map { "-\($0)" } ?? "")
-        return
-            "\(noun) \(replica) pid \(children[replica].processID) resp \(configuration.members[replica].address):\(span)"
+        let (ports, process) = (
+            configuration.respPorts(of: replica).map(\.port),
+            "\(noun) \(replica) pid \(children[replica]?.processID ?? 0)"
+        )
+        guard let first = ports.first, let last = ports.last else { return "\(process) has no shard" }
+        let isRun = ports.count > 1 && Int(last) - Int(first) == ports.count - 1
+        let span = isRun ? "\(first)-\(last)" : ports.map(String.init).joined(separator: ",")
+        return "\(process) resp \(configuration.member(replica)?.address ?? ""):\(span)"
     }
 
     /// Whether the replica came up and listens; `false` when it or the cluster was ended before.
     private func waitUntilItAnswers(_ replica: Int) throws -> Bool {
-        let ports = directory.respPorts(of: replica)
+        var ports = configuration.respPorts(of: replica)
         var missing = ports
-        while children[replica].isRunning {
+        while children[replica]?.isRunning == true {
+            // A change that was in flight may take a shard off the host meanwhile.
+            if !directory.isNew, .now > reviewedAt + .milliseconds(500) {
+                try followDirectory()
+                ports = configuration.respPorts(of: replica)
+                missing = ports
+            }
             missing.removeAll { Self.listens($0.port) }
             if missing.isEmpty { return true }
             // A host goes on without a shard that cannot start, and says why. Its record is of this start once a port listens.
@@ -98,7 +140,12 @@ final class LocalCluster {
     }
 
     private func tellEnds() {
-        for (replica, child) in children.enumerated() where !child.isRunning && toldEnd.insert(replica).inserted {
+        for (replica, child) in children.sorted(by: { $0.key < $1.key })
+        where !child.isRunning && toldEnd.insert(replica).inserted {
+            guard configuration.member(replica) != nil else {
+                Terminal.say("\(noun) \(replica) was removed")
+                continue
+            }
             Terminal.complain(
                 "trireme cluster: \(noun) \(replica) (pid \(child.processID)) \(child.end?.description ?? "ended"); "
                     + "`trireme cluster --data \(directory.path) --restart \(replica)` starts it again")
@@ -112,12 +159,12 @@ final class LocalCluster {
         guard words.count == 2, words[0] == "restart", let replica = Int(words[1]) else {
             throw CLIError("\"\(request)\" is not understood; restart ID is")
         }
-        guard children.indices.contains(replica) else {
-            throw CLIError("there is no \(noun) \(replica); there are 0 to \(children.count - 1)")
+        guard let child = children[replica], configuration.member(replica) != nil else {
+            throw CLIError("there is no \(noun) \(replica); there are \(configuration.memberIDs)")
         }
-        guard !children[replica].isRunning else {
+        guard !child.isRunning else {
             throw CLIError(
-                "\(noun) \(replica) is running, as process \(children[replica].processID); only one that has ended can be "
+                "\(noun) \(replica) is running, as process \(child.processID); only one that has ended can be "
                     + "started again")
         }
         tellEnds()

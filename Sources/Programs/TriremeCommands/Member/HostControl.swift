@@ -11,10 +11,13 @@ final class HostControl: @unchecked Sendable {
     private let socket: ControlSocket?
     private let host: ServedHost
     private let ranges: RangeControl
+    private let changes: ChangeControl
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
 
-    init(_ host: ServedHost, directory: String) {
+    /// - Parameter isLocalCluster: `trireme cluster` runs the host, and starts new ones.
+    init(_ host: ServedHost, directory: String, isLocalCluster: Bool) {
         (self.host, ranges) = (host, RangeControl(host.links))
+        changes = ChangeControl(steward: host.links.steward, isLocalCluster: isLocalCluster)
         socket = ControlSocket.forServing(in: directory)
     }
 
@@ -48,7 +51,7 @@ final class HostControl: @unchecked Sendable {
         case "reload" where words.count == 2:
             return try host.reload(founding: Int(words[1])).map(String.init).joined(separator: " ")
         default:
-            if let answer = try ranges.answer(words, log) { return answer }
+            if let answer = try ranges.answer(words, log) ?? changes.answer(words) { return answer }
             throw CLIError(MissingShard.refusal(among: host.shards.map(\.id), at: "host \(host.id)"))
         }
     }
@@ -57,7 +60,8 @@ final class HostControl: @unchecked Sendable {
 extension HostControl: AdminControl {
     func onlyReads(_ request: String) -> Bool {
         // A shard's own questions are told that they need --shard.
-        (["shards"] + RangeControl.questions + ReplicaControl.reads).contains(request.split(separator: " ").first ?? "")
+        (["shards"] + RangeControl.questions + ChangeControl.questions + ReplicaControl.reads).contains(
+            request.split(separator: " ").first ?? "")
     }
 
     func answer(_ request: String, from caller: String) async -> AdminAnswer {

@@ -35,25 +35,8 @@ struct MemberAdd: ParsableCommand {
     }
 
     private func start(_ id: Int, _ file: Configuration, asked: Int) -> String {
-        let serve = "trireme serve --data DIR --replica \(id)"
-        let copies = [file.keyFile, file.usersFile, file.tls?.authority, file.tls?.clientAuthority].compactMap(\.self)
-        var text = copies.isEmpty ? "" : "Copy \(copies.joined(separator: ", ")) to the new machine. "
-        if let tls = file.tls { text += "Give it its own \(tls.certificate) and \(tls.privateKey). " }
-        let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
-        guard let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
-            return text
-                + "No member has an adminAddress that the new machine reaches, so write the cluster file here:\n\n"
-                + "    trireme member file \(change.replica.words) >cluster.json\n\nCopy it to \(address), and start member \(id) there with an empty directory:\n\n"
-                + "    \(serve) --config cluster.json --join"
-        }
-        var login = ""
-        if let tls = file.tls {
-            if let authority = tls.authority { login += " --authority \(authority)" }
-            if tls.clientAuthority != nil { login += " --certificate FILE --private-key FILE" }
-            if file.usersFile != nil { login += " --user \(change.replica.remote.credentials.user ?? "NAME")" }
-        }
-        return text + "Start member \(id) at \(address), with an empty directory:\n\n"
-            + "    \(serve) --join \(file.tls == nil ? "http" : "https")://\(admin)\(login)"
+        NewMachine(id: id, address: address, in: file, asked: asked)
+            .instructions(noun: "member", asking: change.replica.words, user: change.replica.remote.credentials.user)
     }
 }
 

@@ -116,6 +116,8 @@ final class ReplicaControl: @unchecked Sendable {
         case "snapshot-taken" where words.count == 2:
             return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max) && !report.isCopyingFeeds)
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
+        case "snapshot-begun" where words.count == 2:
+            return try host.begunSnapshot(UInt64(words[1]) ?? .max).map(String.init) ?? "no"
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:
             try host.checkBackupSource()
@@ -237,7 +239,7 @@ final class ReplicaControl: @unchecked Sendable {
 extension ReplicaControl: AdminControl {
     /// A command asks these many times while it waits, and they change nothing.
     private static let questions: Set<String> = [
-        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-taken",
+        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-begun", "snapshot-taken",
     ]
     /// These need no administrator.
     static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number"]

@@ -12,29 +12,61 @@ struct SnapshotCopier {
     let allowsStale: Bool
 
     func copy(from replica: any ReplicaLink, to place: BackupPlace) throws -> BackupDescription {
-        var progress = ByteProgress()
-        func wait(_ question: String, _ what: String) throws {
-            while try replica.ask(question) != "yes" {
-                guard !Interruption.isPending else { throw Interrupted() }
-                progress.wait(what)
-                usleep(20_000)
-            }
+        try copy(try request(at: replica), from: replica, to: place)
+    }
+
+    /// Asks for a snapshot with all that is acknowledged. Returns its ticket.
+    func request(at replica: any ReplicaLink) throws -> String {
+        try checkIsCurrent(replica)
+        return try replica.ask("snapshot")
+    }
+
+    /// Returns once later commands cannot change the snapshot.
+    ///
+    /// - Returns: the highest slot that the copy may have; `nil` where the replica runs an earlier release, which cannot tell.
+    func awaitBegin(of request: String, at replica: any ReplicaLink) throws -> UInt64? {
+        guard !request.hasPrefix("image ") else {
+            _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
+            return .max
         }
-        func checkIsCurrent() throws {
-            guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
-            try wait("barrier-passed \(barrier)", "waiting for a quorum, and for the replica to catch up")
+        do {
+            return UInt64(
+                try wait(for: "snapshot-begun \(request)", at: replica, "waiting for the replica to begin its snapshot")
+            )
+        } catch {
+            guard "\(error)".hasSuffix("is not understood by this program") else { throw error }
+            return nil
         }
-        try checkIsCurrent()
-        let request = try replica.ask("snapshot")
-        try wait("snapshot-taken \(request)", "waiting for the replica's snapshot")
+    }
+
+    func copy(_ request: String, from replica: any ReplicaLink, to place: BackupPlace) throws -> BackupDescription {
+        _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
         // The replica may have found meanwhile that it lacks held events.
-        if !request.hasPrefix("image ") { try checkIsCurrent() }
+        if !request.hasPrefix("image ") { try checkIsCurrent(replica) }
         // A file with a name of its own is removed before this process ends.
         if place.stream == nil { Interruption.hold() }
+        var progress = ByteProgress()
         let image = request.hasPrefix("image ") ? request.dropFirst(6) : nil
         return try replica.copySnapshot(image: image, to: place) { done, total in
             progress.tell("copying the snapshot", done, of: total) && !Interruption.isPending
         }
+    }
+
+    /// Returns the first answer other than "no".
+    private func wait(for question: String, at replica: any ReplicaLink, _ what: String) throws -> String {
+        var progress = ByteProgress()
+        while true {
+            let answer = try replica.ask(question)
+            guard answer == "no" else { return answer }
+            guard !Interruption.isPending else { throw Interrupted() }
+            progress.wait(what)
+            usleep(10_000)
+        }
+    }
+    private func checkIsCurrent(_ replica: any ReplicaLink) throws {
+        guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
+        _ = try wait(
+            for: "barrier-passed \(barrier)", at: replica, "waiting for a quorum, and for the replica to catch up")
     }
 
     /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.

@@ -17,12 +17,14 @@ struct HostWatch {
 
     mutating func review(_ shards: [ShardSupervisor.Status]) {
         let serving = shards.filter(\.isServing).map(\.id)
-        guard !serving.isEmpty else { return }
+        guard !serving.isEmpty || shards.isEmpty else { return }
         let starting = shards.filter(\.isStarting).map(\.id)
         let since = firstServedAt ?? .now
         firstServedAt = since
         guard told != nil || starting.isEmpty || .now - since >= Self.startTimeout else { return }
-        let others = [("starting", starting), ("not running", shards.filter { $0.failure != nil }.map(\.id))]
+        let others = [
+            ("starting", starting), ("not running", shards.filter { $0.failure != nil && !$0.isLeaving }.map(\.id)),
+        ]
         let state =
             Configuration.list("shard", serving)
             + others.filter { !$1.isEmpty }.map { "; \($0): \(Configuration.list("shard", $1))" }.joined()

@@ -6,11 +6,10 @@ import Synchronization
 import Trireme
 import TriremeAccess
 import TriremeAdmin
-import TriremeRESP
 import TriremeShards
 import TriremeTerminal
 
-final class ServedHost: Sendable {
+final class ServedHost: HostRunner {
     /// After so long a shard that does not end is left behind. A replica itself waits 5 s for its disk's last writes.
     private static let endTimeout: Duration = .seconds(20)
 
@@ -22,21 +21,23 @@ final class ServedHost: Sendable {
     private let path: String
     private let source: String
     private let format: Bool
-    private let directory: HostDirectory
     private let access: Access
     let announcer: Announcer
-    private let redis: RespClusterHost
     private let baseLogger: Logger
     private let readFile: @Sendable () throws -> Configuration
     private let keysByShard: Mutex<[Int: KeyReload]> = Mutex([:])
     private let ending: Atomic<Bool> = Atomic(false)
     private let recordedRevision: Atomic<Int> = Atomic(0)
-    private let hasComplained: Atomic<Bool> = Atomic(false)
+    /// The shards that have left this host, until their replicas have ended.
+    private let dismissed: Mutex<Set<Int>> = Mutex([])
     private let recording: DispatchQueue = DispatchQueue(label: "trireme-ranges")
 
-    /// - Parameter readFile: reads the cluster file again.
+    /// - Parameters:
+    ///   - present: the member's file, with the directory's hosts and shards.
+    ///   - readFile: reads the cluster file again.
     init(
-        _ member: ServedMember, plan: HostPlan, path: String, format: Bool, access: Access, user: ShardHost.User?,
+        _ member: ServedMember, _ present: Configuration, plan: HostPlan, path: String, format: Bool, access: Access,
+        user: ShardHost.User?,
         announcer: Announcer,
         logger: Logger, readFile: @escaping @Sendable () throws -> Configuration
     ) throws {
@@ -45,16 +46,17 @@ final class ServedHost: Sendable {
         (id, source, self.path, self.format) = (member.id, member.source, path, format)
         (self.access, self.announcer, self.readFile) = (access, announcer, readFile)
         (self.logger, baseLogger) = (listening, logger)
-        directory = try HostDirectory(at: path, member.configuration, plan: plan, format: format) {
+        let base = try HostBase(
+            member.configuration, present, plan: plan, dataDirectory: path, format: format, isDaemon: true
+        ) {
             listening.warning("\($0)")
         }
-        redis = try RespClusterHost(member.configuration, host: member.id)
-        links = try ServedLinks(
-            member.configuration, host: member.id, directory: directory, user: user, redis: redis, logger: listening)
+        links = try ServedLinks(base, user: user, logger: listening)
         site = HostSite(
-            member.configuration, host: member.id, log: log, wording: .command,
+            present, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") },
-            owners: { [atlas = links.atlas] in atlas.presentShards })
+            owners: { [atlas = links.atlas] in atlas.presentShards },
+            directory: { [steward = links.steward] in steward.status?.summary })
     }
 
     var supervisor: ShardSupervisor { links.supervisor }
@@ -69,18 +71,49 @@ final class ServedHost: Sendable {
     func recordRanges() {
         let revision = links.atlas.revision
         guard recordedRevision.exchange(revision, ordering: .relaxed) != revision else { return }
-        let complaint = links.atlas.strays.complaint
-        if hasComplained.exchange(complaint != nil, ordering: .relaxed) == false, let complaint {
-            logger.warning("ranges: \(complaint)")
+        recording.async { [supervisor, atlas = links.atlas] in supervisor.noteRanges(of: atlas.presentShards) }
+    }
+
+    func runs(_ shard: Int) -> Bool { !isEnding && !dismissed.withLock { $0.contains(shard) } }
+
+    // MARK: What the directory asks for
+
+    func adopt(_ configuration: Configuration) throws(TriremeError) {
+        try links.adopt(configuration)
+        site.adopt(configuration)
+    }
+
+    func start(_ part: HostPlan.Part, of file: Configuration, _ intent: ShardSupervisor.Intent) async {
+        if !isEnding { try? launch(part, of: file, intent) }
+    }
+
+    func stop(shard: Int) async {
+        dismissed.withLock { _ = $0.insert(shard) }
+        while supervisor[shard]?.isClaimed == true { try? await Task.sleep(for: .milliseconds(20)) }
+        dismissed.withLock { _ = $0.remove(shard) }
+        site.drop(shard)
+    }
+
+    // MARK: What the operator asks for
+
+    /// Starts the shards of the plan, and from then on follows the directory.
+    func start(_ plan: HostPlan, joins: Bool, founding: Int?) throws {
+        let base = links.base
+        for part in plan.parts {
+            let asked: ShardSupervisor.Intent = part.shard == founding ? .found : .start(format: format, joins: joins)
+            try launch(part, of: base.configuration, base.intent(for: part.shard) ?? asked)
         }
-        recording.async { [directory, atlas = links.atlas] in directory.noteRanges(of: atlas.presentShards) }
+        links.steward.start(self)
+        guard let founding, supervisor[founding] == nil else { return }
+        do { _ = try reload(founding: founding) } catch {
+            logger.error(
+                "shard \(founding) is not founded, since \(error); then run trireme shard reload --found \(founding)")
+        }
     }
 
     /// It returns at once.
-    ///
-    /// - Parameter founds: the shard was added, and has never run.
-    func start(_ part: HostPlan.Part, of file: Configuration, joins: Bool, founds: Bool = false) throws {
-        let incarnation = try supervisor.begin(part, founds ? .found : .start(format: format, joins: joins))
+    private func launch(_ part: HostPlan.Part, of file: Configuration, _ intent: ShardSupervisor.Intent) throws {
+        let incarnation = try supervisor.begin(part, intent)
         let log = RecentLogLines()
         let logger = part.logger(log.listening(to: baseLogger))
         let page = AdminSite(
@@ -90,13 +123,14 @@ final class ServedHost: Sendable {
             incarnation: incarnation, host: self, site: page, keys: KeyReload(logger: logger),
             adminAddress: file.member(id)?.adminAddress.flatMap(HostPort.init),
             watch: StartWatch(subject: "shard \(part.shard)", announcer))
-        site.add(page, asShard: part.shard, of: file)
+        site.add(page, asShard: part.shard)
         keysByShard.withLock { $0[part.shard] = shard.keys }
         shard.start { [self] mode in
             ServedReplica(
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
                 mode: mode, placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(incarnation: incarnation, redis: redis, signals: links.signals) { [site] in
+                shard: ServedReplica.Shard(incarnation: incarnation, redis: links.redis, signals: links.signals) {
+                    [site] in
                     site.configurationInForce
                 })
         }
@@ -115,22 +149,21 @@ final class ServedHost: Sendable {
         let parts = try HostPlan(file, host: id, dataDirectory: path).parts
         guard let part = parts.first(where: { $0.shard == shard }) else {
             throw CLIError(
-                "\(source) does not give host \(id) a shard \(shard): run trireme member add, and write the result of trireme member file there"
+                "\(source) and the directory do not give host \(id) a shard \(shard): run trireme member add, and try again in a moment"
             )
         }
         try supervisor.list([part], of: file)
-        try start(part, of: file, joins: joins)
+        try launch(part, of: file, links.base.intent(for: shard) ?? .start(format: format, joins: joins))
     }
 
     private func adoptFile(founding: Int? = nil) throws -> Configuration {
         let file = try readFile()
         do {
-            try file.checkFollows(site.configurationInForce)
             if let founding { try file.checkMayFound(added: founding, at: id) }
-        } catch { throw CLIError("\(source): \(error.message)") }
-        try links.adopt(file)
-        site.adopt(file)
-        return file
+            let present = try blocking { [links] in try await links.steward.reload(file) }
+            if let founding { try present.checkMayFound(added: founding, at: id) }
+            return present
+        } catch { throw CLIError("\(source): \(error)") }
     }
 
     /// Learns of the shards that were added to the cluster file, and founds one of them. Calls come one at a time.
@@ -140,9 +173,11 @@ final class ServedHost: Sendable {
         guard !isEnding else { throw CLIError("host \(id) is ending") }
         let file = try adoptFile(founding: founding)
         let parts = try HostPlan(file, host: id, dataDirectory: path).parts
-        if let part = parts.first(where: { $0.shard == founding }), supervisor[part.shard]?.isClaimed != true {
+        if let part = parts.first(where: { $0.shard == founding }), supervisor[part.shard]?.isClaimed != true,
+            links.base.intent(for: part.shard) == nil
+        {
             try supervisor.list([part], of: file)
-            try start(part, of: file, joins: false, founds: true)
+            try launch(part, of: file, .found)
         }
         return parts.map(\.shard).filter { supervisor[$0] == nil }
     }
@@ -156,7 +191,7 @@ final class ServedHost: Sendable {
             // A shard that is stuck may still use its event loop.
             if left.isEmpty {
                 links.stop()
-                blocking { [redis] in await redis.stop() }
+                blocking { [links] in await links.redis.stop() }
             }
             guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
             usleep(10_000)

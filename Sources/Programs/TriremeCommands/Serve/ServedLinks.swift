@@ -2,7 +2,6 @@
 import Logging
 import Synchronization
 import TriremeRESP
-import TriremeServer
 import TriremeShards
 
 final class ServedLinks: Sendable {
@@ -10,31 +9,29 @@ final class ServedLinks: Sendable {
     private static let transactionTimeout: Duration = .seconds(5)
 
     let signals: ShardSignals
-    let supervisor: ShardSupervisor
+    let base: HostBase
+    let steward: Steward
+    let redis: RespClusterHost
     private let links: HostLinks
     private let coordinator: Coordinator
-    private let redis: RespClusterHost
-    private let host: Int
     private let hasUser: Bool
     private let logger: Logger
-    /// Why this host takes no transactions, and whether that holds for all hosts.
-    private let obstacle: Mutex<(reason: String, isEverywhere: Bool)?> = Mutex(nil)
+    /// Why this host takes no transactions.
+    private let obstacle: Mutex<String?> = Mutex(nil)
 
-    init(
-        _ file: Configuration, host: Int, directory: HostDirectory, user: ShardHost.User?, redis: RespClusterHost,
-        logger: Logger
-    )
-        throws(TriremeError)
-    {
-        // The port takes the state machine's own commands, FLUSHALL among them ◆.
-        let listens = file.member(host)?.clientPort != nil && file.partitions == 1
-        let listeners =
-            listens ? try HostListeners(file, host: host, onlyAdministrators: true) { logger.warning("\($0)") } : nil
-        supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: true)
-        links = try HostLinks(file, host: host, user: user, local: supervisor)
+    init(_ base: HostBase, user: ShardHost.User?, logger: Logger) throws(TriremeError) {
+        let (file, network) = (base.configuration, base.network)
+        let gossip = RespGossip(isInUse: { network.version > 0 }) { host, probe, timeout, settle in
+            network.health(of: host) == .dead
+                ? settle(nil) : network.ask(host, .redis, probe, timeout: timeout, settle: settle)
+        }
+        let redis = try RespClusterHost(file, host: base.id, gossip: gossip)
+        network.answer(.redis) { [weak redis] in redis?.answer(probe: $0, reply: $1) }
+        links = try HostLinks(base, user: user)
         coordinator = Coordinator(links.router, .init())
+        steward = Steward(base, links, moves: file.partitions == 1 ? coordinator : nil, logger: logger)
         signals = ShardSignals { [weak redis] in redis?.note($1, of: $0) }
-        (self.redis, self.host, hasUser, self.logger) = (redis, host, user != nil, logger)
+        (self.base, self.redis, hasUser, self.logger) = (base, redis, user != nil, logger)
         redis.usage = links.usage
         redis.lateReplies = { [signals] in signals[$0].lateReplies }
         if file.partitions == 1 {
@@ -47,42 +44,46 @@ final class ServedLinks: Sendable {
         reviewReach(file)
     }
 
+    var supervisor: ShardSupervisor { base.supervisor }
     var atlas: ShardAtlas { links.router.atlas }
+    var configuration: Configuration { links.configuration }
 
     /// Why the hosts of this file could not finish each other's transactions; `nil` where they could.
     static func obstacle(in file: Configuration) -> String? {
         guard file.partitions == 1 else {
             return "a cluster with partitions has no transactions across shards, and its ranges stay where they are"
         }
-        return file.members.lazy.compactMap { HostLinks.obstacle(in: file, at: $0.id, hasUser: true) }.first
+        return HostLinks.obstacle(in: file, at: file.members[0].id, hasUser: true)
     }
 
     private func reviewReach(_ file: Configuration) {
-        let own = HostLinks.obstacle(in: file, at: host, hasUser: hasUser).map { $0 + ", with --host-user" }
-        let found = Self.obstacle(in: file).map { ($0, true) } ?? own.map { ($0, false) }
-        obstacle.withLock { $0 = found }
-        guard let (reason, isEverywhere) = found else {
+        let own = HostLinks.obstacle(in: file, at: base.id, hasUser: hasUser).map { $0 + ", with --host-user" }
+        let found = Self.obstacle(in: file) ?? own
+        let isNews = obstacle.withLock { exchange(&$0, with: found) } != found
+        guard let reason = found else {
             redis.reach = .transactions { [coordinator] (commands) throws(TriremeError) in
                 try await coordinator.transact(commands, timeout: Self.transactionTimeout)
             }
             return
         }
-        if !isEverywhere { logger.warning("transactions: \(reason)") }
+        if isNews, reason == own, file.members.contains(where: { $0.clientPort != nil }) {
+            logger.warning("transactions: \(reason)")
+        }
         redis.reach = .none("send one command for each, since \(reason)")
     }
 
-    /// Whether no host of the cluster takes transactions or moves ranges.
-    var isWithoutTransactions: Bool { obstacle.withLock { $0?.isEverywhere == true } }
+    /// Whether this host cannot pause transactions, and the cluster is not meant to have any. The proof of a backup finds out if it has.
+    var isWithoutTransactions: Bool {
+        obstacle.withLock { $0 } != nil
+            && (configuration.partitions > 1 || configuration.members.allSatisfy { $0.clientPort == nil })
+    }
 
     func reachAll() throws(TriremeError) -> Coordinator {
-        if let reason = obstacle.withLock({ $0?.reason }) { throw TriremeError(.invalidConfiguration, reason) }
+        if let reason = obstacle.withLock({ $0 }) { throw TriremeError(.invalidConfiguration, reason) }
         return coordinator
     }
 
-    /// Takes a file with added shards.
     func adopt(_ file: Configuration) throws(TriremeError) {
-        try links.adopt(file)
-        try supervisor.listeners?.adopt(file)
         try redis.adopt(file)
         reviewReach(file)
     }
@@ -93,6 +94,7 @@ final class ServedLinks: Sendable {
     }
 
     func stop() {
+        base.stop()
         supervisor.retire()
         supervisor.listeners?.stop()
         blocking { [links] in await links.router.close(timeout: .milliseconds(200)) }

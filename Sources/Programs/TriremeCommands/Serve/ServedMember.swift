@@ -3,6 +3,7 @@ import CTrireme
 import Glibc
 import Trireme
 import TriremeRuntime
+import TriremeShards
 import TriremeTerminal
 
 /// In a cluster with shards, the member is a host.
@@ -52,8 +53,17 @@ struct ServedMember: Sendable {
         let source = path ?? Self.keptFile(in: directory)
         var configuration = try ClusterFile.load(source)
         let kept = try Self.keptNumber(in: directory).readText().flatMap { Int($0.filter { !$0.isNewline }) }
-        let id = try id ?? kept ?? Self.ownNumber(configuration, source: source)
-        if id == kept { Self.restoreOwnSettings(of: id, in: &configuration, directory: directory) }
+        let stored =
+            configuration.shards.isEmpty
+            ? nil : try DirectoryFile(in: directory, of: configuration.clusterID).read()?.directory
+        let recorded = stored == nil ? nil : try HostDirectory.record(at: directory)?.host
+        let id = try id ?? kept ?? recorded ?? Self.ownNumber(configuration, source: source)
+        // The founders' file lacks a host that was added.
+        if let entry = stored?.layout.member(id), configuration.member(id) == nil {
+            configuration.members = (configuration.members + [entry]).sorted { $0.id < $1.id }
+        } else if id == kept {
+            Self.restoreOwnSettings(of: id, in: &configuration, directory: directory)
+        }
         try self.init(configuration, id: id, source: source)
         keepsFile = joins && configuration.founded != nil
         guard keepsFile else { return }
@@ -74,6 +84,7 @@ struct ServedMember: Sendable {
             (configuration.members, configuration.quorums, configuration.shards) = (
                 kept.members, kept.quorums, kept.shards
             )
+            configuration.removedShards = kept.removedShards
             (configuration.founded, configuration.epoch, configuration.interface) = (
                 kept.founded, kept.epoch, kept.interface
             )
@@ -118,6 +129,7 @@ struct ServedMember: Sendable {
                 "\(directory) belongs to the cluster \(configuration.clusterID), and \(address) to the cluster \(other.clusterID): give --data "
                     + "an empty directory, or leave --join out")
         }
+        guard try DirectoryFile(in: directory, of: configuration.clusterID).read()?.directory == nil else { return }
         for shard in other.shards where shard.epoch > configuration.shard(shard.id)?.epoch ?? .max {
             try configuration.update(shard: shard.id, from: other, model: id)
             keepsFile = true
@@ -179,7 +191,7 @@ struct ServedMember: Sendable {
         if waiting.count == 1 { return waiting[0] }
         guard !here.isEmpty else {
             throw CLIError(
-                "no member in \(source) has an address of this machine: run trireme member add with this machine's address first"
+                "no member in \(source) has an address of this machine: run trireme \(configuration.shards.isEmpty ? "member" : "host") add with this machine's address first"
             )
         }
         throw CLIError(

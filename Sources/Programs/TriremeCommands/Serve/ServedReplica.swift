@@ -69,7 +69,7 @@ struct ServedReplica: Sendable {
         }
         defer { host.stop() }
         supervisor.started(host)
-        if let shard, !host.isWitness, configuration.partitions == 1 {
+        if let shard, !host.isWitness {
             try shard.incarnation.route(to: Replica(host, configuration, dataDirectory: directory, logger: logger))
         }
         defer { shard?.incarnation.stopRouting() }
@@ -126,8 +126,10 @@ struct ServedReplica: Sendable {
             replyBytes: shard?.redis.replyBytes)
         return try blocking { [settings] in
             do {
-                return try await RespServer(
+                let server = try await RespServer(
                     host: address, port: Int(port), provider: provider, configuration: settings, logger: logger)
+                settings.node?.arrive()
+                return server
             } catch {
                 throw TriremeError(
                     .network,

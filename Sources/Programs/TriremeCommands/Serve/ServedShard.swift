@@ -47,13 +47,15 @@ struct ServedShard: ReplicaSupervisor, Sendable {
         host.announcer.say("shard \(id) " + (address.map { "resp \($0)" } ?? "witness"))
         incarnation.noteServing()
     }
-    func goesOn() -> Bool { !host.isEnding }
+    func goesOn() -> Bool { host.runs(id) }
 
     func ends(failure: String?) {
         guard let failure, let before = host.supervisor[id], before.failure == nil else { return }
         if failure.hasSuffix(Advice.removed(ReplicaID(incarnation.part.member))) { host.site.leave(id) }
         site.note(failure: failure)
-        host.logger.error("shard \(id) \(before.isStarting ? "cannot start" : "has ended"): \(failure.printable)")
+        if !before.isLeaving {
+            host.logger.error("shard \(id) \(before.isStarting ? "cannot start" : "has ended"): \(failure.printable)")
+        }
         _ = incarnation.noteFailure(TriremeError(.stopped, failure))
     }
 }

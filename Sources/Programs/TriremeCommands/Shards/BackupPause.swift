@@ -1,4 +1,4 @@
-// Keeps a cluster free of unfinished transactions while `trireme backup` copies its shards.
+// Keeps a cluster free of unfinished transactions while `trireme backup` has its shards take snapshots.
 import Dispatch
 import TriremeTerminal
 
@@ -27,6 +27,8 @@ final class BackupPause: @unchecked Sendable {
         isHeld = answer == "yes"
         prolongLater()
     }
+
+    var isHolding: Bool { queue.sync { isHeld } }
 
     private func prolongLater() {
         queue.asyncAfter(deadline: .now() + .seconds(Int(RangeControl.pauseLimit.components.seconds) / 5)) { [self] in

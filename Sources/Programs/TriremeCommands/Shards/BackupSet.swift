@@ -22,6 +22,9 @@ package struct BackupSet: Codable, Sendable {
     private let format: String
     package let clusterID: String
     package let shards: [Part]
+    /// As the cluster file has them. A release without removals finds that the shards lack ranges, and refuses the set.
+    private let removedShards: [String]?
+    private var removed: [RemovedShard] { removedShards?.compactMap(RemovedShard.init) ?? [] }
 
     package static func file(ofShard shard: Int, in directory: String) -> String {
         "\(directory)/\(ShardDisks.name(shard))"
@@ -39,6 +42,7 @@ package struct BackupSet: Codable, Sendable {
     package init(of cluster: Configuration, backup: (Configuration.Shard) throws -> BackupDescription) throws {
         format = Self.presentFormat
         clusterID = "\(cluster.clusterID)"
+        removedShards = cluster.removedShards.isEmpty ? nil : cluster.removedShards.map(\.description)
         shards = try cluster.shards.map { shard in
             let found = try backup(shard)
             try Self.checkOwner(found, is: shard, of: cluster.clusterID)
@@ -73,7 +77,8 @@ package struct BackupSet: Codable, Sendable {
         do {
             _ = try ShardMap(
                 cluster: cluster,
-                shards: set.shards.map { .init(id: $0.shard, cluster: cluster, ranges: $0.ranges, addresses: []) })
+                founding: set.shards.map { .init(id: $0.shard, cluster: cluster, ranges: $0.ranges, addresses: []) },
+                removed: set.removed)
         } catch {
             throw CLIError("\(path) does not list a whole cluster (\(error.message)): name another backup")
         }
@@ -117,7 +122,9 @@ package struct BackupSet: Codable, Sendable {
     package func check(founding new: Configuration) throws {
         // ◆ With other ranges a key would be looked for in a shard that does not have it.
         let old = shards.map { Configuration.Shard(id: $0.shard, hosts: [], ranges: $0.ranges) }
-        guard new.shards.map({ $0.clusterID(in: cluster) }) == old.map({ $0.clusterID(in: cluster) }) else {
+        guard new.shards.map({ $0.clusterID(in: cluster) }) == old.map({ $0.clusterID(in: cluster) }),
+            new.removedShards == removed
+        else {
             let listed = shards.map { part in
                 "shard \(part.shard) has "
                     + (part.ranges.isEmpty
@@ -125,7 +132,7 @@ package struct BackupSet: Codable, Sendable {
             }
             throw CLIError(
                 "the new cluster's file has other shards or ranges than the backup, in which \(listed.joined(separator: "; ")): write these "
-                    + "into it")
+                    + "into it" + (removedShards == nil ? "" : ", and copy removedShards from set.json"))
         }
         try new.checkFounds()
         // ◆ So hosts that begin with different sets are unknown senders to each other, and none can found a shard empty.

@@ -59,7 +59,7 @@ extension RunningReplica {
 
                 trireme serve --config cluster.json --replica \(host) --data DIR --join
 
-            If the host runs already, replace its cluster file, and run there:
+            If the host runs already, run there:
 
                 trireme member start --shard \(shard.id) --data DIR --join
             """

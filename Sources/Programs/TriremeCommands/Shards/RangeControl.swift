@@ -10,7 +10,7 @@ final class RangeControl: Sendable {
     static let pauseLimit: Duration = .seconds(15)
     /// The command that asks gives up after 20 s.
     private static let stepTimeout: Duration = .seconds(4)
-    /// A move stops when its command has not asked for so long.
+    /// The result of a move is dropped when its command has not asked for so long. The move itself goes on.
     private static let silenceTimeout: Duration = .seconds(5)
 
     private struct Job {
@@ -30,7 +30,8 @@ final class RangeControl: Sendable {
         switch (words.first, words.count, number) {
         case ("ranges", 1, _): return try ranges()
         case ("sizes", 2, let shard?): return try sizes(of: Int(clamping: shard))
-        case ("knows-all", 1, _): if let complaint = links.atlas.strays.complaint { throw CLIError(complaint) }
+        // The backup command of an earlier release asks this. Its pause finds a shard that this host lacks.
+        case ("knows-all", 1, _): break
         case ("disputed", 1, _):
             let rounds = try links.reachAll().rounds
             return try blocking { "\(try await rounds.disputedRanges(timeout: Self.stepTimeout))" }
@@ -57,7 +58,7 @@ final class RangeControl: Sendable {
         try blocking { try await body(pause) }
     }
 
-    /// The ranges of each shard, in the order of the cluster file.
+    /// The ranges of each shard, by rising shard.
     private func ranges() throws -> String {
         let rounds = try links.reachAll().rounds
         try blocking { try await rounds.learnAllRanges(timeout: Self.stepTimeout) }
@@ -76,10 +77,10 @@ final class RangeControl: Sendable {
     }
 
     private func begin(_ ranges: KeyRanges, to target: Int, _ log: ChangeLog) throws -> String {
-        let (mover, ticket) = (Mover(try links.reachAll(), to: target), UInt64.random(in: 0 ... .max))
+        let (coordinator, ticket) = (try links.reachAll(), UInt64.random(in: 0 ... .max))
         jobs.withLock { $0[ticket] = Job() }
         let task = Task {
-            let result = await run(mover, ranges, ticket)
+            let result = await run(ranges, to: target, by: coordinator, ticket)
             if case .failure(let error) = result {
                 log.note("it has failed: \(error.message)")
             } else {
@@ -89,18 +90,22 @@ final class RangeControl: Sendable {
         }
         jobs.withLock { $0[ticket]?.task = task }
         Task {
+            await task.value
             while let askedAt = jobs.withLock({ $0[ticket]?.askedAt }), .now < askedAt + Self.silenceTimeout {
                 try? await Task.sleep(for: .seconds(1))
             }
-            task.cancel()
             jobs.withLock { $0[ticket] = nil }
         }
         return "\(ticket)"
     }
 
-    private func run(_ mover: Mover, _ ranges: KeyRanges, _ ticket: UInt64) async -> Result<Void, TriremeError> {
+    private func run(_ ranges: KeyRanges, to target: Int, by coordinator: Coordinator, _ ticket: UInt64) async
+        -> Result<Void, TriremeError>
+    {
         do {
-            _ = try await mover.move(ranges) { progress in self.jobs.withLock { $0[ticket]?.progress = progress } }
+            _ = try await links.steward.move(ranges, to: target, by: coordinator) { progress in
+                self.jobs.withLock { $0[ticket]?.progress = progress }
+            }
         } catch { return .failure(error) }
         return .success(())
     }

@@ -1,4 +1,4 @@
-// `trireme shard`: which shard owns which ranges, and new shards.
+// `trireme shard`: which shard owns which ranges.
 import ArgumentParser
 import Glibc
 import Trireme
@@ -8,8 +8,11 @@ import TriremeTerminal
 struct ShardCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "shard",
-        abstract: "Show which shard owns which ranges of keys, add a shard, or move ranges while the cluster works.",
-        subcommands: [ShardList.self, ShardAdd.self, ShardReload.self, ShardMove.self, ShardBalance.self])
+        abstract:
+            "Show which shard owns which ranges of keys, add or remove a shard, or move ranges while the cluster works.",
+        subcommands: [
+            ShardList.self, ShardAdd.self, ShardRemove.self, ShardReload.self, ShardMove.self, ShardBalance.self,
+        ])
 }
 
 struct RunningHost: ParsableArguments {
@@ -25,9 +28,15 @@ struct RunningHost: ParsableArguments {
         }
     }
 
-    func link() throws -> any ReplicaLink {
+    /// The options that name the host again.
+    var words: String { data.map { "--data \($0)" } ?? "--at \(remote.at ?? "")" }
+
+    func link() throws -> any ReplicaLink { try Self.link(data: data, remote) }
+    static func link(data: String?, _ remote: RemoteOptions) throws -> any ReplicaLink {
         if let data, try HostDirectory.record(at: data) == nil, try HostDirectory.record(at: data + "/0") != nil {
-            throw CLIError("\(data) has the directories of several hosts: name one of them, such as \(data)/0")
+            let file = try? ClusterFile.load(data + "/cluster.json")
+            let first = file.flatMap { ClusterDirectory.newest(in: data, of: $0.clusterID) }?.layout.members[0].id ?? 0
+            throw CLIError("\(data) has the directories of several hosts: name one of them, such as \(data)/\(first)")
         }
         let link = try remote.link(otherwise: data)
         _ = try link.hostStatus()
@@ -46,8 +55,10 @@ extension ReplicaLink {
     }
     /// Of a host: the cluster file, and the ranges as all shards tell them now.
     func presentMap() throws -> (file: Configuration, map: ShardMap) {
+        let before = try ClusterFile.parse(try ask("file").utf8).shards.map(\.id)
         let owned = try ask("ranges").split(separator: " ").map { try KeyRanges(words: $0) }
         let file = try ClusterFile.parse(try ask("file").utf8)
+        guard file.shards.map(\.id) == before else { return try presentMap() }
         let entries = zip(try file.shardMap.shards, owned).map {
             ShardMap.Entry(id: $0.id, cluster: $0.cluster, ranges: $1.spans, addresses: [])
         }
@@ -89,84 +100,6 @@ struct ShardList: ParsableCommand {
         let largest = stride(from: 2, to: numbers.count, by: 3).map { "\(numbers[$0]) (\(size(at: $0 + 1)))" }
         Terminal.say(
             "    \(size(at: 0))" + (largest.isEmpty ? "" : "; largest ranges: \(largest.joined(separator: ", "))"))
-    }
-}
-
-struct ShardAdd: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "add", abstract: "Write a cluster file with one more shard, which owns no ranges yet.",
-        discussion:
-            "It changes nothing in the cluster, and says what to do next. List new hosts among the file's members first."
-    )
-
-    @Option(help: ArgumentHelp("The cluster's present file.", valueName: "file"))
-    var config: String
-
-    @Option(help: ArgumentHelp("The hosts that keep the new shard, such as 0,1,2.", valueName: "ids"))
-    var hosts: String
-
-    @Option(help: ArgumentHelp("The site in which its sequencer should be.", valueName: "name"))
-    var site: String?
-
-    @Option(help: ArgumentHelp("The file to make.", valueName: "file"))
-    var output: String?
-
-    @Flag(help: "Print the new file, and write nothing.")
-    var dryRun = false
-
-    func validate() throws {
-        if output == nil, !dryRun { throw ValidationError("name the file to make with --output, or give --dry-run") }
-    }
-
-    func run() throws {
-        do {
-            var file = try ClusterFile.load(config).addingShard(on: try numbers(in: hosts, option: "--hosts"))
-            file.shards[file.shards.count - 1].sequencer = site.map { .site($0) }
-            try file.validate()
-            if let obstacle = ServedLinks.obstacle(in: file) {
-                throw CLIError("no range could move to the new shard, since \(obstacle)")
-            }
-            guard let output, !dryRun else { return Terminal.say(ClusterFileText.json(file.withAbsolutePaths).text) }
-            try ClusterFileText.write(file.withAbsolutePaths, to: output)
-            let shard = file.shards[file.shards.count - 1]
-            Terminal.say(
-                """
-                \(output) has the new shard \(shard.id). Put it in the place of every host's cluster file. On \(Configuration.list("host", shard.members.map(\.host))), run:
-                    trireme shard reload --found \(shard.id) --data DIR
-                or, if that host does not run, start it with --found \(shard.id). On every other host, run:
-                    trireme shard reload --data DIR
-                Then give the shard its share of the keys:
-                    trireme shard balance --data DIR
-                """)
-        } catch { throw fail("shard add", error) }
-    }
-}
-
-struct ShardReload: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "reload", abstract: "Have a running host read its cluster file again for shards that were added.",
-        discussion: "Its running shards go on, with the settings that they have.")
-
-    @OptionGroup var host: RunningHost
-
-    @Option(
-        help: ArgumentHelp(
-            "Also start this added shard here. Give it only for a shard that this host has never run.",
-            valueName: "shard"))
-    var found: Int?
-
-    func run() throws {
-        do {
-            let link = try host.link()
-            let idle = try link.ask("reload \(found.map(String.init) ?? "-")").split(separator: " ")
-            Terminal.say("the host knows \(Configuration.list("shard", try link.hostStatus().shards.map(\.shard)))")
-            if let found { try link.awaitStart(ofShard: found) }
-            for shard in idle {
-                Terminal.say(
-                    "shard \(shard) lists this host, and has not started here: give --found \(shard) if it is new, or run trireme member start --shard \(shard) --join"
-                )
-            }
-        } catch { throw fail("shard reload", error) }
     }
 }
 

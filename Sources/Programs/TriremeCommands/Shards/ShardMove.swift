@@ -49,8 +49,8 @@ struct ShardBalance: ParsableCommand {
 
 struct MoveRun: ParsableArguments {
     static let discussion: String = """
-        The keys are copied while they take writes. At the end, commands for them wait for a moment. After Ctrl-C, an error or a crash, each range is whole in \
-        one shard, and the same command goes on with the rest.
+        The keys are copied while they take writes. At the end, commands for them wait for a moment. After Ctrl-C or an error, each range is whole in \
+        one shard, and the same command goes on with the rest. If the host dies, another one finishes the move that was in flight.
         """
     /// So many pairs of numbers fit into one request.
     private static let spansInRequest: Int = 64

@@ -43,7 +43,10 @@ struct StatusSource {
 
     /// Empty unless it is the directory of a local cluster with shards.
     private func localHosts() throws -> [(path: String, file: Configuration)] {
-        guard let file = try? ClusterFile.load(directory + "/cluster.json"), !file.shards.isEmpty else { return [] }
+        guard let founding = try? ClusterFile.load(directory + "/cluster.json"), !founding.shards.isEmpty else {
+            return []
+        }
+        let file = ClusterDirectory.newest(in: directory, of: founding.clusterID)?.layout ?? founding
         return try file.members.map { ("\(directory)/\($0.id)", file) }.filter {
             try HostDirectory.record(at: $0.0) != nil
         }

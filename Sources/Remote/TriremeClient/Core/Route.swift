@@ -6,7 +6,7 @@ package struct Route {
     private static let pauseNanoseconds: UInt64 = 50_000_000
     private static let pausesMaximum: Int = 10
 
-    private let seeds: [Endpoint]
+    private var seeds: [Endpoint]
     /// Ports that do not serve the client's shard, and can say where it is. They come last in a round, before what they have said.
     private let guides: [Endpoint]
     private var hints: [Endpoint] = []
@@ -28,6 +28,12 @@ package struct Route {
 
     /// How many addresses may serve the client.
     var replicaCount: Int { all.count - guides.count }
+
+    package mutating func replace(seeds present: [Endpoint]) {
+        guard !present.isEmpty, Set(present) != Set(seeds) else { return }
+        (seeds, members, hints) = (present, [:], [])
+        arrange()
+    }
 
     /// A port that does not serve the shard has named its members. That host's file may be old, so the known members stay.
     package mutating func learn(hints listed: [MemberAddress]) {
@@ -68,6 +74,7 @@ package struct Route {
     ///
     /// - Returns: the error for all requests, if going on is of no use.
     package mutating func fail(_ error: TriremeError, now: UInt64) -> TriremeError? {
+        guard !error.isShardRemoval else { return error }
         if let last { errors[last] = error }
         failures += 1
         guard failures % all.count == 0 else { return nil }

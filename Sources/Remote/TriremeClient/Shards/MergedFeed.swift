@@ -73,7 +73,10 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
             while !Task.isCancelled {
                 guard let first = entries.first else {
                     let merger = try presentMerger()
-                    entries = try await merger.next(isolation: actor)[...]
+                    do { entries = try await merger.next(isolation: actor)[...] } catch {
+                        if error.isShardRemoval { await feed.router.atlas.refresh() }
+                        guard feed.router.atlas.hasLost(oneOf: merger.shards) else { throw error }
+                    }
                     // A shard that has given no entry yet must not begin somewhere else after a restart ◆.
                     if !entries.isEmpty, !exchange(&hasOrigins, with: true), feed.otherStart != .first {
                         cursor.positions.merge(merger.origins) { own, _ in own }
@@ -97,11 +100,13 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
         public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
 
         private mutating func presentMerger() throws(TriremeError) -> Merger {
-            if let merger, !merger.isOutdated { return merger }
+            if let merger, !merger.isOutdated, !feed.router.atlas.hasLost(oneOf: merger.shards) { return merger }
             if let merger, feed.otherStart != .first { cursor.positions.merge(merger.origins) { own, _ in own } }
             let map = feed.router.map
-            let shards = Set(feed.shards ?? map.shards.map(\.id)).sorted()
+            try cursor.pass(removedIn: map, of: feed.kind, among: feed.shards, otherStart: feed.otherStart)
+            let shards = Set(feed.shards ?? map.shards.map(\.id)).filter { !map.wasRemoved($0) }.sorted()
             guard !shards.isEmpty else {
+                if let gone = feed.shards?.first { throw .removed(shard: gone) }
                 throw TriremeError(.invalidArgument, "the list of shards is empty; name one at least, or none for all")
             }
             if merger == nil { firstShards = shards }

@@ -27,29 +27,28 @@ final class Merger: Sendable {
     /// A shard is not read further while so much of it waits for another one. Its replica keeps the rest.
     private static var laneBytes: Int { 1 << 20 }
 
+    let shards: [Int]
     private let shared: Shared
     private let tasks: [Task<Void, Never>]
 
-    /// - Parameter atlas: given for a feed of all its shards.
-    init(_ sources: [Int: any ShardSource], allOf atlas: ShardAtlas? = nil) {
+    /// - Parameter watched: given for a feed of all shards.
+    init(_ sources: [Int: any ShardSource], allOf watched: ShardAtlas? = nil) {
         let shared = Shared(
             State(merge: FeedMerge(shards: sources.keys), lanes: sources.mapValues { Lane(source: $0) }))
         self.shared = shared
         let readers = sources.map { shard, source in Task { await Self.read(source, of: shard, into: shared) } }
-        tasks =
-            readers
-            + (atlas.map { atlas in [Task { [count = sources.count] in await Self.watch(atlas, beyond: count, shared) }]
-            } ?? [])
+        shards = sources.keys.sorted()
+        tasks = readers + (watched.map { [shards] atlas in [Task { await Self.watch(atlas, shards, shared) }] } ?? [])
     }
 
-    private static func watch(_ atlas: ShardAtlas, beyond count: Int, _ shared: Shared) async {
-        await atlas.awaitShards(moreThan: count)
+    private static func watch(_ atlas: ShardAtlas, _ shards: [Int], _ shared: Shared) async {
+        await atlas.awaitShards(otherThan: shards)
         shared.state.withLock { state in
             state.isOutdated = true
             return state.consumer.take()
         }?.resume()
     }
-    /// The cluster has gained a shard that this merge lacks.
+    /// The cluster has gained or lost a shard since this merge began.
     var isOutdated: Bool { shared.state.withLock { $0.isOutdated } }
     deinit {
         for task in tasks { task.cancel() }

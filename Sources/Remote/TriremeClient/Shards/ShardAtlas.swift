@@ -19,6 +19,7 @@ package final class ShardAtlas: Sendable {
     package init(_ map: ShardMap, fetch: (@Sendable () async throws(TriremeError) -> ShardMap)? = nil) {
         state = Mutex(State(founding: map))
         (first, self.fetch) = (map, fetch)
+        learn(map.removed.flatMap(\.runs))
     }
 
     /// It is made outside the lock, since that takes milliseconds.
@@ -30,14 +31,23 @@ package final class ShardAtlas: Sendable {
         return map
     }
     var places: RangePlaces { state.withLock { $0.places } }
-    /// What has moved to shards that the atlas lacks. ``map`` still has it at its founders.
-    package var strays: StrayRanges {
-        let found = state.withLock { $0 }
-        let known = Set(found.founding.shards.map(\.id))
-        return StrayRanges(found.places.runs.filter { !known.contains($0.shard) })
+    /// The shards with the ranges that they own. A range that has moved to a shard which the atlas lacks is in none of them.
+    package var presentShards: [ShardMap.Entry] {
+        let (map, runs) = (map, places.runs)
+        let strays = KeyRanges(spans: runs.filter { map[$0.shard] == nil }.map { Int($0.first)...Int($0.last) })
+        guard !strays.isEmpty else { return map.shards }
+        return map.shards.map {
+            let own = KeyRanges(spans: $0.ranges).subtracting(strays)
+            return ShardMap.Entry(id: $0.id, cluster: $0.cluster, ranges: own.spans, addresses: $0.addresses)
+        }
     }
+    var shardIDs: [Int] { state.withLock { $0.founding.shards.map(\.id) } }
+    package func wasRemoved(_ shard: Int) -> Bool { state.withLock { $0.founding.wasRemoved(shard) } }
     package var revision: Int { state.withLock { $0.revision } }
     package subscript(shard: Int) -> ShardMap.Entry? { state.withLock { $0.founding[shard] } }
+    func hasLost(oneOf shards: [Int]) -> Bool {
+        state.withLock { $0.founding.removed.contains { shards.contains($0.id) } }
+    }
 
     package func owner(ofRange range: Int) -> Int { move(ofRange: range)?.shard ?? founder(ofRange: range) }
     func founder(ofRange range: Int) -> Int { first.shard(ofRange: range) }
@@ -58,31 +68,39 @@ package final class ShardAtlas: Sendable {
         }
     }
 
-    /// Takes a map with added shards.
+    /// Takes a map with added or removed shards, or with other addresses.
     package func extend(to map: ShardMap) {
+        guard state.withLock({ map != $0.founding && map.follows($0.founding) }) else { return }
+        // First, so that no range leads to a shard that is gone.
+        learn(map.removed.flatMap(\.runs))
         state.withLock { state in
-            guard map != state.founding,
-                map.shards.starts(with: state.founding.shards, by: { $0.cluster == $1.cluster })
-            else { return }
+            guard map.follows(state.founding) else { return }
             (state.founding, state.present, state.revision) = (map, nil, state.revision + 1)
         }
     }
 
-    /// Returns when there are more than so many shards, or when the task is cancelled.
-    func awaitShards(moreThan count: Int) async {
+    /// Returns when the cluster has other shards than these, or when the task is cancelled.
+    func awaitShards(otherThan ids: [Int]) async {
         while (try? await Task.sleep(for: fetch == nil ? .milliseconds(100) : .seconds(2))) != nil {
-            if let map = try? await fetch?() { extend(to: map) }
-            if state.withLock({ $0.founding.shards.count }) > count { return }
+            await refresh()
+            if shardIDs != ids { return }
         }
     }
 
-    /// Asks the cluster for a shard that was added after the map was fetched.
+    func refresh() async { if let map = try? await fetch?() { extend(to: map) } }
+
+    /// Waits for news of a shard that the atlas lacks. The gossip brings it to a host in a moment, and a client asks again.
     func find(_ shard: Int) async throws(TriremeError) {
-        if self[shard] == nil, let fetch { extend(to: try await fetch()) }
+        for _ in 0..<20 {
+            if self[shard] != nil { return }
+            if let fetch, !wasRemoved(shard) { extend(to: try await fetch()) }
+            guard !wasRemoved(shard) else { throw .removed(shard: shard) }
+            if self[shard] == nil, (try? await Task.sleep(for: .milliseconds(100))) == nil { break }
+        }
         guard self[shard] == nil else { return }
         throw TriremeError(
             .invalidConfiguration,
-            "keys have moved to shard \(shard), which \(fetch == nil ? "this host" : "the host that was asked") does not know: let every host reload the cluster's present configuration"
+            "keys have moved to shard \(shard), which \(fetch == nil ? "this host" : "the host that was asked") does not know: see whether trireme host list shows the newest directory there"
         )
     }
 }

@@ -45,12 +45,19 @@ extension ShardRouter {
         defer { claim?.withdraw() }
         while true {
             let notice: ShardNotice
+            let owner = atlas.owner(ofRange: range)
             do {
                 let outcome = try await attempt(retries.timeLeft)
                 guard let found = readNotice(outcome.reply) else { return outcome }
                 notice = found
             } catch {
-                guard case .notice(let found) = error.refusal else { throw error }
+                guard case .notice(let found) = error.refusal else {
+                    guard await learns(ofRemovalFrom: error, of: owner), atlas.owner(ofRange: range) != owner else {
+                        throw error
+                    }
+                    retries.beginAttempt()
+                    continue
+                }
                 notice = found
             }
             if notice == .locked, claim == nil { claim = makeClaim() }

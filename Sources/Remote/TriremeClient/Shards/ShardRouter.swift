@@ -22,12 +22,35 @@ package final class ShardRouter: Sendable {
                 throw TriremeError(.stopped, "this was closed or stopped: make another one")
             }
             if (0..<count).contains(shard), let link = links?[shard] { return link }
-            guard let entry = atlas[shard] else { throw map.unknown(shard) }
+            guard let entry = atlas[shard] else {
+                throw atlas.wasRemoved(shard) ? .removed(shard: shard) : map.unknown(shard)
+            }
             let link = try makeLink(entry)
             links?.append(contentsOf: repeatElement(nil, count: max(0, shard + 1 - count)))
             links?[shard] = link
             return link
         }
+    }
+
+    /// Closes the links to removed shards. Requests in flight there have a moment to learn of the removal.
+    package func dropRemoved() {
+        let gone = links.withLock { links in
+            (0..<(links?.count ?? 0)).filter(atlas.wasRemoved).compactMap { links?[$0].take() }
+        }
+        guard !gone.isEmpty else { return }
+        Task {
+            try? await Task.sleep(for: .seconds(2))
+            for link in gone { await link.close(timeout: .zero) }
+        }
+    }
+
+    /// Whether the error says that a shard was removed, and the atlas knows where its ranges are now.
+    func learns(ofRemovalFrom error: TriremeError, of shard: Int) async -> Bool {
+        if error.isShardRemoval, !atlas.wasRemoved(shard) { await atlas.refresh() }
+        // A replica on this host has ended with its shard.
+        guard error.isShardRemoval || error.code == .stopped, atlas.wasRemoved(shard) else { return false }
+        dropRemoved()
+        return true
     }
 
     /// - Parameter shards: `nil` for all.

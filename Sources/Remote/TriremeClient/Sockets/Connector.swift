@@ -254,7 +254,13 @@ final class Connector {
     private func leave(_ error: TriremeError) {
         if link?.health == .stuck { conversation.noteStuckReplica() }
         disconnect()
-        guard let lasting = route.fail(error, now: monotonicNanoseconds()) else { return }
+        var failure = error
+        do {
+            if let addresses = try settings.directions?().get() {
+                route.replace(seeds: addresses.compactMap { Endpoint($0) })
+            }
+        } catch { failure = error }
+        guard let lasting = route.fail(failure, now: monotonicNanoseconds()) else { return }
         conversation.giveUpAll(lasting)
         refusal = lasting
     }
@@ -274,7 +280,8 @@ final class Connector {
         while link == nil, refusal == nil, !isClosed {
             do throws(TriremeError) {
                 guard let (endpoint, address) = try nextAddress() else { return }
-                link = try Link(to: endpoint, at: address, tls: makeTLS(endpoint), settings, purpose)
+                link = try Link(
+                    to: endpoint, at: address, tls: settings.keyedTLS?() ?? makeTLS(endpoint), settings, purpose)
             } catch {
                 leave(error.code == .unavailable ? error : TriremeError(.unavailable, error.message))
             }

@@ -101,6 +101,8 @@ final class Link {
         case .plaintext:
             TriremeError(
                 .unauthenticated, "the port speaks no TLS: switch TLS off in the client, or set tls at the replica")
+        case .tls(let reason) where reason.contains("PSK"):
+            TriremeError(.unauthenticated, "the hosts hold no common secret: give both the same key file")
         case .tls(let reason) where reason.contains("not yet valid") || reason.lowercased().contains("expired"):
             TriremeError(
                 .unauthenticated,

@@ -25,6 +25,10 @@ bool trm_tls_context_trust_file(trm_tls_context *context, const char *path);
 
 /// A client's end, which verifies that the server's certificate has this name or IP address; with NULL a server's end.
 trm_tls *trm_tls_new(trm_tls_context *context, const char *_Nullable server);
+enum { TRM_TLS_KEY_NAME_BYTES = 8, TRM_TLS_KEY_BYTES = 32, TRM_TLS_KEYS = 8 };
+/// An end that needs no certificate: both ends prove that they hold one of these keys. Each is a name in ASCII, and then its bytes.
+/// It uses TLS 1.2 with ECDHE, since BoringSSL has such keys only there.
+trm_tls *trm_tls_new_keyed(const void *keys, size_t count, bool is_server);
 void trm_tls_free(trm_tls *tls);
 
 void trm_tls_received(trm_tls *tls, const void *encrypted, size_t bytes);

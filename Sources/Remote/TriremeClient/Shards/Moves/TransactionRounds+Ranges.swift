@@ -1,7 +1,7 @@
 // What moves need of the shards: their steps, and where each shard says that its ranges are.
 
 extension TransactionRounds {
-    func send(_ step: MoveStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
+    package func send(_ step: MoveStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
         try await send(named: .move(step), to: shard)
     }
     package func send(_ step: StreamStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
@@ -58,7 +58,9 @@ extension TransactionRounds {
     }
 
     /// `nil` from a shard that knows nothing of moves.
-    @discardableResult func learnRanges(of shard: Int, timeout: Duration) async throws(TriremeError) -> RangeReport? {
+    @discardableResult package func learnRanges(of shard: Int, timeout: Duration) async throws(TriremeError)
+        -> RangeReport?
+    {
         let answer: [UInt8]
         do { answer = try await ask(.ranges, of: shard, timeout: timeout) } catch { throw error.naming(shard) }
         let report = try? TransactionCoding.rangeReports.decode(answer)
@@ -101,10 +103,11 @@ extension TransactionRounds {
 
     private func failureToLearnRanges(of shard: Int, timeout: Duration) async -> TriremeError? {
         do {
-            for other in Set(try await learnRanges(of: shard, timeout: timeout)?.runs.map(\.shard) ?? []) {
+            for other in Set(try await learnRanges(of: shard, timeout: timeout)?.runs.map(\.shard) ?? [])
+            where !router.atlas.wasRemoved(other) {
                 try await router.atlas.find(other)
             }
-        } catch { return error }
+        } catch { return error.isShardRemoval ? nil : error }
         return nil
     }
 }

@@ -129,7 +129,7 @@ package final class Coordinator: Sendable {
     /// Every shard gets all replies with the commit. One that lacks a new command may lack its reply, and would keep its locks.
     private func admit(_ commands: [Command], at shards: [Int]) throws(TriremeError) {
         do throws(TriremeError) {
-            for shard in shards {
+            for shard in shards where !rounds.router.atlas.wasRemoved(shard) {
                 let link = try rounds.router.link(to: shard)
                 for command in commands { try link.admit(command.bytes) }
             }

@@ -160,11 +160,14 @@ package struct TransactionRounds: Sendable {
     @discardableResult package func send(_ step: TransactionStep, to shard: Int, timeout: Duration)
         async throws(TriremeError) -> TransactionStanding
     {
-        try await router.atlas.find(shard)
         let reply: [UInt8]
         do {
+            try await router.atlas.find(shard)
             reply = try await router.link(to: shard).submit(encoder.encode(step), deadline: nil, timeout: timeout).reply
         } catch {
+            if await router.learns(ofRemovalFrom: error, of: shard), let standing = step.standingAtRemovedShard {
+                return standing
+            }
             throw error.refusal == .unfit ? .takesNoTransactions(shard) : error
         }
         guard let standing = try? TransactionCoding.standings.decode(reply) else { throw .takesNoTransactions(shard) }
@@ -176,10 +179,13 @@ package struct TransactionRounds: Sendable {
     )
         async throws(TriremeError) -> [UInt8]
     {
-        try await router.atlas.find(shard)
         do {
+            try await router.atlas.find(shard)
             return try await router.link(to: shard).read(encoder.encode(inquiry), strength, timeout: timeout).reply
         } catch {
+            if await router.learns(ofRemovalFrom: error, of: shard), let answer = inquiry.answerOfRemovedShard {
+                return answer
+            }
             // A typed shard's empty answer comes as a refusal.
             guard error.refusal == .unfit else { throw error }
             return []

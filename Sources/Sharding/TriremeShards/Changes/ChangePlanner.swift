@@ -1,0 +1,262 @@
+// Checks a change of hosts or shards, and writes it into the directory as work for the hosts. Pure.
+
+package struct ChangePlanner: Sendable {
+    /// The host that was asked. A new one gets ports and disks like its own.
+    private let model: Int
+    private let silent: Set<Int>
+    /// How many ranges each shard owns, as far as that host knows.
+    private let owned: [Int: Int]
+    private let movesRanges: Bool
+
+    package init(model: Int, silent: Set<Int>, owned: [Int: Int], movesRanges: Bool) {
+        (self.model, self.silent, self.owned, self.movesRanges) = (model, silent, owned, movesRanges)
+    }
+
+    package func plan(_ change: ClusterChange, in directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan
+    {
+        switch change.kind {
+        case .addHost(let address, let id, let site): try addHost(at: address, id: id, site: site, &directory)
+        case .addShard(let hosts, let id, let site): try addShard(on: hosts, id: id, site: site, &directory)
+        case .removeShard(let id): try removeShard(id, &directory)
+        case .keepShard(let id): try keepShard(id, &directory)
+        case .drainHost(let id, let leaves): try drain(id, leaves: leaves, &directory)
+        case .keepHost(let id): try keepHost(id, &directory)
+        }
+    }
+
+    // MARK: Hosts
+
+    private func addHost(at address: String, id wanted: Int?, site: String?, _ directory: inout Directory)
+        throws(TriremeError) -> ClusterChange.Plan
+    {
+        let (layout, isLoopback) = (directory.layout, address.hasPrefix("127."))
+        let there = layout.members.filter { $0.address.lowercased() == address.lowercased() }
+        // The hosts of a local cluster share their address, so only one that has not started makes a request a repetition.
+        let same = there.first { host in
+            wanted.map { $0 == host.id }
+                ?? (address != "127.0.0.1" || directory.records.hosts[host.id]?.incarnation == nil)
+        }
+        if let same { return holding(same.id, "Host \(same.id) is at \(address) already") }
+        let ports = Set(there.map { layout.gossipPort(ofHost: $0.id) })
+        let id =
+            wanted ?? (directory.records.nextHost...).prefix(128).first {
+                !ports.contains(layout.gossipPort(ofHost: $0))
+            } ?? -1
+        guard id >= directory.records.nextHost, !ports.contains(layout.gossipPort(ofHost: id)) else {
+            throw invalid(
+                "host \(id) exists, has existed, or would share a port: name a number from \(directory.records.nextHost) on, or none"
+            )
+        }
+        let own = layout.member(model) ?? layout.members[0]
+        guard
+            IPv4.parse(address) == nil || IPv4.parse(own.address) == nil || isLoopback == own.address.hasPrefix("127.")
+        else {
+            throw invalid(
+                "host \(own.id) is at \(own.address), and a loopback address reaches only loopback addresses: name another one"
+            )
+        }
+        directory.layout.members.append(Configuration.Member(id: id, address: address, site: site))
+        try directory.layout.validate()
+        directory.layout.equip(at: layout.members.count, like: own, adminAddress: nil)
+        directory.noteNewHosts()
+        return ClusterChange.Plan(id: id, steps: ["Host \(id) at \(address) joins the cluster, without a shard."])
+    }
+
+    private func drain(_ id: Int, leaves: Bool, _ directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan
+    {
+        guard !directory.hasRemoved(host: id) else { return holding(id, "Host \(id) was removed already") }
+        let stage = try host(id, in: directory).stage
+        directory.records.hosts[id]?.stage = leaves || stage == .leaving ? .leaving : .draining
+        guard directory.records.hosts.values.contains(where: { $0.stage == .active && $0.incarnation != nil }) else {
+            throw invalid("host \(id) is the last one that runs: add another one with trireme host add first")
+        }
+        // Those that have not arrived yet need another place, if theirs is drained or dead.
+        for (place, replacement) in directory.records.replacements.enumerated() {
+            guard let arriving = replacement.arriving,
+                arriving == id || replacement.leaving == id && silent.contains(arriving)
+            else { continue }
+            directory.records.replacements[place].arriving = try successor(
+                of: replacement.leaving, in: replacement.shard, directory)
+            undo(replacement, &directory)
+        }
+        for shard in directory.layout.shards where directory.records.removals[shard.id]?.isCancelled != false {
+            guard let seat = shard.seat(of: id),
+                !directory.records.replacements.contains(where: { $0.shard == shard.id && $0.leaving == id })
+            else { continue }
+            guard seat.role == .learner || (try? directory.layout.ofShard(shard.id))?.hasMajorities == true else {
+                throw invalid(
+                    "the quorums of shard \(shard.id) are not majorities, so only you can choose the next ones: replace its member \(seat.id) with trireme member add, role and remove first"
+                )
+            }
+            let arriving = try successor(of: id, in: shard.id, directory)
+            directory.records.replacements.append(
+                .init(shard: shard.id, leaving: id, arriving: arriving, role: seat.role.rawValue))
+        }
+        let steps = directory.records.replacements.filter { $0.leaving == id }.map { replacement in
+            replacement.arriving.map {
+                "Shard \(replacement.shard) gets a replica on host \($0), and then deletes the one on host \(id)."
+            }
+                ?? "Shard \(replacement.shard) deletes its new replica on host \(id)."
+        }
+        let isLeaving = directory.records.hosts[id]?.stage == .leaving
+        return ClusterChange.Plan(
+            id: id,
+            steps: steps + [isLeaving ? "Host \(id) leaves the cluster for good." : "Host \(id) gets no new replicas."])
+    }
+
+    /// Removes a new member that is no longer wanted.
+    private func undo(_ replacement: Directory.Replacement, _ directory: inout Directory) {
+        guard let arriving = replacement.arriving, directory.layout.shard(replacement.shard)?.seat(of: arriving) != nil
+        else { return }
+        directory.records.replacements.append(
+            .init(shard: replacement.shard, leaving: arriving, arriving: nil, role: replacement.role))
+    }
+
+    private func successor(of leaving: Int, in shard: Int, _ directory: Directory) throws(TriremeError) -> Int {
+        let taken =
+            (directory.layout.shard(shard)?.members.map(\.host) ?? [])
+            + directory.records.replacements.filter { $0.shard == shard }.compactMap(\.arriving)
+        let (site, disk) = (directory.layout.member(leaving)?.site, directory.layout.shard(shard)?.disk ?? 0)
+        let free = emptiest(in: directory).filter { !taken.contains($0.id) && disk < max(1, $0.disks.count) }
+        guard let chosen = free.first(where: { $0.site == site }) ?? free.first else {
+            throw invalid(
+                "no running host is left to take the replica of shard \(shard) from host \(leaving): add one with trireme host add, and start it"
+            )
+        }
+        return chosen.id
+    }
+
+    /// The hosts that can take a replica now, those with the fewest first.
+    private func emptiest(in directory: Directory) -> [Configuration.Member] {
+        let seats =
+            directory.layout.shards.flatMap(\.members).map(\.host)
+            + directory.records.replacements.compactMap(\.arriving)
+        let counts = Dictionary(seats.map { ($0, 1) }, uniquingKeysWith: +)
+        return directory.layout.members.filter {
+            obstacle(at: $0.id, directory) == nil && counts[$0.id] ?? 0 < Configuration.Shard.mostOnHost
+        }
+        .sorted { (counts[$0.id] ?? 0, $0.id) < (counts[$1.id] ?? 0, $1.id) }
+    }
+    private func obstacle(at id: Int, _ directory: Directory) -> String? {
+        guard directory.records.hosts[id]?.stage == .active else {
+            return "is drained: run trireme host drain \(id) --cancel"
+        }
+        guard directory.records.hosts[id]?.incarnation != nil else { return "has not started: start it" }
+        return silent.contains(id) ? "does not answer: bring it back" : nil
+    }
+
+    private func keepHost(_ id: Int, _ directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan {
+        guard try host(id, in: directory).stage != .active else { return holding(id, "Host \(id) is not drained") }
+        directory.records.hosts[id]?.stage = .active
+        for replacement in directory.records.replacements where replacement.leaving == id && replacement.arriving != nil
+        {
+            directory.records.replacements.removeAll { $0 == replacement }
+            undo(replacement, &directory)
+        }
+        return ClusterChange.Plan(
+            id: id, steps: ["Host \(id) keeps the replicas that it still has, and may get new ones."])
+    }
+
+    private func host(_ id: Int, in directory: Directory) throws(TriremeError) -> Directory.Host {
+        guard let host = directory.records.hosts[id] else {
+            throw invalid(
+                "\(directory.hasRemoved(host: id) ? "host \(id) was removed" : "there is no host \(id)"); the hosts are \(directory.layout.memberIDs)"
+            )
+        }
+        return host
+    }
+
+    // MARK: Shards
+
+    private func addShard(on named: [Int]?, id wanted: Int?, site: String?, _ directory: inout Directory)
+        throws(TriremeError)
+        -> ClusterChange.Plan
+    {
+        let (layout, id) = (directory.layout, directory.layout.nextShardID)
+        if let same = layout.shard(wanted ?? id - 1), same.ranges.isEmpty,
+            named.map({ Set($0) == Set(same.members.map(\.host)) }) != false,
+            wanted != nil || owned[same.id] ?? 0 == 0 && directory.records.removals[same.id] == nil
+        {
+            let hint = wanted == nil ? " and has no ranges yet (--id \(id) adds another one)" : ""
+            return holding(
+                same.id, "Shard \(same.id) is on \(Configuration.list("host", same.members.map(\.host))) already\(hint)"
+            )
+        }
+        guard wanted ?? id == id else {
+            throw invalid("the next shard has the number \(id), and none is used twice: name that one, or none")
+        }
+        let copies = layout.shards[0].members.count { $0.role == .voter }
+        let hosts = named ?? emptiest(in: directory).prefix(copies).map(\.id).sorted()
+        guard named != nil || hosts.count == copies else {
+            throw invalid(
+                "shard \(layout.shards[0].id) has \(copies) voters, and only \(hosts.count) hosts can take a replica now: add or start hosts, or name some"
+            )
+        }
+        var founders: [Directory.Incarnation] = []
+        for founder in hosts {
+            let incarnation = try host(founder, in: directory).incarnation
+            if let obstacle = obstacle(at: founder, directory) {
+                throw invalid("host \(founder) \(obstacle), or name other hosts")
+            }
+            founders.append(.init(host: founder, number: incarnation ?? 0))
+        }
+        var shard = Configuration.Shard(id: id, hosts: hosts, ranges: [])
+        shard.sequencer = site.map { .site($0) }
+        shard.portOffset = layout.freePortOffset(from: id).flatMap { $0 == id ? nil : $0 }
+        directory.layout.shards.append(shard)
+        directory.records.founders[id] = founders
+        return ClusterChange.Plan(
+            id: id, steps: ["Shard \(id) is founded on \(Configuration.list("host", hosts)), without ranges."])
+    }
+
+    private func removeShard(_ id: Int, _ directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan {
+        guard !directory.layout.removedShards.contains(where: { $0.id == id }) else {
+            return holding(id, "Shard \(id) was removed already")
+        }
+        let shard = try shard(id, in: directory)
+        let heirs = directory.layout.shards.map(\.id).filter {
+            $0 != id && directory.records.removals[$0]?.isCancelled != false
+        }
+        guard !heirs.isEmpty else {
+            throw invalid("shard \(id) is the last one, and the keys need one: add another one first")
+        }
+        guard movesRanges || shard.ranges.isEmpty else {
+            throw invalid(
+                "shard \(id) has ranges, and those of this service cannot move: make it a MovableService with one partition"
+            )
+        }
+        if directory.records.removals[id]?.isCancelled != false {
+            directory.records.removals[id] = .init(since: directory.version + 1, isCancelled: false)
+        }
+        directory.records.moves.removeAll { $0.target == id }
+        let count = owned[id] ?? 0
+        let moving =
+            count == 0 ? [] : ["The \(count) ranges of shard \(id) move to \(Configuration.list("shard", heirs))."]
+        return ClusterChange.Plan(
+            id: id,
+            steps: moving + [
+                "Shard \(id) ends for good, with its feeds, and is deleted on \(Configuration.list("host", shard.members.map(\.host)))."
+            ])
+    }
+
+    /// A shard that a backup has caught in its removal is fenced without one, so this always tells the shard.
+    private func keepShard(_ id: Int, _ directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan {
+        _ = try shard(id, in: directory)
+        if directory.records.removals[id]?.isCancelled != true {
+            directory.records.removals[id] = .init(since: directory.version + 1, isCancelled: true)
+        }
+        return ClusterChange.Plan(id: id, steps: ["Shard \(id) stays, and takes ranges again."])
+    }
+
+    private func shard(_ id: Int, in directory: Directory) throws(TriremeError) -> Configuration.Shard {
+        guard let shard = directory.layout.shard(id) else {
+            throw invalid(directory.layout.absence(ofShard: id, at: model))
+        }
+        return shard
+    }
+
+    private func holding(_ id: Int, _ reason: String) -> ClusterChange.Plan {
+        ClusterChange.Plan(id: id, steps: ["\(reason), so nothing has to change."])
+    }
+    private func invalid(_ message: String) -> TriremeError { TriremeError(.invalidArgument, message) }
+}

@@ -1,0 +1,33 @@
+// What the directory asks of one host at one moment.
+
+enum Duty: Hashable, Sendable {
+    case foundDirectory
+    /// Tell the directory this host's incarnation, address and ports.
+    case enrol
+    /// Tell it what this host's cluster file has added.
+    case takeAdditions
+    case tidy
+    case start(shard: Int)
+    case endFounding(shard: Int)
+    case discard(shard: Int)
+    case tendMembers(shard: Int)
+    case remove(shard: Int, since: UInt64)
+    case move(id: UInt64, KeyRanges, to: Int)
+    case dropMove(id: UInt64)
+
+    /// It ends as soon as the directory no longer asks for it. The others are short.
+    var isLong: Bool {
+        switch self {
+        case .remove, .move: true
+        default: false
+        }
+    }
+
+    /// The shard whose change it belongs to.
+    var shard: Int? {
+        switch self {
+        case .start(let shard), .tendMembers(let shard), .remove(let shard, _): shard
+        default: nil
+        }
+    }
+}

@@ -1,0 +1,124 @@
+// Keeps the directory in step with the members of one shard, and replaces those that the directory wants replaced (PROTOCOL §22).
+import TriremeRuntime
+
+/// The shard's own log decides who its members are. The directory adds which hosts they are.
+struct ShardMembers {
+    private let shard: Int
+    private let replica: Replica
+    private let report: ReplicaReport
+    private let base: HostBase
+
+    /// `nil` while the replica may not know the present members.
+    init?(of shard: Int, _ replica: Replica, _ base: HostBase) {
+        let report = replica.host.board.report
+        guard report.readiness == .ready, (try? report.checkKnowsMembers()) != nil else { return nil }
+        (self.shard, self.replica, self.report, self.base) = (shard, replica, report, base)
+    }
+
+    /// Whether this host does the shard's share of the directory's work. It is no harm if two do.
+    var isInCharge: Bool {
+        guard let sequencer = report.sequencer, report.members[sequencer].role == .witness else {
+            return report.role == .sequencer
+        }
+        return report.ids.first { report.members[$0].role == .voter && ($0 == report.me || report.members[$0].isHeard) }
+            == report.me
+    }
+
+    /// It changes whenever ``record()`` may have something to do.
+    func fingerprint(at version: UInt64) -> [UInt64] {
+        [version, UInt64(report.newestEpoch), isInCharge ? 1 : 0]
+            + report.ids.map {
+                UInt64($0) << 40 | (report.members[$0].isAcceptor ? 1 << 32 : 0) | UInt64(report.members[$0].address)
+            }
+    }
+
+    // MARK: Recording
+
+    func record() async throws(TriremeError) {
+        let (inForce, addresses) = (replica.configurationInForce, base.network.addresses)
+        guard replica.host.board.report.newestEpoch == report.newestEpoch, inForce.members.map(\.id) == report.ids
+        else {
+            throw TriremeError(.unavailable, "its members are changing")
+        }
+        try await base.proposer.change { directory in
+            guard let known = directory.layout.shard(shard), inForce.epoch >= known.epoch,
+                isInCharge
+                    || known.seat(of: base.id)?.id != report.me && known.members.contains(where: { $0.id == report.me })
+            else { return }
+            var (present, hosts) = (inForce, [Int: Int]())
+            for (place, member) in inForce.members.enumerated() {
+                let host = self.host(of: member.id, besides: Array(hosts.values), known, addresses, &directory)
+                hosts[member.id] = host.id
+                let (seat, found) = (known.seat(of: host.id), report.members[member.id])
+                // Only an address that the shard's log has is in force at all members.
+                let usual = seat?.address ?? host.address
+                let isUsual = found.seat.address == 0 || addresses.number(of: usual) ?? found.address == found.address
+                present.members[place].address = isUsual ? usual : IPv4.description(found.address)
+                present.members[place].logDevice = member.id == report.me ? member.logDevice : seat?.logDevice
+            }
+            directory.layout.adopt(present, asShard: shard) { hosts[$0.id] }
+        }
+    }
+
+    /// A member at an address that no host has becomes a new host.
+    private func host(
+        of member: Int, besides taken: [Int], _ known: Configuration.Shard, _ addresses: HostAddresses,
+        _ directory: inout Directory
+    ) -> Configuration.Member {
+        let (layout, found) = (directory.layout, report.members[member])
+        func isThere(_ address: String) -> Bool { addresses.number(of: address) == found.address }
+        if member == report.me, let own = layout.member(base.id) { return own }
+        let seat = known.members.first { $0.id == member && $0.host != base.id }
+        let former = seat.flatMap { layout.member($0.host) }
+        if let former, found.seat.address == 0 || isThere(seat?.address ?? former.address) || isThere(former.address) {
+            return former
+        }
+        let free = layout.members.filter {
+            isThere($0.address) && known.seat(of: $0.id) == nil && !(taken + [base.id]).contains($0.id)
+        }
+        let arriving = directory.records.replacements.filter { $0.shard == shard }.compactMap { work in
+            free.first { $0.id == work.arriving }
+        }
+        // A member that has moved keeps its data, and so its host.
+        if let host = arriving.first ?? free.first ?? (found.awaitsSuccessor ? nil : former) { return host }
+        directory.layout.members.append(
+            Configuration.Member(id: directory.records.nextHost, address: IPv4.description(found.address)))
+        directory.layout.equip(
+            at: layout.members.count, like: layout.member(base.id) ?? layout.members[0], adminAddress: nil)
+        directory.noteNewHosts()
+        return directory.layout.members[layout.members.count]
+    }
+
+    // MARK: Replacing
+
+    /// Does the next step. The directory has the present members.
+    ///
+    /// - Returns: what the replacement waits for.
+    func advance(_ replacement: Directory.Replacement, in directory: Directory) async throws(TriremeError) -> String? {
+        guard let known = directory.layout.shard(shard), known.members.map(\.id) == report.ids else { return nil }
+        if let arriving = replacement.arriving.flatMap(directory.layout.member) {
+            let role = MemberRole(rawValue: replacement.role) ?? .voter
+            guard let seat = known.seat(of: arriving.id) else {
+                // With its number, a repetition adds no second member. Hosts may share a machine, which needs force.
+                let number = (0...).first { !report.ids.contains($0) }
+                try await replica.addMember(address: arriving.address, role: role, id: number, force: true)
+                return nil
+            }
+            let member = report.members[seat.id]
+            guard member.isPresent else { return "waiting for its replica on host \(arriving.id) to start" }
+            // ◆ The old replica stays until the new one has the state.
+            guard seat.role == role,
+                role == .learner ? !member.isNewcomer && member.slotsBehind < 1_000 : member.isVoting
+            else {
+                return "its replica on host \(arriving.id) catches up, and is \(member.slotsBehind) slots behind"
+            }
+        }
+        guard let leaving = known.seat(of: replacement.leaving) else { return nil }
+        // The shard then survives as much as it did before the new member came.
+        let isWhole = report.ids.allSatisfy {
+            $0 == leaving.id || !report.members[$0].isAcceptor || report.members[$0].isVoting
+        }
+        try await replica.removeMember(leaving.id, force: isWhole && replacement.arriving != nil)
+        return nil
+    }
+}

@@ -1,0 +1,84 @@
+// Empties a shard, and takes it out of the directory (PROTOCOL §22). A host of that shard does it, and any other one may go on.
+
+struct ShardRemoval {
+    private static let timeout: Duration = .seconds(5)
+
+    let shard: Int
+    let removal: Directory.Removal
+    let replica: Replica
+    let proposer: DirectoryProposer
+    /// `nil` for a service whose ranges never move. Such a shard is removed only if it was founded without any.
+    let coordinator: Coordinator?
+
+    /// Goes as far as it can.
+    ///
+    /// - Returns: what the removal waits for.
+    func advance(in directory: Directory, tell: @escaping @Sendable (String) -> Void) async throws(TriremeError)
+        -> String?
+    {
+        guard let founding = directory.layout.shard(shard)?.ranges else { return nil }
+        // ◆ First, so that the shard stays empty once it is.
+        let fence = ShardFence(
+            cluster: directory.layout.clusterID, version: removal.since, isClosed: !removal.isCancelled)
+        if let standing = try await coordinator?.rounds.send(.fence(fence), to: shard) {
+            guard case .named(let name) = standing, ShardFence(name) == fence else { return "it has refused its fence" }
+        }
+        guard !removal.isCancelled else {
+            try await proposer.change { if $0.records.removals[shard] == removal { $0.records.removals[shard] = nil } }
+            return nil
+        }
+        var runs: [RangePlaces.Run] = []
+        if let coordinator {
+            guard let report = try await coordinator.rounds.learnRanges(of: shard, timeout: Self.timeout) else {
+                return "it tells no ranges"
+            }
+            func ranges(_ runs: [RangePlaces.Run]) -> KeyRanges { KeyRanges(runs.flatMap(\.ranges)) }
+            let owned = KeyRanges(spans: founding).subtracting(ranges(report.runs)).union(
+                ranges(report.runs.filter { $0.shard == shard }))
+            guard owned.isEmpty else {
+                try await giveAway(
+                    coordinator, emptying: directory.records.removals.filter { !$1.isCancelled }.map(\.key), tell: tell)
+                return nil
+            }
+            let answer = try await coordinator.rounds.ask(.backlog, of: shard, timeout: Self.timeout)
+            // ◆ Other shards may still need its votes.
+            guard report.undecided.isEmpty, let backlog = try? TransactionCoding.backlogs.decode(answer),
+                backlog.prepared.isEmpty,
+                backlog.partners.isEmpty
+            else { return "it is empty, and waits until all shards have finished its last transactions" }
+            runs = report.runs
+        }
+        for hold in try await replica.holds(timeout: Self.timeout) {
+            guard let last = last(of: hold.kind), hold.position < last else { continue }
+            return "it is empty, and waits until the hold \"\(hold.name.printable)\" has passed \(last), or is released"
+        }
+        let removed = RemovedShard(
+            id: shard, ranges: KeyRanges(spans: founding), runs: runs, lastEvent: last(of: .events)?.description,
+            lastCommand: last(of: .commands)?.description)
+        // ◆ A cancellation may have opened the fence since.
+        try await proposer.change { if $0.records.removals[shard] == removal { $0.remove(removed) } }
+        return nil
+    }
+
+    private func last(of kind: FeedKind) -> FeedPosition? {
+        replica.feedBounds(of: kind).flatMap { $0.newest.slot > 0 ? $0.newest : nil }
+    }
+
+    /// The shards with the fewest ranges get most.
+    private func giveAway(
+        _ coordinator: Coordinator, emptying emptied: [Int], tell: @escaping @Sendable (String) -> Void
+    )
+        async throws(TriremeError)
+    {
+        try? await coordinator.rounds.learnAllRanges(timeout: Self.timeout)
+        let moves = try coordinator.rounds.router.map.movesToBalance(emptying: emptied).filter { $0.source == shard }
+        for (place, move) in moves.enumerated() {
+            let later = moves[(place + 1)...].reduce(0) { $0 + $1.ranges.count }
+            _ = try await Mover(coordinator, to: move.target).move(move.ranges) { progress in
+                tell(
+                    "\(progress.leftRanges + later) ranges are left"
+                        + (progress.obstacle.map { "; waiting, as \($0)" } ?? ""))
+            }
+        }
+    }
+}

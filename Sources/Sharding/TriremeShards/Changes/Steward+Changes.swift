@@ -1,0 +1,121 @@
+// An operator's side of a change: its plan, its begin, and how far it is.
+
+extension Steward {
+    /// - Parameter isDryRun: only says what would happen.
+    package func begin(_ change: ClusterChange, isDryRun: Bool) async throws(TriremeError) -> ClusterChange.Plan {
+        var directory = try await base.proposer.newest()
+        if let obstacle = links.obstacleToSpreading, coordinator != nil {
+            throw TriremeError(.invalidConfiguration, obstacle)
+        }
+        let concerned: Int? =
+            switch change.kind {
+            case .addShard: directory.layout.shards.last?.id
+            case .removeShard(let id): directory.layout.shard(id)?.id
+            default: nil
+            }
+        if let concerned { _ = try? await coordinator?.rounds.learnRanges(of: concerned, timeout: .seconds(2)) }
+        let planner = ChangePlanner(
+            model: base.id, silent: base.proposer.keeperChoice(in: directory).silent,
+            owned: Dictionary(
+                uniqueKeysWithValues: links.router.map.shards.map { ($0.id, KeyRanges(spans: $0.ranges).count) }),
+            movesRanges: coordinator != nil)
+        let plan = try planner.plan(change, in: &directory)
+        _ = try directory.applied(to: base.store.file, at: base.id)
+        guard !isDryRun else { return plan }
+        let decided = try await base.proposer.change { (directory) throws(TriremeError) in
+            try planner.plan(change, in: &directory)
+        }
+        await catchUp()
+        return decided
+    }
+
+    /// Afterwards the host's configuration has the directory that it knows of.
+    private func catchUp() async { _ = await awayFromTasks { [self] in try? adopt() } }
+
+    /// What a change that has begun still waits for; `nil` once it is done.
+    ///
+    /// - Parameter id: from its plan.
+    /// - Throws: where somebody has cancelled it.
+    package func progress(of change: ClusterChange, id: Int) async throws(TriremeError) -> String? {
+        guard let directory = base.store.directory else { return "this host has no directory yet" }
+        guard var line = try await remainder(of: change, id: id, in: directory) else {
+            await catchUp()
+            return nil
+        }
+        if !base.proposer.hasQuorum(in: directory) { line += "; a majority of the directory's keepers does not answer" }
+        return line
+    }
+
+    private func remainder(of change: ClusterChange, id: Int, in directory: Directory) async throws(TriremeError)
+        -> String?
+    {
+        let records = directory.records
+        switch change.kind {
+        case .addHost:
+            return records.hosts[id].flatMap { $0.incarnation == nil ? "waiting for host \(id) to start" : nil }
+        case .addShard:
+            guard let founders = records.founders[id]?.map(\.host) else { return nil }
+            return await notes(onShard: id, at: founders)
+                ?? "shard \(id): starting on \(Configuration.list("host", founders))"
+        case .removeShard, .keepShard:
+            let isRemoval = change.kind == .removeShard(id)
+            guard let shard = directory.layout.shard(id) else {
+                return isRemoval ? nil : try cancelled("shard \(id) is removed")
+            }
+            guard let removal = records.removals[id] else {
+                return isRemoval ? try cancelled("shard \(id) stays") : nil
+            }
+            guard removal.isCancelled != isRemoval else {
+                return try cancelled("shard \(id) \(isRemoval ? "stays" : "is being removed")")
+            }
+            return await notes(onShard: id, at: shard.members.map(\.host))
+                ?? "shard \(id): waiting for its sequencer's host"
+        case .drainHost(_, let leaves):
+            guard let host = records.hosts[id] else { return nil }
+            guard host.stage != .active else { return try cancelled("host \(id) stays") }
+            let left = Set(directory.shards(of: id) + records.replacements.filter { $0.leaving == id }.map(\.shard))
+                .sorted()
+            guard let first = left.first else {
+                return leaves ? "host \(id) hands its part in the directory over" : nil
+            }
+            let hosts = (directory.layout.shard(first)?.members.map(\.host) ?? []).filter {
+                base.network.health(of: $0) != .dead
+            }
+            let isPlanned =
+                records.removals[first] != nil
+                || records.replacements.contains { $0.shard == first && $0.leaving == id }
+            let note =
+                isPlanned ? await notes(onShard: first, at: hosts) : "shard \(first) has come since: repeat the command"
+            return "host \(id) still has \(Configuration.list("shard", left))" + (note.map { "; " + $0 } ?? "")
+        case .keepHost: return nil
+        }
+    }
+
+    private func cancelled(_ result: String) throws(TriremeError) -> String? {
+        throw TriremeError(.conflict, "somebody has asked for the opposite, so \(result): see trireme host list")
+    }
+
+    private func notes(onShard shard: Int, at hosts: [Int]) async -> String? {
+        let all = await withTaskGroup(of: [UInt8]?.self) { [network = base.network] group in
+            for host in hosts {
+                group.addTask {
+                    await network.ask(host, .progress, Array("\(shard)".utf8), timeout: .milliseconds(500))
+                }
+            }
+            return await group.reduce(into: Set<String>()) {
+                $0.insert(String(decoding: $1 ?? [], as: UTF8.self).printable)
+            }
+        }.filter { !$0.isEmpty }
+        return all.isEmpty ? nil : "shard \(shard): " + all.sorted().joined(separator: "; ")
+    }
+
+    /// Makes this host the directory's only keeper, which then chooses others. Returns the version that it has gone on from.
+    package func recover() async throws(TriremeError) -> Int { try await base.proposer.recover().changeCount - 1 }
+
+    /// `nil` while the cluster has no directory.
+    package var status: ClusterStatus? { base.store.directory.map { ClusterStatus($0, health: base.network.health) } }
+    /// As the keepers have it. It says why where the cluster has no directory.
+    package func newestStatus() async throws(TriremeError) -> ClusterStatus {
+        ClusterStatus(try await base.proposer.newest(), health: base.network.health)
+    }
+}

@@ -1,0 +1,164 @@
+// What a cluster knows of its own hosts, shards and running changes (PROTOCOL §22). Replicated state, and pure.
+
+package struct Directory: Sendable, Equatable {
+    /// One data directory of one host. A host that has lost its directory is another incarnation, and has none of that one's votes ◆.
+    package struct Incarnation: Sendable, Hashable {
+        package let host: Int
+        package let number: UInt64
+
+        package init(host: Int, number: UInt64) { (self.host, self.number) = (host, number) }
+    }
+    package struct Host: Sendable, Equatable {
+        package enum Stage: Sendable { case active, draining, leaving }
+
+        /// `nil` until the host has started.
+        package var incarnation: UInt64?
+        package var stage: Stage = .active
+        /// A cluster file with one of these is stale.
+        var formerAddresses: [String] = []
+    }
+    /// One member of a shard gives way to one on another host.
+    package struct Replacement: Sendable, Equatable {
+        package let shard: Int
+        package let leaving: Int
+        /// `nil` for a member that was added in vain.
+        package var arriving: Int?
+        /// The raw value of the new member's role.
+        let role: String
+    }
+    package struct Removal: Sendable, Equatable {
+        /// The version that has decided it.
+        let since: UInt64
+        /// The shard still has to be told.
+        package let isCancelled: Bool
+    }
+    package struct Move: Sendable, Equatable {
+        let id: UInt64
+        package var ranges: KeyRanges
+        package let target: Int
+        /// The host that has begun it. While that one is dead, a host of the target goes on.
+        let runner: Int
+    }
+    /// All but the layout. Files and messages have it, so only add fields, as docs/coding/changes.md says.
+    package struct Records: Sendable, Equatable {
+        /// The low 32 bits count the changes. The others rise with a recovery, and name its host.
+        package var version: UInt64 = 0
+        /// Those that decide the next version ◆.
+        package var keepers: [Incarnation] = []
+        package var hosts: [Int: Host] = [:]
+        /// No number is used twice.
+        var nextHost: Int = 0
+        /// The addresses of the hosts that were removed last. One that returns is told.
+        var departed: [Int: String] = [:]
+        /// By shard: those that may still format it.
+        package var founders: [Int: [Incarnation]] = [:]
+        package var replacements: [Replacement] = []
+        package var removals: [Int: Removal] = [:]
+        package var moves: [Move] = []
+    }
+
+    /// Only its hosts and shards count.
+    package var layout: Configuration
+    package var records: Records = Records()
+
+    /// The directory before its first version.
+    package init(of file: Configuration) {
+        layout = Configuration(clusterID: file.clusterID, members: file.members, interface: "any")
+        (layout.shards, layout.removedShards, layout.allowSingleCopy) = (file.shards, file.removedShards, true)
+        // Each host checks the shards with its own settings, too.
+        layout.group.port = 1
+        noteNewHosts()
+    }
+
+    /// A layout that was read back may say the same in other words.
+    package static func == (a: Directory, b: Directory) -> Bool {
+        a.records == b.records && (a.layout == b.layout || a.representation.layout == b.representation.layout)
+    }
+
+    package var version: UInt64 { records.version }
+    /// What an operator sees of the version.
+    package var changeCount: Int { Int(version & 0xFFFF_FFFF) }
+    package func hasRemoved(host: Int) -> Bool { records.departed[host] != nil }
+    package func shards(of host: Int) -> [Int] { layout.shards.filter { $0.seat(of: host) != nil }.map(\.id) }
+    var isBusy: Bool {
+        !records.founders.isEmpty || !records.replacements.isEmpty || !records.removals.isEmpty
+            || !records.moves.isEmpty
+    }
+
+    // MARK: Changes that hosts make by themselves
+
+    mutating func noteNewHosts() {
+        for host in layout.members where records.hosts[host.id] == nil { records.hosts[host.id] = Host() }
+        records.nextHost = max(records.nextHost, (layout.members.last?.id ?? -1) + 1)
+    }
+
+    /// Each host has the last word on its own address, ports and disks.
+    package mutating func enrol(_ entry: Configuration.Member, incarnation: UInt64) {
+        guard let place = layout.members.firstIndex(where: { $0.id == entry.id }) else { return }
+        let former = exchange(&layout.members[place], with: entry).address
+        records.hosts[entry.id]?.incarnation = incarnation
+        guard former != entry.address, let known = records.hosts[entry.id]?.formerAddresses else { return }
+        records.hosts[entry.id]?.formerAddresses = (known + [former]).suffix(8)
+        for shard in layout.shards.indices {
+            for seat in layout.shards[shard].members.indices where layout.shards[shard].members[seat].host == entry.id {
+                if layout.shards[shard].members[seat].address == entry.address {
+                    layout.shards[shard].members[seat].address = nil
+                }
+            }
+        }
+    }
+
+    mutating func add(_ move: Move) {
+        guard !records.moves.contains(where: { $0.id == move.id }) else { return }
+        // The later move wins.
+        for place in records.moves.indices {
+            records.moves[place].ranges = records.moves[place].ranges.subtracting(move.ranges)
+        }
+        records.moves.append(move)
+    }
+
+    mutating func remove(_ shard: RemovedShard) {
+        layout.shards.removeAll { $0.id == shard.id }
+        layout.removedShards.append(shard)
+    }
+
+    /// Drops the work that is done, and chooses the keepers. Every change ends with this.
+    package mutating func tidy(_ choice: KeeperChoice) {
+        let (layout, former) = (layout, records.keepers)
+        records.replacements.removeAll { replacement in
+            guard let shard = layout.shard(replacement.shard) else { return true }
+            return shard.seat(of: replacement.leaving) == nil
+                && replacement.arriving.map { shard.seat(of: $0) != nil } != false
+        }
+        records.moves.removeAll { $0.ranges.isEmpty || layout.shard($0.target) == nil }
+        records.removals = records.removals.filter { layout.shard($0.key) != nil }
+        for (shard, founders) in records.founders {
+            let left = founders.filter { layout.shard(shard)?.seat(of: $0.host) != nil }
+            records.founders[shard] = left.isEmpty ? nil : left
+        }
+        records.keepers = choice.keepers(of: self)
+        // A host that leaves is not needed to find out what its last version was.
+        let keepers = Set((former + records.keepers).map(\.host))
+        for host in layout.members
+        where records.hosts[host.id]?.stage == .leaving && !keepers.contains(host.id) && shards(of: host.id).isEmpty {
+            self.layout.members.removeAll { $0.id == host.id }
+            (records.hosts[host.id], records.departed[host.id]) = (nil, host.address)
+        }
+    }
+}
+
+extension Directory: WireRepresentable {
+    package struct Representation {
+        /// As a cluster file, which keeps its meaning while `Configuration` changes.
+        let layout: String
+        let records: Records
+    }
+
+    package var representation: Representation {
+        Representation(layout: ClusterFileText.json(layout).line, records: records)
+    }
+    package init?(representation: Representation) {
+        guard let layout = try? ClusterFile.parse(representation.layout.utf8) else { return nil }
+        (self.layout, records) = (layout, representation.records)
+    }
+}

@@ -1,0 +1,83 @@
+// One host's copy of the directory, with its votes on the next version (PROTOCOL §22). Pure.
+
+/// Other releases read these messages: only add cases.
+package enum DirectoryQuestion: Sendable {
+    /// For a directory that is newer than this version.
+    case fetch(after: UInt64)
+    case learn(Directory)
+    /// For what a host brings to the first version.
+    case survey
+    case prepare(after: UInt64, DirectoryBallot)
+    case accept(after: UInt64, DirectoryBallot, Directory)
+}
+
+package enum DirectoryAnswer: Sendable {
+    case newer(Directory)
+    case upToDate
+    /// The host lacks the version before the proposed one.
+    case behind
+    /// - Parameter file: the hosts and shards of its cluster file.
+    case survey(incarnation: UInt64, file: Directory)
+    case promise(incarnation: UInt64, DirectoryVote?)
+    case accepted(incarnation: UInt64)
+    case outbid(DirectoryBallot)
+    case unable(String)
+}
+
+package struct DirectoryBallot: Sendable, Comparable {
+    package let round: UInt64
+    /// Random, so that no two proposals share a ballot, across restarts too ◆.
+    let salt: UInt64
+
+    package init(round: UInt64, salt: UInt64) { (self.round, self.salt) = (round, salt) }
+    package static func < (a: Self, b: Self) -> Bool { (a.round, a.salt) < (b.round, b.salt) }
+}
+
+package struct DirectoryVote: Sendable, Equatable {
+    let ballot: DirectoryBallot
+    let directory: Directory
+}
+
+/// Each version is one instance of Paxos, and this is its acceptor. Store it before its answer leaves ◆.
+package struct DirectoryCopy: Sendable, Equatable {
+    package let incarnation: UInt64
+    package private(set) var directory: Directory?
+    private var promised: DirectoryBallot?
+    private var vote: DirectoryVote?
+
+    package init(incarnation: UInt64) { self.incarnation = incarnation }
+
+    package var version: UInt64 { directory?.version ?? 0 }
+
+    /// Takes a version that is decided.
+    package mutating func learn(_ decided: Directory) {
+        if decided.version > version { (directory, promised, vote) = (decided, nil, nil) }
+    }
+
+    package mutating func answer(_ question: DirectoryQuestion) -> DirectoryAnswer {
+        switch question {
+        case .learn(let decided):
+            learn(decided)
+            return .upToDate
+        case .fetch(let known): return refusal(after: known) ?? .upToDate
+        case .survey: return refusal(after: 0) ?? .upToDate
+        case .prepare(let base, let ballot):
+            return refusal(after: base) ?? promise(ballot) ?? .promise(incarnation: incarnation, vote)
+        case .accept(let base, let ballot, let proposed):
+            if let refusal = refusal(after: base) ?? promise(ballot) { return refusal }
+            vote = DirectoryVote(ballot: ballot, directory: proposed)
+            return .accepted(incarnation: incarnation)
+        }
+    }
+
+    /// A host votes only on the version after its own ◆.
+    private func refusal(after base: UInt64) -> DirectoryAnswer? {
+        version > base ? directory.map(DirectoryAnswer.newer) : version < base ? .behind : nil
+    }
+    /// Returns the refusal of a low ballot.
+    private mutating func promise(_ ballot: DirectoryBallot) -> DirectoryAnswer? {
+        if let promised, promised > ballot { return .outbid(promised) }
+        promised = ballot
+        return nil
+    }
+}

@@ -1,0 +1,103 @@
+// Keeps a host's copy of the directory on its disk, and answers for it. Any thread. One queue writes, so a disk that hangs stops no reader.
+import Dispatch
+import Synchronization
+
+final class DirectoryStore: Sendable {
+    static let questions: Wire<DirectoryQuestion> = TransactionCoding.wire()
+    static let answers: Wire<DirectoryAnswer> = TransactionCoding.wire()
+    /// Askers repeat their questions, which must not pile up before a slow disk.
+    private static let waitingMaximum: Int = 32
+    /// From this cluster version on, no release without a directory can return.
+    private static let level: Int = 14
+
+    private struct State {
+        var copy: DirectoryCopy
+        var file: Configuration
+        var isStored: Bool
+        var waiting: Int = 0
+        var isStopped: Bool = false
+        var onChange: @Sendable (Directory) -> Void = { _ in }
+    }
+    private let stored: DirectoryFile
+    private let queue: DispatchQueue = DispatchQueue(label: "trireme-directory")
+    private let state: Mutex<State>
+
+    /// Call it with the data directory locked.
+    init(in dataDirectory: String, _ file: Configuration) throws(TriremeError) {
+        stored = DirectoryFile(in: dataDirectory, of: file.clusterID)
+        let found = try stored.read()
+        state = Mutex(
+            State(
+                copy: found ?? DirectoryCopy(incarnation: .random(in: .min ... .max)), file: file,
+                isStored: found != nil))
+    }
+
+    var directory: Directory? { state.withLock { $0.copy.directory } }
+    var incarnation: UInt64 { state.withLock { $0.copy.incarnation } }
+    /// The cluster file, as the host has last read it.
+    var file: Configuration {
+        get { state.withLock { $0.file } }
+        set { state.withLock { $0.file = newValue } }
+    }
+    func whenChanged(_ body: @escaping @Sendable (Directory) -> Void) { state.withLock { $0.onChange = body } }
+
+    /// Afterwards the next process may have the file. It leaves a write behind that hangs.
+    func stop() {
+        state.withLock { ($0.isStopped, $0.onChange) = (true, { _ in }) }
+        let done = DispatchSemaphore(value: 0)
+        queue.async { done.signal() }
+        _ = done.wait(timeout: .now() + .seconds(5))
+    }
+
+    func answer(_ bytes: [UInt8], reply: @escaping @Sendable ([UInt8]) -> Void) {
+        let hasRoom = state.withLock { state in
+            guard state.waiting < Self.waitingMaximum else { return false }
+            state.waiting += 1
+            return true
+        }
+        guard hasRoom else { return }
+        queue.async { [self] in
+            defer { state.withLock { $0.waiting -= 1 } }
+            if let question = try? Self.questions.decode(bytes) { reply(Self.answers.encode(answerNow(question))) }
+        }
+    }
+
+    /// Returns once this host has that version or a newer one.
+    func learn(_ decided: Directory) async {
+        await withCheckedContinuation { caller in
+            queue.async { [self] in
+                _ = answerNow(.learn(decided))
+                caller.resume()
+            }
+        }
+    }
+    /// Tries again to store what a full disk has refused.
+    func flush() {
+        if state.withLock({ !$0.isStored && $0.waiting == 0 }) {
+            answer(Self.questions.encode(.fetch(after: .max))) { _ in }
+        }
+    }
+
+    private func answerNow(_ question: DirectoryQuestion) -> DirectoryAnswer {
+        let before = state.withLock { $0 }
+        guard !before.isStopped else { return .unable("it is ending") }
+        var copy = before.copy
+        let answer = copy.answer(question)
+        let isStored = before.isStored && copy == before.copy || stored.write(copy)
+        // ◆ A vote counts only on the disk. What is decided holds anyway.
+        if isStored || copy.version > before.copy.version {
+            state.withLock { ($0.copy, $0.isStored) = (copy, isStored) }
+        }
+        if copy.version > before.copy.version { copy.directory.map(before.onChange) }
+        switch (question, answer) {
+        case (.survey, .upToDate) where before.file.level ?? Self.level < Self.level:
+            return .unable("level holds its cluster version back")
+        case (.survey, .upToDate) where isStored:
+            return .survey(incarnation: copy.incarnation, file: Directory(of: before.file))
+        case (.survey, .upToDate),
+            (_, .promise) where !isStored, (_, .accepted) where !isStored:
+            return .unable("\(stored.path) cannot be written")
+        default: return answer
+        }
+    }
+}

@@ -1,0 +1,114 @@
+// Protects what hosts send each other with the key of the members' datagrams (docs/internals/protocol.md, §22). Any thread.
+import Synchronization
+import TriremeClientProtocol
+
+#if Encryption
+    import TriremeEncryption
+#endif
+
+package final class HostCipher: Sendable {
+    /// A datagram's first byte.
+    package enum Form: UInt8, Sendable {
+        /// The sender's encryption is off.
+        case keyless = 1
+        /// The sender's encryption is `accept`, so it sends an encrypted copy, too.
+        case plain
+        case encrypted
+    }
+
+    let mode: Configuration.Encryption
+
+    package func wrap(_ message: [UInt8]) -> [[UInt8]] {
+        switch mode {
+        case .off: [[Form.keyless.rawValue] + message]
+        case .accept: [[Form.plain.rawValue] + message, encrypt(message)]
+        case .require: [encrypt(message)]
+        }
+    }
+
+    package func unwrap(_ datagram: [UInt8]) -> (message: [UInt8], form: Form)? {
+        guard let form = datagram.first.flatMap(Form.init) else { return nil }
+        guard form == .encrypted else { return mode == .require ? nil : (Array(datagram.dropFirst()), form) }
+        return decrypt(datagram).map { ($0, form) }
+    }
+
+    #if Encryption
+        private static let purpose: String = "trireme hosts"
+        private static let headerBytes: Int = 2 + 16
+        private static let envelopeBytes: Int = Secret.byteCount + Cryptography.tagBytes
+
+        private let path: String?
+        private let secrets: Mutex<[Secret]>
+
+        package init(_ configuration: Configuration) throws(TriremeError) {
+            mode = configuration.encryptionInUse
+            path = mode == .off ? nil : configuration.keyFile.map(absolute)
+            secrets = Mutex(try path.map { (path) throws(TriremeError) in try KeyFile(path: path).secrets } ?? [])
+        }
+
+        /// Takes the secrets that the host's replicas hold, so that a rotation needs no step for the host. Without a replica it reads the file.
+        func follow(_ replicas: some Collection<Replica>) {
+            guard let path else { return }
+            var held: [Secret] = replicas.isEmpty ? (try? KeyFile(path: path).secrets) ?? [] : []
+            for case let secret as Secret in replicas.flatMap(\.host.secrets) where !held.contains(where: secret.isSame)
+            {
+                held.append(secret)
+            }
+            if !held.isEmpty { secrets.withLock { $0 = held.sorted { $0.number < $1.number }.suffix(8) } }
+        }
+
+        /// `nil` without a key.
+        package func session(isServer: Bool) -> TLSSession? {
+            let keys = secrets.withLock { $0 }.map { ($0.fingerprint, $0.hmac(Array("\(Self.purpose) tls".utf8))) }
+            return keys.isEmpty ? nil : TLSSession(keys: keys, isServer: isServer)
+        }
+
+        /// The message has a random key, which is encrypted under each secret. So any common secret will do.
+        private func encrypt(_ message: [UInt8]) -> [UInt8] {
+            let (secrets, key) = (secrets.withLock { $0 }, Cryptography.randomBytes(Secret.byteCount))
+            let header =
+                [Form.encrypted.rawValue, UInt8(secrets.count)] + Cryptography.randomBytes(Self.headerBytes - 2)
+            func lock(_ bytes: [UInt8], with secret: Secret) -> [UInt8] {
+                var text = bytes + [UInt8](repeating: 0, count: Cryptography.tagBytes)
+                text.withUnsafeMutableBytes {
+                    secret.key(salt: header, purpose: Self.purpose).encrypt(
+                        $0, nonce: 0, open: .init(start: nil, count: 0))
+                }
+                return text
+            }
+            return header + secrets.flatMap { lock(key, with: $0) }
+                + lock(message, with: Secret(number: 1, cipher: .chaCha, bytes: key))
+        }
+
+        private func decrypt(_ datagram: [UInt8]) -> [UInt8]? {
+            guard datagram.count > Self.headerBytes, datagram[1] <= 8 else { return nil }
+            let (header, end) = (
+                Array(datagram[..<Self.headerBytes]), Self.headerBytes + Int(datagram[1]) * Self.envelopeBytes
+            )
+            guard end < datagram.count else { return nil }
+            func unlock(_ bytes: ArraySlice<UInt8>, with secret: Secret) -> [UInt8]? {
+                var text = Array(bytes)
+                let isWhole = text.withUnsafeMutableBytes {
+                    secret.key(salt: header, purpose: Self.purpose).decrypt(
+                        $0, nonce: 0, open: .init(start: nil, count: 0))
+                }
+                return isWhole ? text.dropLast(Cryptography.tagBytes) : nil
+            }
+            for secret in secrets.withLock({ $0 }) {
+                for start in stride(from: Self.headerBytes, to: end, by: Self.envelopeBytes) {
+                    guard let key = unlock(datagram[start..<start + Self.envelopeBytes], with: secret) else { continue }
+                    return unlock(datagram[end...], with: Secret(number: 1, cipher: .chaCha, bytes: key))
+                }
+            }
+            return nil
+        }
+    #else
+        /// A replica refuses to start with a key file, and says why. A host without replicas then talks to nobody.
+        package init(_ configuration: Configuration) throws(TriremeError) { mode = configuration.encryptionInUse }
+
+        func follow(_ replicas: some Collection<Replica>) {}
+        package func session(isServer: Bool) -> TLSSession? { nil }
+        private func encrypt(_ message: [UInt8]) -> [UInt8] { [] }
+        private func decrypt(_ datagram: [UInt8]) -> [UInt8]? { nil }
+    #endif
+}

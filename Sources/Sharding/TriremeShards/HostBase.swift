@@ -1,0 +1,78 @@
+// What every host with shards has before its first replica starts: its data directory, its ports, and its copy of the cluster's directory.
+import TriremeServer
+
+package final class HostBase: Sendable {
+    package let id: Int
+    /// The cluster file, with the hosts and shards of the directory that this host had stored.
+    package let configuration: Configuration
+    package let supervisor: ShardSupervisor
+    package let network: HostNetwork
+    let dataDirectory: String
+    let store: DirectoryStore
+    let proposer: DirectoryProposer
+
+    /// What a host would start with. It changes nothing on the disks.
+    package static func configuration(from file: Configuration, host: Int, dataDirectory: String) throws(TriremeError)
+        -> Configuration
+    {
+        guard !file.shards.isEmpty,
+            let directory = try DirectoryFile(in: dataDirectory, of: file.clusterID).read()?.directory
+        else { return file }
+        let started = try HostDirectory.record(at: dataDirectory)?.entries.filter { $0.stage != .listed }.map(\.shard)
+        return try directory.applied(to: file, at: host, started: Set(started ?? []))
+    }
+
+    /// - Parameters:
+    ///   - plan: made from `configuration`, which is made from `file`.
+    ///   - isDaemon: the callers are remote, and the state machine's own commands are only for administrators ◆.
+    package init(
+        _ file: Configuration, _ configuration: Configuration, plan: HostPlan, dataDirectory: String, format: Bool,
+        isDaemon: Bool, warn: @escaping @Sendable (String) -> Void
+    ) throws(TriremeError) {
+        let host = plan.host
+        let directory = try HostDirectory(at: dataDirectory, configuration, plan: plan, format: format, warn: warn)
+        let store = try DirectoryStore(in: dataDirectory, file)
+        let network = try HostNetwork(configuration, host: host)
+        let hosts = HostAdmission(
+            keyedTLS: { network.cipher.session(isServer: true) },
+            admitsUnkeyed: { network.cipher.mode != .require && network.addresses.isOfHost($0) })
+        var listeners: HostListeners?
+        do {
+            if !isDaemon || configuration.partitions == 1 {
+                listeners = try HostListeners(
+                    configuration, host: host, onlyAdministrators: isDaemon, hosts: hosts, warn: warn)
+            }
+        } catch {
+            guard configuration.member(host)?.clientPort == nil else {
+                network.stop()
+                throw error
+            }
+            warn("hosts: other hosts cannot reach this one's shards (\(error))")
+        }
+        if let failure = network.failure {
+            warn("hosts: this one is cut off from the gossip and the directory, since \(failure)")
+        }
+        (id, self.configuration, self.dataDirectory) = (host, configuration, dataDirectory)
+        (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
+        supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
+    }
+    deinit { stop() }
+
+    /// Call it before the data directory is unlocked.
+    package func stop() {
+        network.stop()
+        store.stop()
+    }
+
+    /// How a shard starts that the directory has given this host; `nil` for any other one.
+    package func intent(for shard: Int) -> ShardSupervisor.Intent? {
+        guard let directory = store.directory, let known = directory.layout.shard(shard), known.seat(of: id) != nil,
+            !supervisor.hasStarted(shard)
+        else { return nil }
+        let founder = directory.records.founders[shard]?.first { $0.host == id }
+        // ◆ Another incarnation of this host may have voted in the shard.
+        if founder?.number == store.incarnation, known.founded == nil { return .found }
+        let arrives = directory.records.replacements.contains { $0.shard == shard && $0.arriving == id }
+        return founder != nil || arrives ? .start(format: false, joins: true) : nil
+    }
+}
