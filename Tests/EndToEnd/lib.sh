@@ -91,6 +91,20 @@ has_resp_libraries() {
     return 1
 }
 
+# use_older PROGRAM|COMMIT: sets OLDER to that program, or to the one that it builds from that commit.
+use_older() {
+    OLDER=$1
+    [ ! -x "$OLDER" ] || return 0
+    local source=$ROOT/.build_older/$1
+    if [ ! -d "$source" ]; then
+        mkdir -p "$source"
+        git -C "$ROOT" archive "$1" | tar -x -C "$source" || die "commit $1 is not here: git fetch --unshallow"
+    fi
+    say "builds $1: some minutes the first time"
+    (cd "$source" && "$ROOT/Tools/swift" build -c release --product trireme) >"$WORK/build.log" 2>&1 || die "commit $1 does not build"
+    OLDER=$source/.build/release/trireme
+}
+
 source "$ROOT/Tests/EndToEnd/replicas.sh"
 
 # These write into the working directory.

@@ -105,3 +105,15 @@ eventually 20 sum_is_kept || die "the backup has half of a transfer"
 eventually 30 "$TRIREME" shard balance --empty 2 --data 0 >/dev/null || die "the restored cluster moves no ranges"
 has_keys "$(port 1 0)" || die "keys are lost in the restored cluster"
 say "moves: a backup under transfers and moves has each wholly"
+
+for host in 0 1 2; do kill_it $host; done
+rm -r 0 1 2
+restore() { "$TRIREME" restore apart --config cluster.json --replica "$1" --data "$1" --accept-loss 5061 --accept-torn; }
+sed -i "s/$NEW/$({ restore 0 2>&1 || true; } | grep -oE '[0-9a-f]{32}')/" cluster.json
+for host in 0 1 2; do restore $host >/dev/null 2>&1 && start $host cluster; done
+eventually 60 is_set "$(port 0 0)" mset '{b}' 1 a 1 || die "the cluster with a lost range takes no writes"
+refuses 'in two shards or in none' "$TRIREME" shard list --data 0
+eventually 30 "$TRIREME" shard move --ranges 5061 --to 1 --accept-loss --data 0 >/dev/null || die "the lost range gets no owner"
+eventually 20 is_set "$(port 0 0)" set bar 1 || die "the lost range takes no writes"
+says 'shard 2' "$TRIREME" shard list --data 1
+say "moves: a range whose loss was accepted gets an owner again"

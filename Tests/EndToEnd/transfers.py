@@ -1,4 +1,4 @@
-"""For directory.sh: transfers between accounts in all shards, at whichever node answers. Their sum stays 0."""
+"""For directory.sh and upgrade-shards.sh: transfers between accounts in all shards, at whichever node answers. Their sum stays 0."""
 
 import json
 import random
@@ -58,10 +58,10 @@ def transfers(node):
     return count
 
 
-def run(port):
+def run(port, is_secured):
     done = doubtful = 0
     while not Path("stop").exists():
-        node, count = connect(port, True)
+        node, count = connect(port, is_secured)
         assert done <= count <= done + doubtful, (done, doubtful, count)
         try:
             for _ in range(20):
@@ -73,7 +73,7 @@ def run(port):
         except OSError as error:
             doubtful += 1
             print(time.strftime("%T"), error, flush=True)
-    assert done <= connect(port, True)[1] <= done + doubtful
+    assert done <= connect(port, is_secured)[1] <= done + doubtful
     print(f"{done} transfers and {doubtful} errors")
 
 
@@ -86,7 +86,7 @@ def cluster_file(port, listed, group):
 
 
 if sys.argv[1] == "run":
-    run(int(sys.argv[2]))
+    run(int(sys.argv[2]), Path("alice.secret").exists())
 elif sys.argv[1] == "check":
     assert connect(int(sys.argv[2]), False)[1] > 0
 else:

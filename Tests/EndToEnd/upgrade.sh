@@ -5,17 +5,7 @@
 #   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (f616a8f3, the last release; 91547c5 and 7623ed7 came before)
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-OLDER=${1:-f616a8f3}
-if [ ! -x "$OLDER" ]; then
-    SOURCE=$ROOT/.build_older/$OLDER
-    if [ ! -d "$SOURCE" ]; then
-        mkdir -p "$SOURCE"
-        git -C "$ROOT" archive "$OLDER" | tar -x -C "$SOURCE" || die "commit $OLDER is not here: git fetch --unshallow"
-    fi
-    say "builds $OLDER: some minutes the first time"
-    (cd "$SOURCE" && "$ROOT/Tools/swift" build -c release --product trireme) >"$WORK/build.log" 2>&1 || die "commit $OLDER does not build"
-    OLDER=$SOURCE/.build/release/trireme
-fi
+use_older "${1:-f616a8f3}"
 # Writes a second: few beside what a cluster can take, since all replicas share this machine's disk.
 RATE=${RATE:-2000}
 DIR=$WORK/cluster

@@ -47,6 +47,7 @@ LONG: list[Stage] = [
     slow("upgrade", "Tests/EndToEnd/upgrade.sh", "build"),
     # Only from this release does the cluster version rise.
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
+    slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
     slow("directory", "Tests/EndToEnd/directory.sh", "build"),

@@ -10,7 +10,10 @@ import TriremeShards
         var copy = directory
         do { return "\(try copy.make(change, silent: silent))" } catch { return error.message }
     }
-    private var replacements: [[Int?]] { directory.records.replacements.map { [$0.shard, $0.leaving, $0.arriving] } }
+    /// A cancelled one has -1 at its end.
+    private var replacements: [[Int]] {
+        directory.records.replacements.map { [$0.shard, $0.leaving, $0.arriving] + ($0.isCancelled ? [-1] : []) }
+    }
 
     @Test(arguments: [
         ClusterChange.addHost(at: "10.0.0.9"), .addShard(), .addShard(on: [4, 2]), .removeShard(1), .drainHost(0),
@@ -25,18 +28,30 @@ import TriremeShards
     @Test mutating func newReplicasGoToTheEmptiestHostsThatAnswer() throws {
         try directory.make(.drainHost(0))
         #expect(replacements == [[0, 0, 4], [1, 0, 2]])
-        #expect(!directory.records.keepers.contains { $0.host == 0 })
+        #expect(directory.records.keepers.contains { $0.host == 0 })
         try directory.make(.drainHost(0), silent: [4])
-        #expect(replacements == [[0, 0, 3], [1, 0, 2]])
-        try directory.make(.addShard())
-        #expect(directory.layout.shard(2)?.members.map(\.host) == [1, 2, 4])
+        #expect(replacements == [[0, 0, 4, -1], [1, 0, 2], [0, 0, 3]])
     }
 
-    @Test mutating func aCancelledDrainRemovesTheMemberThatItHasAdded() throws {
+    @Test mutating func aCancelledReplacementThatHasFinishedCostsNoReplica() throws {
         try directory.make(.drainHost(2))
-        directory.layout.shards[0].members.append(.init(host: 4, id: 3))
         try directory.make(.keepHost(2))
-        #expect(replacements == [[0, 4, nil]])
+        #expect(replacements == [[0, 2, 4, -1]])
+        try directory.make(.drainHost(2))
+        try directory.make(.drainHost(4))
+        #expect(replacements == [[0, 2, 4, -1], [0, 2, 3]])
+        directory.layout.shards[0].members[2].host = 4
+        directory.tidy(KeeperChoice())
+        #expect(replacements == [[0, 4, 3]])
+    }
+
+    @Test mutating func aHostThatIsOnlyAWitnessGetsNoVoter() throws {
+        var witness = Configuration.Shard.Seat(host: 4, id: 3)
+        witness.role = .witness
+        directory.layout.shards[1].members.append(witness)
+        (directory.layout.shards[1].founded, directory.layout.shards[1].epoch) = (.init(members: 3), 2)
+        try directory.make(.drainHost(2))
+        #expect(replacements == [[0, 2, 3]])
     }
 
     @Test mutating func aHostLeavesOnlyAfterAVersionInWhichItIsNoKeeper() throws {
@@ -57,6 +72,14 @@ import TriremeShards
         #expect(refusal(of: .addHost(at: "127.0.0.1")).contains("loopback"))
         try directory.make(.removeShard(0))
         #expect(refusal(of: .removeShard(1)).contains("is the last one"))
+    }
+
+    @Test mutating func aHostByNameIsComparedAndServedByItsAddress() throws {
+        directory.layout.members[0].adminAddress = "10.0.0.1:7900"
+        let planner = ChangePlanner(
+            model: 0, silent: [], owned: [:], movesRanges: true, numbers: ["db1": "10.0.0.2", "db9": "10.0.0.9"])
+        #expect(try ["db1", "db9"].map { try planner.plan(.addHost(at: $0), in: &directory).id } == [1, 5])
+        #expect(directory.layout.member(5)?.adminAddress == "10.0.0.9:7900")
     }
 
     @Test func hostsAndShardsOnOneMachineGetPortsOfTheirOwn() throws {
@@ -95,6 +118,22 @@ import TriremeShards
                 "10.0.0.1:8000", "10.0.1.2:7000", "10.0.2.3:6379", "10.0.0.9:6379",
             ])
         #expect(present.shards.map(\.ordering) == [.fast, nil, nil])
+    }
+
+    @Test func hostsThatAllReturnToTheirFormerAddressesFindEachOther() throws {
+        var directory = Directory(started: file)
+        for id in 0..<3 { directory.enrol(.init(id: id, address: "10.0.1.\(id + 1)"), incarnation: 1) }
+        #expect(try directory.applied(to: file, at: 0).members.map(\.address) == file.members.map(\.address))
+    }
+
+    @Test func aHostMayTakeThePlaceThatWasListedForItsReplacement() throws {
+        var (directory, edited) = (Directory(started: file), file)
+        try directory.make(.addHost(at: "10.0.0.9"))
+        directory.layout.shards[1].members[1].host = 3
+        edited.members[2].address = "10.0.0.9"
+        for host in [0, 2] { #expect(try directory.applied(to: edited, at: host) == edited) }
+        directory.enrol(edited.members[2], incarnation: 7)
+        #expect(try directory.applied(to: file, at: 0) == edited)
     }
 
     @Test func aSecondFileCannotAddTheSameShard() throws {

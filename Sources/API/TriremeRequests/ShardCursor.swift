@@ -51,15 +51,21 @@ public struct ShardCursor: Hashable, Sendable, LosslessStringConvertible {
     /// - Parameters:
     ///   - shards: those that the feed follows; `nil` for all.
     ///   - otherStart: where a shard without a position begins.
+    ///   - first: of a feed that runs: the shards with which it began. Any other one begins with its first entry.
     /// - Throws: `trimmed` where the consumer has missed entries of one ◆.
-    package mutating func pass(removedIn map: ShardMap, of kind: FeedKind, among shards: [Int]?, otherStart: FeedStart)
+    package mutating func pass(
+        removedIn map: ShardMap, of kind: FeedKind, among shards: [Int]?, otherStart: FeedStart, first: [Int]? = nil
+    )
         throws(TriremeError)
     {
         let wasAway = shards == nil && otherStart == .newest && !positions.isEmpty
         for removed in map.removed where shards?.contains(removed.id) != false {
             guard let last = (kind == .events ? removed.lastEvent : removed.lastCommand).flatMap(FeedPosition.init)
             else { continue }
-            guard positions[removed.id].map({ $0 >= last }) ?? (otherStart != .first && !wasAway) else {
+            guard
+                positions[removed.id].map({ $0 >= last })
+                    ?? (otherStart != .first && !wasAway && first?.contains(removed.id) != false)
+            else {
                 throw TriremeError(
                     .trimmed,
                     "shard \(removed.id) was removed with its \(kind) up to position \(last): put that into the cursor to go on without them; a hold would have kept the shard",

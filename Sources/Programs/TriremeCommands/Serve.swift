@@ -217,7 +217,7 @@ struct Serve: ParsableCommand {
         let hasClients = plan.parts.contains { $0.configuration.member($0.member)?.role != .witness }
         let access = try access(for: member, hasClients: hasClients)
         let served = try ServedHost(
-            member, present, plan: plan, path: data, format: format, access: access, user: try host.user(),
+            member, present, plan: plan, path: data, format: format, joins: join, access: access, user: try host.user(),
             announcer: announcer,
             logger: logger
         ) { [config, data, own, skipLost] in

@@ -17,11 +17,11 @@ public final class RemoteShards: Sendable {
     /// - Parameter settings: its addresses are the `clientPort` of any host, or the port of any shard. Its limits hold for each shard.
     /// - Throws: as ``RemoteCluster/init(_:)``.
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
-        let atlas = ShardAtlas(try await ShardMap(fetchingWith: settings)) { () throws(TriremeError) in
-            try await ShardMap(fetchingWith: settings)
+        let atlas = ShardAtlas(try await ShardMap(fetchingWith: settings)) { (known) throws(TriremeError) in
+            try await ShardMap(fetchingWith: settings.guided(by: known))
         }
         router = ShardRouter(atlas) { (shard) throws(TriremeError) in
-            try makeRemoteLink(settings, to: shard)
+            try makeRemoteLink(settings.guided(by: atlas.map).ofShard(shard), to: shard)
         }
     }
 

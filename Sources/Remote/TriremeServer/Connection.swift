@@ -20,6 +20,8 @@ final class Connection {
     let id: UInt64
     let peer: HostPort
     let stream: SocketStream
+    /// How many times the hosts had lost a secret before its handshake.
+    let removedSecrets: Int
     private(set) var stage: Stage = .greeting
     /// When the stage began, or bytes of a large message last came.
     var since: UInt64
@@ -68,7 +70,7 @@ final class Connection {
         (self.id, self.peer, self.limits) = (id, peer, limits)
         window = ReplyWindow(first: 16, counts: 1...CommandID.window, expectedBytes: limits.expectedBytes)
         stream = SocketStream(descriptor: descriptor, tls: gate.makeTLS(), keyedTLS: gate.hosts?.keyedTLS)
-        since = monotonicNanoseconds()
+        (since, removedSecrets) = (monotonicNanoseconds(), gate.hosts?.removedSecrets() ?? 0)
     }
 
     func enter(_ next: Stage) {

@@ -9,6 +9,7 @@ package final class HostListeners: Sendable {
     private let directory: ShardDirectory
     /// `nil` without a `clientPort`. The shards' ports then admit only other hosts.
     private let mailbox: Mailbox?
+    private let file: Mutex<Configuration>
     private let listeners: Mutex<[Int: ClientListener]> = Mutex([:])
 
     /// Opens the host's `clientPort`, if it has one.
@@ -36,13 +37,17 @@ package final class HostListeners: Sendable {
         }
         // The properties are set last. A throw after that would run `deinit`, which waits for the loop.
         (self.gate, self.directory, self.mailbox) = (gate, directory, mailbox)
+        self.file = Mutex(file)
     }
     deinit { stop() }
 
     /// It follows the members of the shards that this host serves; `nil` without a `clientPort`.
     package var map: ShardMap? { mailbox == nil ? nil : directory.map }
 
-    package func adopt(_ file: Configuration) throws(TriremeError) { directory.ofFile = try file.shardMap }
+    package func adopt(_ file: Configuration) throws(TriremeError) {
+        directory.ofFile = try file.shardMap
+        self.file.withLock { $0 = file }
+    }
 
     /// Listens for a shard until its replica ends, in the place of an earlier replica of that shard. A witness gets no port.
     package func serve(shard: Int, _ replica: Replica) throws(TriremeError) {
@@ -51,7 +56,7 @@ package final class HostListeners: Sendable {
         guard let own = replica.configuration.member(replica.host.board.report.me) else {
             throw TriremeError(.invalidArgument, "the replica is not one of shard \(shard)")
         }
-        let port = replica.configuration.linkPort(of: own)
+        let port = file.withLock { $0 }.linkPort(of: own, in: replica.configuration)
         do {
             let listener = try ClientListener(
                 replica, on: Self.place(own.address, port), advertising: "\(own.address):\(port)", gate, directory,
@@ -67,8 +72,11 @@ package final class HostListeners: Sendable {
 
     /// As ``ClientListener/reloadAccess()``, for all ports.
     package func reloadAccess() throws(TriremeError) {
-        defer { for listener in listeners.withLock({ $0.values }) { listener.dismissChangedUsers() } }
+        defer { dismissChangedCallers() }
         try gate.reload()
+    }
+    package func dismissChangedCallers() {
+        for listener in listeners.withLock({ $0.values }) { listener.dismissChangedUsers() }
     }
 
     /// Closes all ports and connections, and waits for that.

@@ -93,7 +93,10 @@ final class ListenerLoop: @unchecked Sendable {
     func dismissChangedUsers() {
         for connection in connections.values where connection.stage == .open && !connection.caller.isCurrent() {
             connection.dismiss(
-                TriremeError(.unauthenticated, "the user was removed or changed: connect with its present secret"))
+                connection.stream.isKeyed
+                    ? .keysHaveChanged
+                    : TriremeError(.unauthenticated, "the user was removed or changed: connect with its present secret")
+            )
             touch(connection)
         }
     }

@@ -88,6 +88,7 @@ struct Reception {
             admitted.insert(connection.id)
             connection.admit(caller)
             return true
+        case .admitted where connection.stream.isKeyed: connection.dismiss(.keysHaveChanged)
         case .admitted, .refused:
             note(.wrongSecret, of: connection)
             connection.dismiss(

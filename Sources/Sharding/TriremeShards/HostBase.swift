@@ -1,4 +1,5 @@
 // What every host with shards has before its first replica starts: its data directory, its ports, and its copy of the cluster's directory.
+import Synchronization
 import TriremeServer
 
 package final class HostBase: Sendable {
@@ -10,6 +11,10 @@ package final class HostBase: Sendable {
     let dataDirectory: String
     let store: DirectoryStore
     let proposer: DirectoryProposer
+    /// The operator has said that this host may have lost data, and it had no directory.
+    private let mayRejoin: Bool
+    /// Where the first directory that it has got knows another incarnation of it: the shards that the directory gave it then.
+    private let lostShards: Mutex<[Int]??> = Mutex(nil)
 
     /// What a host would start with. It changes nothing on the disks.
     package static func configuration(from file: Configuration, host: Int, dataDirectory: String) throws(TriremeError)
@@ -27,6 +32,7 @@ package final class HostBase: Sendable {
     ///   - isDaemon: the callers are remote, and the state machine's own commands are only for administrators ◆.
     package init(
         _ file: Configuration, _ configuration: Configuration, plan: HostPlan, dataDirectory: String, format: Bool,
+        joins: Bool,
         isDaemon: Bool, warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
         let host = plan.host
@@ -35,6 +41,7 @@ package final class HostBase: Sendable {
         let network = try HostNetwork(configuration, host: host)
         let hosts = HostAdmission(
             keyedTLS: { network.cipher.session(isServer: true) },
+            removedSecrets: { network.cipher.removals.load(ordering: .sequentiallyConsistent) },
             admitsUnkeyed: { network.cipher.mode != .require && network.addresses.isOfHost($0) })
         var listeners: HostListeners?
         do {
@@ -54,6 +61,7 @@ package final class HostBase: Sendable {
         }
         (id, self.configuration, self.dataDirectory) = (host, configuration, dataDirectory)
         (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
+        mayRejoin = joins && store.directory == nil
         supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
     }
     deinit { stop() }
@@ -64,6 +72,17 @@ package final class HostBase: Sendable {
         store.stop()
     }
 
+    /// `nil` unless this host was started to join, has lost its data directory, and knows that by now.
+    var rejoinedShards: [Int]? {
+        guard mayRejoin, let directory = store.directory else { return nil }
+        return lostShards.withLock { lost in
+            if let found = lost { return found }
+            let isLost = directory.records.hosts[id]?.incarnation.map { $0 != store.incarnation } == true
+            lost = .some(isLost ? directory.shards(of: id) : nil)
+            return lost ?? nil
+        }
+    }
+
     /// How a shard starts that the directory has given this host; `nil` for any other one.
     package func intent(for shard: Int) -> ShardSupervisor.Intent? {
         guard let directory = store.directory, let known = directory.layout.shard(shard), known.seat(of: id) != nil,
@@ -72,7 +91,10 @@ package final class HostBase: Sendable {
         let founder = directory.records.founders[shard]?.first { $0.host == id }
         // ◆ Another incarnation of this host may have voted in the shard.
         if founder?.number == store.incarnation, known.founded == nil { return .found }
-        let arrives = directory.records.replacements.contains { $0.shard == shard && $0.arriving == id }
-        return founder != nil || arrives ? .start(format: false, joins: true) : nil
+        let arrives = directory.records.replacements.contains {
+            $0.shard == shard && $0.arriving == id && !$0.isCancelled
+        }
+        return founder != nil || arrives || rejoinedShards?.contains(shard) == true
+            ? .start(format: false, joins: true) : nil
     }
 }

@@ -46,7 +46,8 @@ final class LocalShards: HostRunner {
         let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory)
         if start.format { try file.checkFounds(host: start.id) }
         let base = try HostBase(
-            file, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format, isDaemon: false
+            file, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format, joins: start.joins,
+            isDaemon: false
         ) {
             start.logger.warning("\($0)")
         }

@@ -2,6 +2,7 @@
 
 struct OtherHosts: Sendable {
     private var settings: RemoteSettings
+    private let network: HostNetwork
     private let present: @Sendable () -> Configuration
 
     /// - Parameter present: gives the host's configuration, which follows the directory.
@@ -10,7 +11,7 @@ struct OtherHosts: Sendable {
         _ network: HostNetwork
     ) {
         let configuration = present()
-        self.present = present
+        (self.present, self.network) = (present, network)
         settings = RemoteSettings(addresses: configuration.guideAddresses, user: user?.name, secret: user?.secret)
         settings.schema = schema
         settings.renewedSecret = user?.renewedSecret
@@ -19,13 +20,6 @@ struct OtherHosts: Sendable {
             return RemoteSettings.TLS(
                 authority: tls.authority, certificate: presents ? tls.certificate : nil,
                 privateKey: presents ? tls.privateKey : nil)
-        }
-        // Until there is a directory, other hosts may run a release that lets them in only as clients.
-        let isClient =
-            configuration.members.allSatisfy { $0.clientPort != nil } && (configuration.usersFile == nil || user != nil)
-        settings.keyedTLS = {
-            guard network.version > 0 || !isClient, !network.hearsKeyless else { return nil }
-            return network.cipher.session(isServer: false)
         }
     }
 
@@ -40,13 +34,24 @@ struct OtherHosts: Sendable {
     func count(of shard: Int) -> Int { present().shard(shard)?.members.count { $0.role != .witness } ?? 0 }
 
     func link(to shard: ShardMap.Entry) throws(TriremeError) -> any ShardLink {
+        try makeRemoteLink(settings(for: shard), to: shard)
+    }
+
+    /// - Parameter base: in the place of the host's own settings, but for its way in.
+    func settings(for shard: ShardMap.Entry, like base: RemoteSettings? = nil) throws(TriremeError) -> RemoteSettings {
         let directions: @Sendable () -> Result<[String], TriremeError> = { [present] in
             let file = present()
             return file.removedShards.contains { $0.id == shard.id }
                 ? .failure(.removed(shard: shard.id)) : .success(file.linkAddresses(ofShard: shard.id))
         }
-        var (settings, entry) = (settings, shard)
+        // Until there is a directory, other hosts may run a release that lets them in only as clients.
+        let isClient = !shard.addresses.isEmpty && (present().usersFile == nil || self.settings.user != nil)
+        var (settings, entry) = (base ?? settings, shard)
+        settings.keyedTLS = { [network] in
+            guard network.version > 0 || !isClient, !network.hearsKeyless else { return nil }
+            return network.cipher.session(isServer: false)
+        }
         (settings.directions, entry.addresses) = (directions, try directions().get())
-        return try makeRemoteLink(settings, to: entry)
+        return settings.ofShard(entry)
     }
 }

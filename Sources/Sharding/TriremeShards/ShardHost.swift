@@ -194,6 +194,12 @@ public final class ShardHost: Sendable {
         local.stop()
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
+    package func hasSeat(in shard: Int) -> Bool { links.configuration.shard(shard)?.seat(of: id) != nil }
+    package func linkSettings(to shard: ShardMap.Entry, like settings: RemoteSettings) throws(TriremeError)
+        -> RemoteSettings
+    {
+        try links.others.settings(for: shard, like: settings)
+    }
     package func waitForStarts() { local.waitForStarts() }
     /// Ends each replica as ``Replica/stop(within:)`` does, all side by side. It also waits for a restart in progress.
     public func stop(within timeout: Duration) async {

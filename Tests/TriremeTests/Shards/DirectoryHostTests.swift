@@ -37,8 +37,10 @@ extension ShardHostTests {
             let cluster = try Hosts(3, shards: [[0], [1]])
             let hosts = try await cluster.found(Bank())
             let settings = RemoteSettings(addresses: cluster.configuration.guideAddresses)
+            // One knows only the port of a shard that goes.
+            let doomed = RemoteSettings(addresses: hosts[0].raw.map.shards[0].addresses)
             let (unused, connected) = (
-                try await RemoteShardedService<Bank>(settings), try await RemoteShardedService<Bank>(settings)
+                try await RemoteShardedService<Bank>(doomed), try await RemoteShardedService<Bank>(settings)
             )
             for account in 0..<20 { try await connected.submit(.init(account: account, amount: 5), timeout: long) }
             // Shard 1 then names shard 2 for these ranges, and never learns where they go from there.
@@ -84,6 +86,9 @@ extension ShardHostTests {
             )
             #expect(await thrown { try await late.next() }?.code == .trimmed)
             #expect(try await lenient.next()?.shard == 0)
+            // No replica has kept its commands.
+            var commands = host.commands(after: nil).makeAsyncIterator()
+            #expect(await thrown { try await commands.next() }?.message.contains("shard 1 was removed") == true)
         }
 
         @Test func aNewHostWithoutAClientPortTakesOverFromTheFounder() async throws {
@@ -103,12 +108,69 @@ extension ShardHostTests {
                     == "Shard 0 gets a replica on host 2, and then deletes the one on host 0.")
             #expect(new.raw.clusterStatus?.changes == [])
             try await DirectoryExamples.shrink(new)
-            try await eventually { !cluster.hasData(of: 0, at: 0) }
+            try await eventually { !cluster.hasData(of: 0, at: 0) && hosts[0].raw.clusterStatus?.hosts.count == 2 }
             #expect(
                 await thrown { try await cluster.start(0, service: Bank()) }?.message.contains("was removed") == true)
             // Its link still leads to the founder.
             #expect(try await hosts[1].query(accounts[0], timeout: long) == 7)
             #expect(try await cluster.start(1, service: Bank()).query(accounts[0], timeout: long) == 7)
+        }
+
+        @Test func aDrainOfADeadSuccessorIsCancelledAndDoneAgain() async throws {
+            let cluster = try Hosts(3, shards: [[0]], durability: .disk)
+            let hosts = try await cluster.found(Bank())
+            try await eventually { hosts[0].raw.clusterStatus?.hosts.allSatisfy(\.isKeeper) == true }
+            try await hosts[0].submit(.init(account: 1, amount: 7), timeout: long)
+            let drain = Task { try await hosts[0].raw.change(.drainHost(0)) }
+            try await eventually { hosts[0].raw.clusterStatus?.changes == ["shard 0 is leaving host 0 for host 1"] }
+            hosts[1].stop()
+            try await eventually { hosts[2].raw.clusterStatus?.hosts[1].shards == [0] }
+            try await hosts[2].raw.change(.keepHost(0))
+            #expect(await thrown { try await drain.value }?.code == .conflict)
+            try await eventually {
+                hosts[2].raw.clusterStatus.map { $0.changes.isEmpty && $0.hosts[1].shards.isEmpty } == true
+            }
+            try await hosts[2].raw.change(.drainHost(0))
+            #expect(try await hosts[2].replicas[0]?.query(1, timeout: long) == 7)
+        }
+
+        @Test func aHostThatHasLostEverythingJoinsTheShardsThatItsFileLacks() async throws {
+            let cluster = try Hosts(3, shards: [[0, 1]], durability: .disk)
+            let hosts = try await cluster.found(Bank())
+            try await hosts[0].raw.change(.addShard(on: [0, 1, 2]))
+            hosts[2].stop()
+            try FileManager.default.removeItem(atPath: cluster.directory + "/2")
+            let host = try await ServiceHost(
+                cluster.configuration, id: 2, dataDirectory: cluster.directory + "/2", joins: true
+            ) { _ in Bank() }
+            cluster.running[2] = host.raw
+            try await eventually { host.raw.replicas[1]?.status.members.allSatisfy(\.isVoting) == true }
+        }
+
+        @Test func aLinkEndsWithTheSecretThatItHasUsed() async throws {
+            let cluster = try Hosts(2, shards: [[0], [1]])
+            func write(_ secrets: [Int], at host: Int) {
+                let text = secrets.map { "\($0) aes-256-gcm \(String(repeating: "\($0)", count: 64))\n" }.joined()
+                cluster.configuration.keyFile = "\(cluster.directory)/key-\(host)"
+                #expect(
+                    FileManager.default.createFile(
+                        atPath: cluster.configuration.keyFile ?? "", contents: Data(text.utf8),
+                        attributes: [.posixPermissions: 0o600]))
+            }
+            for id in 0..<2 { cluster.configuration.members[id].clientPort = nil }
+            var hosts: [ShardHost] = []
+            for id in 0..<2 {
+                write(id == 0 ? [1, 2] : [1], at: id)
+                hosts.append(try await cluster.start(id, format: true))
+            }
+            let key = ShardKey(account(in: 0, of: hosts[0]))
+            _ = try await hosts[1].submit([1], key: key, timeout: long)
+            write([2], at: 0)
+            try hosts[0].replicas[0]?.reloadKeys()
+            try await eventually { await thrown { try await hosts[1].read([], key: key, timeout: .seconds(1)) } != nil }
+            write([2], at: 1)
+            try hosts[1].replicas[1]?.reloadKeys()
+            try await eventually { await thrown { try await hosts[1].read([], key: key, timeout: .seconds(1)) } == nil }
         }
 
         @Test func onlyChangesWaitForTheDirectorysQuorum() async throws {

@@ -248,7 +248,7 @@ extension ShardHostTests {
                 await refusal([.init(account: near, action: .novelty), .init(account: far, action: .add(1))]).contains(
                     "know its command 0"))
             for account in [near, far] { #expect(try await host.query(account).writes == 0) }
-            cluster.configuration.members[1].clientPort = nil
+            cluster.configuration.usersFile = "users"
             #expect(
                 await thrown { try await cluster.start(0, service: Vault()) }?.message.contains(
                     "has to reach it to finish transactions") == true)

@@ -6,16 +6,27 @@ extension Configuration {
         UInt16(exactly: Int(group.port) + 17 + id % 15 + Shard.groupStride * (id / 15 % 8))
     }
 
-    /// In a shard's configuration: the TCP port at which other hosts reach a member. Without a `clientPort` it has the number of the member's
-    /// UDP port.
-    package func linkPort(of member: Member) -> UInt16 {
-        member.shardPort ?? group.port &+ 2 &+ UInt16(truncatingIfNeeded: member.id)
+    /// The TCP port at which other hosts reach a member of a shard.
+    ///
+    /// Without a `clientPort` it has the number of the member's UDP port, or 10,000 more where the file uses that number on its machine.
+    ///
+    /// - Parameter own: the shard's configuration.
+    package func linkPort(of member: Member, in own: Configuration) -> UInt16 {
+        if let port = member.shardPort { return port }
+        let usual = Int(own.group.port) + 2 + member.id
+        let isTaken = members.contains { host in
+            let firsts = [host.respPort, host.clientPort].compactMap { $0.map(Int.init) }
+            return host.address == member.address
+                && (firsts.contains { ($0..<$0 + 256).contains(usual) }
+                    || host.adminAddress.flatMap(HostPort.init)?.port == UInt16(usual))
+        }
+        return UInt16(truncatingIfNeeded: isTaken ? usual + 10_000 : usual)
     }
 
     /// HOST:PORT of a shard's members, for other hosts.
     package func linkAddresses(ofShard id: Int) -> [String] {
         guard let own = try? ofShard(id) else { return [] }
-        return own.members.filter { $0.role != .witness }.map { "\($0.address):\(own.linkPort(of: $0))" }
+        return own.members.filter { $0.role != .witness }.map { "\($0.address):\(linkPort(of: $0, in: own))" }
     }
 
     /// Whether the host could run every shard without a TCP port that a host on its machine could need, too.

@@ -20,6 +20,9 @@ package struct CopyProof {
     /// Pairs of shards of which one has committed a transaction with the other, and that one has not.
     package private(set) var torn: [(first: Int, second: Int)] = []
 
+    /// The highest number of a shard that has got ranges.
+    package private(set) var lastOwner: Int = 0
+
     package var isWhole: Bool { missing.isEmpty && disputed.isEmpty && torn.isEmpty }
 
     package init(_ shards: [Shard]) {
@@ -32,6 +35,7 @@ package struct CopyProof {
             }
         }
         compareOwners(shards, places)
+        lastOwner = places.flatMap(\.runs).map(\.shard).max() ?? 0
         // A pause proves itself, also in a cluster that has once lost half of a transaction.
         guard !Self.sharePause(shards) else { return }
         for first in shards.indices {

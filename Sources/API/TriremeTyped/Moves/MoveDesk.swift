@@ -65,6 +65,10 @@ final class MoveDesk {
             return .frozen(try freeze(request, contents, obstacle))
         case .name(let shard, let proposal): return .named(try ranges.name(shard, proposal))
         case .fence(let fence): return .named(ranges.set(fence).name)
+        case .settle(let wanted, let owner, let epoch, let own):
+            guard isIdle else { throw .busy }
+            if let refusal = obstacle(wanted) { throw refusal }
+            if try ranges.settle(wanted, owner: owner, epoch: epoch, at: own), owner != own { contents.remove(wanted) }
         case .keep(let id):
             ranges.keep(id)
             streams.keep(id)

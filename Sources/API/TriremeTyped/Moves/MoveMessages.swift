@@ -58,6 +58,8 @@ package enum MoveStep: Sendable, Equatable {
     case name(shard: Int, TransactionHeader.ID)
     /// The answer is `named`, with the fence that holds afterwards.
     case fence(ShardFence)
+    /// The operator's word on ranges that are in two shards or in none. Each shard gets it, and all but the owner drop their keys.
+    case settle(KeyRanges, owner: Int, epoch: UInt32, at: Int)
 }
 
 /// Whether a shard takes ranges. One that is being removed takes none ◆, whatever a mover believes.

@@ -119,6 +119,20 @@ struct RangeTable {
         return next
     }
 
+    /// Returns false for a late copy, which must not touch ranges that have moved since ◆.
+    mutating func settle(_ ranges: KeyRanges, owner: Int, epoch: UInt32, at own: Int) throws(TransactionRefusal) -> Bool
+    {
+        guard ranges.isWellFormed, stored.own ?? own == own, Configuration.Shard.ids.contains(owner) else {
+            throw .malformed
+        }
+        guard owner != own || fence?.isClosed != true else { throw .fenced }
+        guard ranges.all.allSatisfy({ stored.places[$0]?.epoch ?? 0 < epoch }) else { return false }
+        stored.own = own
+        stored.places.merge(ranges.spans.map { .init($0, shard: owner, epoch: epoch) })
+        setGates()
+        return true
+    }
+
     /// Closes the ranges to new transactions. A shard gives up the ranges of one request at a time.
     mutating func close(_ request: RangeMove.Request) throws(TransactionRefusal) {
         guard stored.departure?.request != request else { return keep(request.id) }

@@ -64,7 +64,7 @@ package enum TransactionStep: Sendable, Equatable {
     /// Until all members know such a step, it is no step.
     package var needsQueues: Bool {
         switch self {
-        case .prepareInTurn, .claim, .withdraw, .stream, .handOverStream, .move(.fence): true
+        case .prepareInTurn, .claim, .withdraw, .stream, .handOverStream, .move(.fence), .move(.settle): true
         default: false
         }
     }

@@ -110,7 +110,7 @@ final class HostHandle: @unchecked Sendable {
     fileprivate func reloadAccess() throws(TriremeError) { try host.reloadAccess() }
 
     fileprivate func replica(of shard: Int) throws(TriremeError) -> ReplicaHandle {
-        if let handle = started.handles.withLock({ $0[shard] }) { return handle }
+        if let handle = started.handles.withLock({ $0[shard] }), host.hasSeat(in: shard) { return handle }
         if let failure = host.failures[shard] { throw failure }
         guard host.map[shard] != nil else { throw host.map.unknown(shard) }
         throw .argument("shard \(shard) is on other hosts: ask one of those, or reach it with trireme_attach_host")
@@ -119,10 +119,17 @@ final class HostHandle: @unchecked Sendable {
     fileprivate func client(_ options: trireme_connect_options) throws(TriremeError) -> RoutedEnd {
         var settings = try RemoteSettings(options)
         if settings.addresses.isEmpty { settings.addresses = guides }
-        let own = started.handles.withLock { $0.mapValues(\.replica) }.filter { !$0.value.host.isWitness }
-        return try RoutedEnd(host.map) { [settings] (shard, use) throws(TriremeError) in
-            guard let replica = own[shard.id], !replica.hasEnded || shard.addresses.count < 2 else {
-                return try RemoteEnd(settings.reaching(shard))
+        return try RoutedEnd(following: { [host] in host.map }) {
+            [settings, host, started] (shard, _, use) throws(TriremeError) in
+            let own = started.handles.withLock { $0[shard.id] }?.replica
+            guard let replica = own, !replica.host.isWitness, host.hasSeat(in: shard.id),
+                !replica.hasEnded || shard.addresses.count < 2
+            else {
+                let present = host.map[shard.id] ?? shard
+                // Without client ports only a host gets in.
+                return try RemoteEnd(
+                    present.addresses.isEmpty
+                        ? host.linkSettings(to: present, like: settings) : settings.ofShard(present))
             }
             var attaching = trireme_attach_options()
             attaching.outstanding = use == .feeds ? 1 : options.outstanding

@@ -76,7 +76,7 @@ final class MovedRequests {
     /// Returns whether the map has come.
     private func fetchMap(for ends: ShardEnds) throws(TriremeError) -> Bool {
         if lookup == nil {
-            let client = try RemoteClient(settings, wantsMap: true)
+            let client = try RemoteClient(settings.guided(by: ends.map), wantsMap: true)
             try epoll.add(client.descriptor)
             lookup = (client, .now)
         }

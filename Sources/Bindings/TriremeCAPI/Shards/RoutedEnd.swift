@@ -11,6 +11,7 @@ final class RoutedEnd: ClientEnd {
     private let make: ShardEnds.Make
     /// Of a remote client. The shards of an attached one are written in C, and never move.
     private let moved: MovedRequests?
+    private var hostMap: (() -> ShardMap)?
     /// Until the map has come: the client that asks for it, and since when.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, timeout: Duration?)?
     @exclusivity(unchecked) private var shards: (ends: ShardEnds, merges: Merges)?
@@ -18,18 +19,20 @@ final class RoutedEnd: ClientEnd {
     /// A request was refused as `overloaded`, so whatever may have made room ends a poll's wait.
     @exclusivity(unchecked) private var wantsRoom: Bool = false
 
-    init(_ map: ShardMap, make: @escaping ShardEnds.Make) throws(TriremeError) {
+    /// - Parameter map: gives that of the client's host.
+    init(following map: @escaping () -> ShardMap, make: @escaping ShardEnds.Make) throws(TriremeError) {
+        hostMap = map
         (epoll, bell, self.make, moved) = (try Epoll(), try Bell(), make, nil)
         try epoll.add(bell.descriptor)
-        adopt(map)
+        adopt(map())
     }
     /// Asks the cluster for its map.
     init(_ settings: RemoteSettings) throws(TriremeError) {
         let epoll = try Epoll()
         let moved = MovedRequests(settings, epoll)
         (self.epoll, bell, self.moved) = (epoll, try Bell(), moved)
-        make = { (shard, _) throws(TriremeError) in
-            try RemoteEnd(settings.ofShard(shard)) { moved.add($0, from: shard.id) }
+        make = { (shard, map, _) throws(TriremeError) in
+            try RemoteEnd(settings.guided(by: map).ofShard(shard)) { moved.add($0, from: shard.id) }
         }
         let client = try RemoteClient(settings, wantsMap: true)
         for descriptor in [bell.descriptor, try client.descriptor] { try epoll.add(descriptor) }
@@ -163,7 +166,10 @@ final class RoutedEnd: ClientEnd {
         try withOnlyShard { (end) throws(TriremeError) in try end.read(queries, taken: &taken) }
     }
 
-    func subscribe(_ subscription: Subscription) throws(TriremeError) { try known().merges.subscribe(subscription) }
+    func subscribe(_ subscription: Subscription) throws(TriremeError) {
+        if let map = hostMap?() { shards?.ends.extend(to: map) }
+        try known().merges.subscribe(subscription)
+    }
     func unsubscribe(tag: UInt64) {
         shards?.merges.unsubscribe(tag: tag)
         bell.ring()

@@ -39,7 +39,7 @@ final class Epoll {
 /// A shard has one client for its requests and one for its subscriptions, each from its first use on. So the caller's tags pass through
 /// unchanged, and cannot be taken for those of a merge.
 final class ShardEnds {
-    typealias Make = (ShardMap.Entry, Use) throws(TriremeError) -> any ShardEnd
+    typealias Make = (ShardMap.Entry, _ in: ShardMap, Use) throws(TriremeError) -> any ShardEnd
     enum Use: Int { case requests, feeds }
     private struct Slot {
         var end: (any ShardEnd)?
@@ -91,7 +91,7 @@ final class ShardEnds {
         let slot = 2 &* place &+ use.rawValue
         if !exchange(&slots[slot].isUnflushed, with: true) { unflushed.append(slot) }
         if let end = slots[slot].end, !end.isUsedUp { return end }
-        let end = try make(map.shards[place], use)
+        let end = try make(map.shards[place], map, use)
         try epoll.add(end.descriptor, id: UInt64(slot))
         if let former = exchange(&slots[slot].end, with: end) { replaced.append(former) }
         return end

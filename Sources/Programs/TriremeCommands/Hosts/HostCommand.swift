@@ -79,7 +79,9 @@ struct HostRemove: ParsableCommand {
 
     @OptionGroup var leaving: HostLeaving
 
-    func run() throws { try leaving.run(.removeHost(leaving.id), "remove", done: "was removed, and its process ends") }
+    func run() throws {
+        try leaving.run(.removeHost(leaving.id), "remove", done: "was removed. If it still runs, it ends by itself")
+    }
 }
 
 struct HostLeaving: ParsableArguments {

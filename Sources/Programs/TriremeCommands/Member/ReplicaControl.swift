@@ -27,6 +27,7 @@ final class ReplicaControl: @unchecked Sendable {
     private var isAwaited: Bool = false
     /// Their commands may be gone before they end.
     private var unlogged: [(errand: MemberErrand, log: ChangeLog)] = []
+    private var lastSnapshotRequest: UInt64 = 0
     private var barriers = Tickets<BarrierErrand>()
     private var images = Tickets<ImageErrand>()
 
@@ -112,12 +113,12 @@ final class ReplicaControl: @unchecked Sendable {
         case "snapshot":
             try host.checkBackupSource()
             return configuration.durability == .disk
-                ? "\(host.askForSnapshot())" : "image " + images.add(try host.beginImage())
+                ? askForSnapshot() : "image " + images.add(try host.beginImage())
         case "snapshot-taken" where words.count == 2:
-            return yes(try host.hasSnapshot(UInt64(words[1]) ?? .max) && !report.isCopyingFeeds)
+            return yes(try host.hasSnapshot(snapshotRequest(words[1])) && !report.isCopyingFeeds)
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
         case "snapshot-begun" where words.count == 2:
-            return try host.begunSnapshot(UInt64(words[1]) ?? .max).map(String.init) ?? "no"
+            return try host.begunSnapshot(snapshotRequest(words[1])).map(String.init) ?? "no"
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:
             try host.checkBackupSource()
@@ -164,6 +165,17 @@ final class ReplicaControl: @unchecked Sendable {
         default: break
         }
         throw CLIError("\"\(words.joined(separator: " "))\" is not understood by this program")
+    }
+
+    private func askForSnapshot() -> String {
+        lastSnapshotRequest = host.askForSnapshot()
+        return "\(lastSnapshotRequest)"
+    }
+    private func snapshotRequest(_ word: String) throws -> UInt64 {
+        guard let request = UInt64(word), request <= lastSnapshotRequest else {
+            throw CLIError("the replica has restarted since it was asked for its snapshot: try again")
+        }
+        return request
     }
 
     private func plan(_ words: ChangeWords) throws -> String {

@@ -36,7 +36,8 @@ final class ServedHost: HostRunner {
     ///   - present: the member's file, with the directory's hosts and shards.
     ///   - readFile: reads the cluster file again.
     init(
-        _ member: ServedMember, _ present: Configuration, plan: HostPlan, path: String, format: Bool, access: Access,
+        _ member: ServedMember, _ present: Configuration, plan: HostPlan, path: String, format: Bool, joins: Bool,
+        access: Access,
         user: ShardHost.User?,
         announcer: Announcer,
         logger: Logger, readFile: @escaping @Sendable () throws -> Configuration
@@ -47,7 +48,7 @@ final class ServedHost: HostRunner {
         (self.access, self.announcer, self.readFile) = (access, announcer, readFile)
         (self.logger, baseLogger) = (listening, logger)
         let base = try HostBase(
-            member.configuration, present, plan: plan, dataDirectory: path, format: format, isDaemon: true
+            member.configuration, present, plan: plan, dataDirectory: path, format: format, joins: joins, isDaemon: true
         ) {
             listening.warning("\($0)")
         }

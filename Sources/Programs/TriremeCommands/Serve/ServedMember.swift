@@ -108,7 +108,7 @@ struct ServedMember: Sendable {
         let id = try id ?? Self.ownNumber(configuration, source: source, report)
         guard configuration.member(id) != nil else {
             throw CLIError(
-                "\(id) is not a member; the members are \(configuration.memberIDs): run trireme member add for this machine first"
+                "\(id) is not a member; the members are \(configuration.memberIDs): run trireme \(configuration.shards.isEmpty ? "member" : "host") add for this machine first"
             )
         }
         try self.init(configuration, id: id, source: source)
@@ -141,8 +141,10 @@ struct ServedMember: Sendable {
         configuration.skipsLostCommands = skipsLost
         configuration.onDivergence = .refuse
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
-        // Those below level 9 lack version 4.
-        if let level = configuration.level, level < 9 { configuration.offeredVersion = level < 7 ? 2 : 3 }
+        // Those below level 9 lack version 4, and those below level 14 lack version 6.
+        if let level = configuration.level, level < 14 {
+            configuration.offeredVersion = level < 7 ? 2 : level < 9 ? 3 : 5
+        }
     }
 
     mutating func apply(_ settings: OwnSettings, directory: String) throws {

@@ -35,6 +35,11 @@ final class RangeControl: Sendable {
         case ("disputed", 1, _):
             let rounds = try links.reachAll().rounds
             return try blocking { "\(try await rounds.disputedRanges(timeout: Self.stepTimeout))" }
+        case ("settle", 3, let target?):
+            let (rounds, ranges) = (try links.reachAll().rounds, try KeyRanges(words: words[2]))
+            return try blocking {
+                "\(try await rounds.settle(ranges, at: Int(clamping: target), timeout: Self.stepTimeout))"
+            }
         case ("move", 3, let target?): return try begin(KeyRanges(words: words[2]), to: Int(clamping: target), log)
         case ("moving", 2, let ticket?): return try report(ticket)
         case ("move-obstacle", 2, let ticket?): return jobs.withLock { $0[ticket]?.progress.obstacle } ?? ""

@@ -33,7 +33,13 @@ struct SetBackup {
                 try copy(file, from: sources, to: partial, pausesBriefly: true)
                 ?? copyAgain(file, from: sources, to: partial)
             // ◆ This host may lack a shard, or be wrong in thinking that no other one runs transactions.
-            try SetProof(set, in: partial, key: key).check(accepting: copier.allowsStale ? .everything : loss)
+            let proof = try SetProof(set, in: partial, key: key)
+            guard proof.lastOwner < file.nextShardID else {
+                throw CLIError(
+                    "keys have moved to shard \(proof.lastOwner), which the host did not know: try again, or ask another host"
+                )
+            }
+            try proof.check(accepting: copier.allowsStale ? .everything : loss)
             try set.write(to: partial)
             try Backup.checkNew(target)
             guard rename(partial, target) == 0, trm_directory_sync(target + "/..") == 0 else {

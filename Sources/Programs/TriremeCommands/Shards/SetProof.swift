@@ -52,6 +52,9 @@ package struct SetProof {
         proof = shards.count == set.shards.count ? CopyProof(shards) : nil
     }
 
+    /// The highest number of a shard that has got ranges.
+    var lastOwner: Int { proof?.lastOwner ?? 0 }
+
     /// What does not fit, in words; `nil` for a whole set.
     package var fault: String? {
         guard let proof else { return nil }

@@ -68,9 +68,9 @@ struct ShardAdd: ParsableCommand {
         let shard = file.shards[file.shards.count - 1]
         Terminal.say(
             """
-            \(output) has the new shard \(shard.id). Put it in the place of every host's cluster file. On \(Configuration.list("host", shard.members.map(\.host))), run:
+            \(output) has the new shard \(shard.id). Put it in the place of the cluster file on \(Configuration.list("host", shard.members.map(\.host))), and run there:
                 trireme shard reload --found \(shard.id) --data DIR
-            or, if that host does not run, start it with --found \(shard.id). On every other host, run:
+            or, if that host does not run, start it with --found \(shard.id). If trireme host list says that the cluster has no directory, also give every other host the file, and run there:
                 trireme shard reload --data DIR
             Then give the shard its share of the keys:
                 trireme shard balance --data DIR

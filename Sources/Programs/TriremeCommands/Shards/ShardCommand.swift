@@ -50,7 +50,7 @@ extension ReplicaLink {
         let disputed = KeyRanges(try KeyRanges(words: ask("disputed")).all.filter(ranges.contains))
         guard !disputed.isEmpty else { return }
         throw CLIError(
-            "a shard has forgotten a move of \(disputed.brief), so their keys are in two shards or in none: restore a backup of all shards that trireme backup has made in one run"
+            "a shard has forgotten a move of \(disputed.brief), so their keys are in two shards or in none: restore a backup of all shards that trireme backup has made in one run, or keep one shard's keys with trireme shard move --accept-loss"
         )
     }
     /// Of a host: the cluster file, and the ranges as all shards tell them now.

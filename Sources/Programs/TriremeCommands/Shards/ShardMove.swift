@@ -16,16 +16,36 @@ struct ShardMove: ParsableCommand {
     @Option(help: ArgumentHelp("The shard that gets them.", valueName: "shard"))
     var to: Int
 
+    @Flag(help: "Of ranges that are in two shards or in none, keep only the keys that this shard has.")
+    var acceptLoss = false
+
     @OptionGroup var moves: MoveRun
 
     func run() throws {
         do {
             let wanted = try KeyRanges(words: ranges)
+            if acceptLoss, try settle(wanted), moves.dryRun { return }
             try moves.run(nothing: "shard \(to) has these ranges already") { map in
                 guard map[to] != nil else { throw map.unknown(to) }
                 return map.moves(of: wanted, to: to)
             }
         } catch { throw fail("shard move", error) }
+    }
+
+    /// Returns whether some of the ranges were disputed.
+    private func settle(_ wanted: KeyRanges) throws -> Bool {
+        Interruption.hold()
+        let link = try moves.host.link()
+        _ = try link.presentMap()
+        let disputed = try KeyRanges(words: link.ask("disputed")).intersection(wanted)
+        guard !disputed.isEmpty else { return false }
+        Terminal.say("of \(disputed.brief), only the keys in shard \(to) \(moves.dryRun ? "would " : "")stay")
+        guard !moves.dryRun else { return true }
+        for first in stride(from: 0, to: disputed.spans.count, by: MoveRun.spansInRequest) {
+            _ = try link.ask(
+                "settle \(to) \(KeyRanges(spans: Array(disputed.spans[first...].prefix(MoveRun.spansInRequest))))")
+        }
+        return true
     }
 }
 
@@ -53,7 +73,7 @@ struct MoveRun: ParsableArguments {
         one shard, and the same command goes on with the rest. If the host dies, another one finishes the move that was in flight.
         """
     /// So many pairs of numbers fit into one request.
-    private static let spansInRequest: Int = 64
+    static let spansInRequest: Int = 64
 
     @OptionGroup var host: RunningHost
 

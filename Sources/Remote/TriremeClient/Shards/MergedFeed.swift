@@ -103,7 +103,9 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
             if let merger, !merger.isOutdated, !feed.router.atlas.hasLost(oneOf: merger.shards) { return merger }
             if let merger, feed.otherStart != .first { cursor.positions.merge(merger.origins) { own, _ in own } }
             let map = feed.router.map
-            try cursor.pass(removedIn: map, of: feed.kind, among: feed.shards, otherStart: feed.otherStart)
+            try cursor.pass(
+                removedIn: map, of: feed.kind, among: feed.shards, otherStart: feed.otherStart,
+                first: merger == nil ? nil : firstShards)
             let shards = Set(feed.shards ?? map.shards.map(\.id)).filter { !map.wasRemoved($0) }.sorted()
             guard !shards.isEmpty else {
                 if let gone = feed.shards?.first { throw .removed(shard: gone) }

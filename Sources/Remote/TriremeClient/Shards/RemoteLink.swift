@@ -27,28 +27,29 @@ extension RemoteSettings {
         var settings = self
         // A host with other ranges has shards with other IDs, so it gets no key ◆.
         settings.cluster = shard.cluster
-        if !seeds.isEmpty { (settings.addresses, settings.guides) = (seeds.map(\.description), named) }
+        if !seeds.isEmpty {
+            (settings.addresses, settings.guides) = (
+                seeds.map(\.description), named + guides.filter { !named.contains($0) }
+            )
+        }
         return settings
     }
 
-    /// As ``ofShard(_:)``, with a map from the cluster file, which may have no addresses.
-    package func reaching(_ shard: ShardMap.Entry) throws(TriremeError) -> RemoteSettings {
-        guard !addresses.isEmpty || !shard.addresses.isEmpty else {
-            throw TriremeError(
-                .invalidConfiguration,
-                "shard \(shard.id) is on other hosts, and none of them has a clientPort: give its members one in the cluster file"
-            )
-        }
-        return ofShard(shard)
+    /// The same with some more ports to ask where a shard is, since those at ``addresses`` may leave the cluster.
+    package func guided(by map: ShardMap) -> RemoteSettings {
+        var settings = self
+        settings.guides = map.shards.shuffled().compactMap { $0.addresses.randomElement().flatMap { Endpoint($0) } }
+            .suffix(4)
+        return settings
     }
 }
 
 /// Returns at once, and connects in the background.
 ///
-/// - Parameter settings: its addresses may be empty. They are asked where the shard is when the entry's addresses fail.
+/// - Parameter settings: from ``RemoteSettings/ofShard(_:)``.
 package func makeRemoteLink(_ settings: RemoteSettings, to shard: ShardMap.Entry) throws(TriremeError) -> any ShardLink
 {
-    RemoteLink(shard: shard.id, cluster: try RemoteCluster(unconnected: settings.reaching(shard)))
+    RemoteLink(shard: shard.id, cluster: try RemoteCluster(unconnected: settings))
 }
 
 private struct RemoteLink: ShardLink {

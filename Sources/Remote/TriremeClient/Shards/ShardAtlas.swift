@@ -13,10 +13,10 @@ package final class ShardAtlas: Sendable {
     /// While it is false, the founding map is right.
     private let hasMoves: Atomic<Bool> = Atomic(false)
     private let first: ShardMap
-    private let fetch: (@Sendable () async throws(TriremeError) -> ShardMap)?
+    private let fetch: (@Sendable (ShardMap) async throws(TriremeError) -> ShardMap)?
 
-    /// - Parameter fetch: asks the cluster for its shards again.
-    package init(_ map: ShardMap, fetch: (@Sendable () async throws(TriremeError) -> ShardMap)? = nil) {
+    /// - Parameter fetch: asks the cluster for its shards again. It gets the map that the atlas has.
+    package init(_ map: ShardMap, fetch: (@Sendable (ShardMap) async throws(TriremeError) -> ShardMap)? = nil) {
         state = Mutex(State(founding: map))
         (first, self.fetch) = (map, fetch)
         learn(map.removed.flatMap(\.runs))
@@ -87,13 +87,13 @@ package final class ShardAtlas: Sendable {
         }
     }
 
-    func refresh() async { if let map = try? await fetch?() { extend(to: map) } }
+    func refresh() async { if let map = try? await fetch?(state.withLock { $0.founding }) { extend(to: map) } }
 
     /// Waits for news of a shard that the atlas lacks. The gossip brings it to a host in a moment, and a client asks again.
     func find(_ shard: Int) async throws(TriremeError) {
         for _ in 0..<20 {
             if self[shard] != nil { return }
-            if let fetch, !wasRemoved(shard) { extend(to: try await fetch()) }
+            if let fetch, !wasRemoved(shard) { extend(to: try await fetch(state.withLock { $0.founding })) }
             guard !wasRemoved(shard) else { throw .removed(shard: shard) }
             if self[shard] == nil, (try? await Task.sleep(for: .milliseconds(100))) == nil { break }
         }

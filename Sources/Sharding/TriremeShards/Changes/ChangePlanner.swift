@@ -7,8 +7,11 @@ package struct ChangePlanner: Sendable {
     /// How many ranges each shard owns, as far as that host knows.
     private let owned: [Int: Int]
     private let movesRanges: Bool
+    /// The IPv4 addresses of the hosts' names, and of the one that is being added.
+    private let numbers: [String: String]
 
-    package init(model: Int, silent: Set<Int>, owned: [Int: Int], movesRanges: Bool) {
+    package init(model: Int, silent: Set<Int>, owned: [Int: Int], movesRanges: Bool, numbers: [String: String] = [:]) {
+        self.numbers = numbers
         (self.model, self.silent, self.owned, self.movesRanges) = (model, silent, owned, movesRanges)
     }
 
@@ -30,13 +33,13 @@ package struct ChangePlanner: Sendable {
         throws(TriremeError) -> ClusterChange.Plan
     {
         let (layout, isLoopback) = (directory.layout, address.hasPrefix("127."))
-        let there = layout.members.filter { $0.address.lowercased() == address.lowercased() }
+        let there = layout.members.filter { numbers[$0.address] ?? $0.address == numbers[address] ?? address }
         // The hosts of a local cluster share their address, so only one that has not started makes a request a repetition.
         let same = there.first { host in
             wanted.map { $0 == host.id }
                 ?? (address != "127.0.0.1" || directory.records.hosts[host.id]?.incarnation == nil)
         }
-        if let same { return holding(same.id, "Host \(same.id) is at \(address) already") }
+        if let same { return holding(same.id, "Host \(same.id) is at \(same.address) already") }
         let ports = Set(there.map { layout.gossipPort(ofHost: $0.id) })
         let id =
             wanted ?? (directory.records.nextHost...).prefix(128).first {
@@ -57,7 +60,8 @@ package struct ChangePlanner: Sendable {
         }
         directory.layout.members.append(Configuration.Member(id: id, address: address, site: site))
         try directory.layout.validate()
-        directory.layout.equip(at: layout.members.count, like: own, adminAddress: nil)
+        let admin = HostName.isNeeded(address) ? numbers[address].flatMap { own.adminAddress(at: $0) { $0 } } : nil
+        directory.layout.equip(at: layout.members.count, like: own, adminAddress: admin)
         directory.noteNewHosts()
         return ClusterChange.Plan(id: id, steps: ["Host \(id) at \(address) joins the cluster, without a shard."])
     }
@@ -71,32 +75,34 @@ package struct ChangePlanner: Sendable {
             throw invalid("host \(id) is the last one that runs: add another one with trireme host add first")
         }
         // Those that have not arrived yet need another place, if theirs is drained or dead.
-        for (place, replacement) in directory.records.replacements.enumerated() {
-            guard let arriving = replacement.arriving,
-                arriving == id || replacement.leaving == id && silent.contains(arriving)
-            else { continue }
-            directory.records.replacements[place].arriving = try successor(
-                of: replacement.leaving, in: replacement.shard, directory)
-            undo(replacement, &directory)
+        for (place, work) in directory.records.replacements.enumerated() {
+            let isPossible = obstacle(at: work.arriving, directory) == nil
+            if work.isCancelled, work.leaving == id, isPossible, !replaces(id, in: work.shard, directory) {
+                directory.records.replacements[place].isCancelled = false
+            }
+            guard !work.isCancelled, !isPossible, work.arriving == id || work.leaving == id else { continue }
+            directory.records.replacements[place].isCancelled = true
+            let arriving = try successor(of: work.leaving, as: work.role, in: work.shard, directory)
+            directory.records.replacements.append(
+                .init(shard: work.shard, leaving: work.leaving, arriving: arriving, role: work.role))
         }
         for shard in directory.layout.shards where directory.records.removals[shard.id]?.isCancelled != false {
             guard let seat = shard.seat(of: id),
-                !directory.records.replacements.contains(where: { $0.shard == shard.id && $0.leaving == id })
+                !replaces(id, in: shard.id, directory)
             else { continue }
             guard seat.role == .learner || (try? directory.layout.ofShard(shard.id))?.hasMajorities == true else {
                 throw invalid(
                     "the quorums of shard \(shard.id) are not majorities, so only you can choose the next ones: replace its member \(seat.id) with trireme member add, role and remove first"
                 )
             }
-            let arriving = try successor(of: id, in: shard.id, directory)
+            let arriving = try successor(of: id, as: seat.role.rawValue, in: shard.id, directory)
             directory.records.replacements.append(
                 .init(shard: shard.id, leaving: id, arriving: arriving, role: seat.role.rawValue))
         }
-        let steps = directory.records.replacements.filter { $0.leaving == id }.map { replacement in
-            replacement.arriving.map {
-                "Shard \(replacement.shard) gets a replica on host \($0), and then deletes the one on host \(id)."
-            }
-                ?? "Shard \(replacement.shard) deletes its new replica on host \(id)."
+        let steps = directory.records.replacements.filter { $0.losing == id }.map {
+            $0.isCancelled
+                ? "Shard \($0.shard) deletes its new replica on host \(id)."
+                : "Shard \($0.shard) gets a replica on host \($0.arriving), and then deletes the one on host \(id)."
         }
         let isLeaving = directory.records.hosts[id]?.stage == .leaving
         return ClusterChange.Plan(
@@ -104,20 +110,20 @@ package struct ChangePlanner: Sendable {
             steps: steps + [isLeaving ? "Host \(id) leaves the cluster for good." : "Host \(id) gets no new replicas."])
     }
 
-    /// Removes a new member that is no longer wanted.
-    private func undo(_ replacement: Directory.Replacement, _ directory: inout Directory) {
-        guard let arriving = replacement.arriving, directory.layout.shard(replacement.shard)?.seat(of: arriving) != nil
-        else { return }
-        directory.records.replacements.append(
-            .init(shard: replacement.shard, leaving: arriving, arriving: nil, role: replacement.role))
+    private func replaces(_ host: Int, in shard: Int, _ directory: Directory) -> Bool {
+        directory.records.replacements.contains { $0.shard == shard && $0.losing == host }
     }
 
-    private func successor(of leaving: Int, in shard: Int, _ directory: Directory) throws(TriremeError) -> Int {
+    private func successor(of leaving: Int, as role: String, in shard: Int, _ directory: Directory) throws(TriremeError)
+        -> Int
+    {
         let taken =
             (directory.layout.shard(shard)?.members.map(\.host) ?? [])
-            + directory.records.replacements.filter { $0.shard == shard }.compactMap(\.arriving)
+            + directory.records.replacements.filter { $0.shard == shard }.map(\.arriving)
         let (site, disk) = (directory.layout.member(leaving)?.site, directory.layout.shard(shard)?.disk ?? 0)
-        let free = emptiest(in: directory).filter { !taken.contains($0.id) && disk < max(1, $0.disks.count) }
+        let free = emptiest(in: directory, forWitness: role == MemberRole.witness.rawValue).filter {
+            !taken.contains($0.id) && disk < max(1, $0.disks.count)
+        }
         guard let chosen = free.first(where: { $0.site == site }) ?? free.first else {
             throw invalid(
                 "no running host is left to take the replica of shard \(shard) from host \(leaving): add one with trireme host add, and start it"
@@ -126,14 +132,16 @@ package struct ChangePlanner: Sendable {
         return chosen.id
     }
 
-    /// The hosts that can take a replica now, those with the fewest first.
-    private func emptiest(in directory: Directory) -> [Configuration.Member] {
+    /// The hosts that can take a replica now, those with the fewest first. One that is only a witness may be a small machine.
+    private func emptiest(in directory: Directory, forWitness: Bool = false) -> [Configuration.Member] {
+        let roles = Dictionary(grouping: directory.layout.shards.flatMap(\.members), by: \.host)
+        func fits(_ host: Int) -> Bool { forWitness || roles[host]?.contains { $0.role != .witness } != false }
         let seats =
             directory.layout.shards.flatMap(\.members).map(\.host)
-            + directory.records.replacements.compactMap(\.arriving)
+            + directory.records.replacements.map(\.arriving)
         let counts = Dictionary(seats.map { ($0, 1) }, uniquingKeysWith: +)
         return directory.layout.members.filter {
-            obstacle(at: $0.id, directory) == nil && counts[$0.id] ?? 0 < Configuration.Shard.mostOnHost
+            fits($0.id) && obstacle(at: $0.id, directory) == nil && counts[$0.id] ?? 0 < Configuration.Shard.mostOnHost
         }
         .sorted { (counts[$0.id] ?? 0, $0.id) < (counts[$1.id] ?? 0, $1.id) }
     }
@@ -148,10 +156,8 @@ package struct ChangePlanner: Sendable {
     private func keepHost(_ id: Int, _ directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan {
         guard try host(id, in: directory).stage != .active else { return holding(id, "Host \(id) is not drained") }
         directory.records.hosts[id]?.stage = .active
-        for replacement in directory.records.replacements where replacement.leaving == id && replacement.arriving != nil
-        {
-            directory.records.replacements.removeAll { $0 == replacement }
-            undo(replacement, &directory)
+        for (place, work) in directory.records.replacements.enumerated() where work.leaving == id {
+            directory.records.replacements[place].isCancelled = true
         }
         return ClusterChange.Plan(
             id: id, steps: ["Host \(id) keeps the replicas that it still has, and may get new ones."])
@@ -245,7 +251,7 @@ package struct ChangePlanner: Sendable {
         if directory.records.removals[id]?.isCancelled != true {
             directory.records.removals[id] = .init(since: directory.version + 1, isCancelled: true)
         }
-        return ClusterChange.Plan(id: id, steps: ["Shard \(id) stays, and takes ranges again."])
+        return ClusterChange.Plan(id: id, steps: ["Shard \(id) stays, and takes ranges."])
     }
 
     private func shard(_ id: Int, in directory: Directory) throws(TriremeError) -> Configuration.Shard {

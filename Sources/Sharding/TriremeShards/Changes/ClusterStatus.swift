@@ -41,7 +41,7 @@ public struct ClusterStatus: Sendable, Equatable {
             "shard \($0) is starting on \(Configuration.list("host", $1.map(\.host)))"
         }
         let replaced = records.replacements.map {
-            "shard \($0.shard) is leaving host \($0.leaving)" + ($0.arriving.map { " for host \($0)" } ?? "")
+            "shard \($0.shard) is leaving host \($0.losing)" + ($0.isCancelled ? "" : " for host \($0.arriving)")
         }
         let removed = records.removals.filter { !$1.isCancelled }.keys.sorted().map { "shard \($0) is being removed" }
         changes =

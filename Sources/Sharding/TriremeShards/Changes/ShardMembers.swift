@@ -41,11 +41,15 @@ struct ShardMembers {
             throw TriremeError(.unavailable, "its members are changing")
         }
         try await base.proposer.change { directory in
-            guard let known = directory.layout.shard(shard), inForce.epoch >= known.epoch,
+            guard let known = directory.layout.shard(shard), report.newestEpoch >= known.epoch,
                 isInCharge
                     || known.seat(of: base.id)?.id != report.me && known.members.contains(where: { $0.id == report.me })
             else { return }
             var (present, hosts) = (inForce, [Int: Int]())
+            // A replica that has the founders as its members again describes them as the founders.
+            if present.founded == nil, known.founded != nil {
+                (present.founded, present.epoch) = (known.founded, Int(report.newestEpoch))
+            }
             for (place, member) in inForce.members.enumerated() {
                 let host = self.host(of: member.id, besides: Array(hosts.values), known, addresses, &directory)
                 hosts[member.id] = host.id
@@ -96,7 +100,15 @@ struct ShardMembers {
     /// - Returns: what the replacement waits for.
     func advance(_ replacement: Directory.Replacement, in directory: Directory) async throws(TriremeError) -> String? {
         guard let known = directory.layout.shard(shard), known.members.map(\.id) == report.ids else { return nil }
-        if let arriving = replacement.arriving.flatMap(directory.layout.member) {
+        guard !replacement.isCancelled else {
+            if let added = known.seat(of: replacement.arriving) {
+                try await remove(added.id)
+            } else {
+                try await base.proposer.change { $0.records.replacements.removeAll { $0 == replacement } }
+            }
+            return nil
+        }
+        if let arriving = directory.layout.member(replacement.arriving) {
             let role = MemberRole(rawValue: replacement.role) ?? .voter
             guard let seat = known.seat(of: arriving.id) else {
                 // With its number, a repetition adds no second member. Hosts may share a machine, which needs force.
@@ -113,12 +125,17 @@ struct ShardMembers {
                 return "its replica on host \(arriving.id) catches up, and is \(member.slotsBehind) slots behind"
             }
         }
-        guard let leaving = known.seat(of: replacement.leaving) else { return nil }
+        if known.seat(of: replacement.arriving) != nil, let leaving = known.seat(of: replacement.leaving) {
+            try await remove(leaving.id)
+        }
+        return nil
+    }
+
+    private func remove(_ member: Int) async throws(TriremeError) {
         // The shard then survives as much as it did before the new member came.
         let isWhole = report.ids.allSatisfy {
-            $0 == leaving.id || !report.members[$0].isAcceptor || report.members[$0].isVoting
+            $0 == member || !report.members[$0].isAcceptor || report.members[$0].isVoting
         }
-        try await replica.removeMember(leaving.id, force: isWhole && replacement.arriving != nil)
-        return nil
+        try await replica.removeMember(member, force: isWhole)
     }
 }

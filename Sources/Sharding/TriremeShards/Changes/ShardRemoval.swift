@@ -48,20 +48,27 @@ struct ShardRemoval {
             else { return "it is empty, and waits until all shards have finished its last transactions" }
             runs = report.runs
         }
-        for hold in try await replica.holds(timeout: Self.timeout) {
-            guard let last = last(of: hold.kind), hold.position < last else { continue }
+        let holds = try await replica.holds(timeout: Self.timeout)
+        let (lastEvent, lastCommand) = (last(of: .events), last(of: .commands))
+        for hold in holds {
+            guard let last = hold.kind == .events ? lastEvent : lastCommand, hold.position < last else { continue }
             return "it is empty, and waits until the hold \"\(hold.name.printable)\" has passed \(last), or is released"
         }
         let removed = RemovedShard(
-            id: shard, ranges: KeyRanges(spans: founding), runs: runs, lastEvent: last(of: .events)?.description,
-            lastCommand: last(of: .commands)?.description)
+            id: shard, ranges: KeyRanges(spans: founding), runs: runs, lastEvent: lastEvent?.description,
+            lastCommand: lastCommand?.description)
         // ◆ A cancellation may have opened the fence since.
         try await proposer.change { if $0.records.removals[shard] == removal { $0.remove(removed) } }
         return nil
     }
 
     private func last(of kind: FeedKind) -> FeedPosition? {
-        replica.feedBounds(of: kind).flatMap { $0.newest.slot > 0 ? $0.newest : nil }
+        if let newest = replica.feedBounds(of: kind)?.newest { return newest.slot > 0 ? newest : nil }
+        let feeds = replica.configuration.feeds
+        guard (kind == .events ? feeds.eventBytes : feeds.commandBytes) == 0 else { return nil }
+        // ◆ Only a hold keeps this feed, and one that was released may have had entries up to here.
+        return FeedPosition(
+            cluster: replica.host.cluster, slot: replica.host.board.report.executedSlot, index: .max, number: .max)
     }
 
     /// The shards with the fewest ranges get most.

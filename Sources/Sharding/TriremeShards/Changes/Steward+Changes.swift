@@ -14,13 +14,23 @@ extension Steward {
             default: nil
             }
         if let concerned { _ = try? await coordinator?.rounds.learnRanges(of: concerned, timeout: .seconds(2)) }
+        var numbers = base.network.addresses.numbers
+        if case .addHost(let name, _, _) = change.kind, HostName.isValid(name) {
+            numbers[name] = try await awayFromTasks {
+                Result { () throws(TriremeError) in try HostName.onlyAddress(name, "the new host is \"\(name)\"") }
+            }.get()
+        }
         let planner = ChangePlanner(
             model: base.id, silent: base.proposer.keeperChoice(in: directory).silent,
             owned: Dictionary(
                 uniqueKeysWithValues: links.router.map.shards.map { ($0.id, KeyRanges(spans: $0.ranges).count) }),
-            movesRanges: coordinator != nil)
+            movesRanges: coordinator != nil, numbers: numbers.mapValues(IPv4.description))
         let plan = try planner.plan(change, in: &directory)
-        _ = try directory.applied(to: base.store.file, at: base.id)
+        do { _ = try directory.applied(to: base.store.file, at: base.id) } catch {
+            guard case .addShard = change.kind else { throw error }
+            throw TriremeError(
+                .invalidArgument, "name other hosts, or add the shard by a file, since \(error.message)", cause: error)
+        }
         guard !isDryRun else { return plan }
         let decided = try await base.proposer.change { (directory) throws(TriremeError) in
             try planner.plan(change, in: &directory)
@@ -69,11 +79,11 @@ extension Steward {
                 return try cancelled("shard \(id) \(isRemoval ? "stays" : "is being removed")")
             }
             return await notes(onShard: id, at: shard.members.map(\.host))
-                ?? "shard \(id): waiting for its sequencer's host"
+                ?? "shard \(id): waiting for it to have a quorum and a sequencer"
         case .drainHost(_, let leaves):
             guard let host = records.hosts[id] else { return nil }
             guard host.stage != .active else { return try cancelled("host \(id) stays") }
-            let left = Set(directory.shards(of: id) + records.replacements.filter { $0.leaving == id }.map(\.shard))
+            let left = Set(directory.shards(of: id) + records.replacements.filter { $0.losing == id }.map(\.shard))
                 .sorted()
             guard let first = left.first else {
                 return leaves ? "host \(id) hands its part in the directory over" : nil
@@ -83,7 +93,7 @@ extension Steward {
             }
             let isPlanned =
                 records.removals[first] != nil
-                || records.replacements.contains { $0.shard == first && $0.leaving == id }
+                || records.replacements.contains { $0.shard == first && $0.losing == id }
             let note =
                 isPlanned ? await notes(onShard: first, at: hosts) : "shard \(first) has come since: repeat the command"
             return "host \(id) still has \(Configuration.list("shard", left))" + (note.map { "; " + $0 } ?? "")

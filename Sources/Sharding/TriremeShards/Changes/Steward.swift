@@ -19,16 +19,10 @@ package final class Steward: Sendable {
         var running: [Duty: Task<Void, Never>] = [:]
         /// Duties that are done once in each process, or for each cluster file.
         var done: Set<Duty> = []
-        /// By shard: the fingerprint of its members when the directory had them.
-        var recorded: [Int: [UInt64]] = [:]
         /// By shard: how far its change is, or why it waits.
         var notes: [Int: String] = [:]
-        var warnings: [Duty: String] = [:]
-        /// The shards that the directory has wanted off this host.
-        var leaving: Set<Int> = []
-        /// This process's moves that have a caller, and those that have ended.
-        var attended: Set<UInt64> = []
-        var ended: Set<UInt64> = []
+        /// How often in a row each has failed.
+        var failures: [Duty: Int] = [:]
     }
     private struct Adopted {
         var version: UInt64?
@@ -39,6 +33,7 @@ package final class Steward: Sendable {
     let links: HostLinks
     /// `nil` for a service whose ranges never move.
     let coordinator: Coordinator?
+    private let roster: Roster
     private let logger: Logger
     private let state: Mutex<State> = Mutex(State())
     private let adopted: Mutex<Adopted> = Mutex(Adopted())
@@ -50,6 +45,7 @@ package final class Steward: Sendable {
 
     package init(_ base: HostBase, _ links: HostLinks, moves coordinator: Coordinator?, logger: Logger) {
         (self.base, self.links, self.coordinator, self.logger) = (base, links, coordinator, logger)
+        roster = Roster(base)
     }
     deinit { bell.sink.finish() }
 
@@ -81,7 +77,7 @@ package final class Steward: Sendable {
     }
 
     private var isBusy: Bool {
-        base.store.directory?.isBusy == true || state.withLock { !$0.running.isEmpty && $0.warnings.isEmpty }
+        base.store.directory?.isBusy == true || state.withLock { !$0.running.isEmpty && $0.failures.isEmpty }
     }
     /// Whether the cluster has removed this host, and its shards are deleted.
     package var hasLeft: Bool { base.store.directory?.hasRemoved(host: base.id) == true && local.shards.isEmpty }
@@ -120,9 +116,7 @@ package final class Steward: Sendable {
             let present =
                 try directory?.applied(
                     to: file, at: base.id, started: Set(local.recordedShards.filter(local.hasStarted))) ?? file
-            let departed = directory?.records.departed.map { Configuration.Member(id: $0, address: $1) } ?? []
-            base.network.meet(
-                present, guests: departed + file.members.filter { $0.id >= directory?.records.nextHost ?? .max })
+            base.network.meet(present, file: file, departed: directory?.records.departed ?? [:])
             base.store.file = file
             try links.adopt(present)
             try state.withLock { $0.runner }?.adopt(present)
@@ -145,89 +139,19 @@ package final class Steward: Sendable {
                 }
             }
         }
-        base.network.cipher.follow(replicas.values)
-        let duties = directory.map { self.duties(in: $0, replicas) } ?? foundingDuties
+        if base.network.cipher.follow(replicas.values) { local.listeners?.dismissChangedCallers() }
+        let duties =
+            directory.map { roster.duties(in: $0, links.configuration, replicas) }
+            ?? roster.founding(links.configuration)
         state.withLock { state in
             for (duty, task) in state.running where duty.isLong && !duties.contains(duty) { task.cancel() }
             state.notes = state.notes.filter { note in duties.contains { $0.shard == note.key } }
-            state.warnings = state.warnings.filter { duties.contains($0.key) }
+            state.failures = state.failures.filter { duties.contains($0.key) }
             for duty in duties where state.running[duty] == nil && !state.done.contains(duty) {
                 state.running[duty] = Task { await self.attend(duty, in: directory, replicas[duty.shard ?? -1]) }
             }
         }
         return true
-    }
-
-    /// The first host with a shard founds the directory, once all others answer.
-    private var foundingDuties: [Duty] {
-        let hosts = Set(links.configuration.shards.flatMap(\.members).map(\.host))
-        return hosts.min() == base.id && hosts.allSatisfy({ base.network.health(of: $0) != .dead })
-            ? [.foundDirectory] : []
-    }
-
-    private func duties(in directory: Directory, _ replicas: [Int: Replica]) -> [Duty] {
-        let (id, records, file) = (base.id, directory.records, links.configuration)
-        let leaving = state.withLock { state in
-            state.leaving = state.leaving.filter { local[$0] != nil && file.shard($0)?.seat(of: id) == nil }
-                .union(records.replacements.filter { $0.leaving == id }.map(\.shard))
-            return state.leaving
-        }
-        let isDrained = directory.hasRemoved(host: id) || records.hosts[id]?.stage ?? .active != .active
-        local.expectEnd(
-            of: isDrained ? Set(local.recordedShards) : leaving.union(directory.layout.removedShards.map(\.id)))
-        // ◆ Data goes only where the directory says so. A directory that merely lacks a shard deletes nothing.
-        var duties: [Duty] = local.recordedShards.filter { shard in
-            guard !directory.hasRemoved(host: id), !directory.layout.removedShards.contains(where: { $0.id == shard })
-            else { return true }
-            guard let known = directory.layout.shard(shard), known.seat(of: id) == nil,
-                file.shard(shard)?.seat(of: id) == nil
-            else { return false }
-            let returns =
-                replicas[shard] == nil && records.replacements.contains { $0.shard == shard && $0.arriving == id }
-            return isDrained || leaving.contains(shard) || returns
-        }.map { .discard(shard: $0) }
-        guard !directory.hasRemoved(host: id) else { return duties }
-        duties += [.takeAdditions] + (records.hosts[id] == nil ? [] : [.enrol])
-        for shard in directory.shards(of: id) {
-            if local[shard] == nil, file.shard(shard)?.seat(of: id) != nil, base.intent(for: shard) != nil {
-                duties.append(.start(shard: shard))
-            }
-            if local[shard]?.isServing == true, records.founders[shard]?.contains(where: { $0.host == id }) == true {
-                duties.append(.endFounding(shard: shard))
-            }
-        }
-        var tidied = directory
-        tidied.tidy(base.proposer.keeperChoice(in: directory))
-        if tidied.records != records,
-            records.keepers.first(where: { base.network.health(of: $0.host) != .dead })?.host == id,
-            base.proposer.hasQuorum(in: directory)
-        {
-            duties.append(.tidy)
-        }
-        let members = replicas.compactMap { shard, replica in ShardMembers(of: shard, replica, base).map { (shard, $0) }
-        }
-        return duties + shardDuties(in: directory, members)
-            + moveDuties(in: directory, inChargeOf: members.filter(\.1.isInCharge).map(\.0))
-    }
-
-    private func shardDuties(in directory: Directory, _ all: [(Int, ShardMembers)]) -> [Duty] {
-        all.flatMap { shard, members -> [Duty] in
-            let isRecorded = state.withLock { $0.recorded[shard] } == members.fingerprint(at: directory.version)
-            let replaces = members.isInCharge && directory.records.replacements.contains { $0.shard == shard }
-            let removal = members.isInCharge ? directory.records.removals[shard] : nil
-            return (!isRecorded || replaces ? [.tendMembers(shard: shard)] : [])
-                + (removal.map { [.remove(shard: shard, since: $0.since)] } ?? [])
-        }
-    }
-
-    private func moveDuties(in directory: Directory, inChargeOf shards: [Int]) -> [Duty] {
-        let (attended, ended) = state.withLock { ($0.attended, $0.ended) }
-        return directory.records.moves.compactMap { move in
-            guard !ended.contains(move.id) else { return .dropMove(id: move.id) }
-            let isOrphan = directory.records.hosts[move.runner] == nil || base.network.health(of: move.runner) == .dead
-            let isOwn = move.runner == base.id ? !attended.contains(move.id) : isOrphan && shards.contains(move.target)
-            return isOwn ? .move(id: move.id, move.ranges, to: move.target) : nil
-        }
     }
 
     private func attend(_ duty: Duty, in directory: Directory?, _ replica: Replica?) async {
@@ -241,16 +165,17 @@ package final class Steward: Sendable {
                 tell(note)
                 if duty.isLong { try? await Task.sleep(for: .milliseconds(400)) }
             }
+            state.withLock { $0.failures[duty] = nil }
         } catch {
             guard links.isRunning, !Task.isCancelled else { return }
             tell("waiting, as \(error.message)")
-            // Passing trouble is not worth a line, and lasting trouble is worth one.
-            let former = state.withLock { $0.warnings[duty] }
-            if former == error.message {
-                logger.warning("directory: \(duty.shard.map { "shard \($0): " } ?? "")\(error.message)")
+            let count = state.withLock { state in
+                state.failures[duty, default: 0] += 1
+                return state.failures[duty]
             }
-            state.withLock {
-                $0.warnings[duty] = former?.hasPrefix(error.message) == true ? error.message + "." : error.message
+            // Passing trouble is not worth a line, and lasting trouble is worth one every few minutes.
+            if count.map({ $0 % 300 == 3 }) == true {
+                logger.warning("directory: \(duty.shard.map { "shard \($0): " } ?? "")\(error.message)")
             }
             try? await Task.sleep(for: .seconds(1))
         }
@@ -281,7 +206,7 @@ package final class Steward: Sendable {
                 }
             }
             state.withLock { _ = $0.done.insert(duty) }
-        case .tidy: try await proposer.change { _ in }
+        case .tidy: try await proposer.change(onlyTidies: true) { _ in }
         case .start(let shard):
             let file = links.configuration
             let plan = try await awayFromTasks { [base] in
@@ -305,15 +230,15 @@ package final class Steward: Sendable {
         case .tendMembers(let shard):
             guard let members = replica.flatMap({ ShardMembers(of: shard, $0, base) }) else { break }
             let fingerprint = members.fingerprint(at: directory.version)
-            guard state.withLock({ $0.recorded[shard] }) == fingerprint else {
+            guard roster[recorded: shard] == fingerprint else {
                 try await members.record()
-                state.withLock { $0.recorded[shard] = fingerprint }
+                roster[recorded: shard] = fingerprint
                 break
             }
-            // A member that was added in vain goes last.
+            // A member that was added in vain goes first, since it may be dead.
             let own = directory.records.replacements.filter { $0.shard == shard }
             guard base.store.directory?.version == directory.version,
-                let next = own.first(where: { $0.arriving != nil }) ?? own.first
+                let next = own.first(where: \.isCancelled) ?? own.first
             else { break }
             return try await members.advance(next, in: directory)
         case .remove(let shard, _):
@@ -325,7 +250,7 @@ package final class Steward: Sendable {
         case .move(let move, let ranges, let target): try await resume(move, of: ranges, to: target)
         case .dropMove(let move):
             try await proposer.change { $0.records.moves.removeAll { $0.id == move } }
-            state.withLock { _ = $0.ended.remove(move) }
+            roster.end(move: move, isListed: false)
         }
         return nil
     }
@@ -338,12 +263,9 @@ package final class Steward: Sendable {
     ) async throws(TriremeError) -> MoveProgress {
         let move = Directory.Move(id: .random(in: .min ... .max), ranges: ranges, target: target, runner: base.id)
         let isListed = base.store.directory.map(base.proposer.hasQuorum) == true
-        state.withLock { _ = $0.attended.insert(move.id) }
+        roster.attend(move: move.id)
         defer {
-            state.withLock { state in
-                state.attended.remove(move.id)
-                if isListed { state.ended.insert(move.id) }
-            }
+            roster.end(move: move.id, isListed: isListed)
             bell.sink.yield()
         }
         if isListed { try? await base.proposer.change(timeout: .milliseconds(500)) { $0.add(move) } }
@@ -357,6 +279,6 @@ package final class Steward: Sendable {
             }
             logger.warning("ranges: the move of \(ranges.brief) to shard \(target) is given up (\(error))")
         }
-        state.withLock { _ = $0.ended.insert(move) }
+        roster.end(move: move, isListed: true)
     }
 }

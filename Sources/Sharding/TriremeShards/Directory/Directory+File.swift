@@ -13,8 +13,14 @@ extension Directory {
                 "host \(host) was removed from the cluster: run trireme host add for this machine, and start it with an empty directory"
             )
         }
+        // A file that has moved this host is not stale, even with addresses that the hosts once had.
+        let isCurrent = layout.member(host).map { $0.address != file.member(host)?.address } == true
+        var moved = self
+        let entries = layout.members.map { entry(of: $0, in: file, isOwn: $0.id == host, isCurrent: isCurrent) }
+        for entry in entries { moved.move(entry.id, to: entry.address) }
+        let layout = moved.layout
         var result = file
-        result.members = layout.members.map { entry(of: $0, in: file, isOwn: $0.id == host) }
+        result.members = entries.filter { layout.member($0.id) != nil }
         result.shards = layout.shards.map { known in file.shard(known.id).map { merged(known, $0) } ?? known }
         result.removedShards = layout.removedShards
         let added = file.shards.filter { $0.id >= layout.nextShardID }
@@ -31,10 +37,14 @@ extension Directory {
     }
 
     /// An address that the directory has never had is the operator's edit. So hosts that all get new addresses find each other.
-    private func entry(of known: Configuration.Member, in file: Configuration, isOwn: Bool) -> Configuration.Member {
+    private func entry(of known: Configuration.Member, in file: Configuration, isOwn: Bool, isCurrent: Bool)
+        -> Configuration.Member
+    {
         guard let written = file.member(known.id) else { return known }
         guard !isOwn else { return written }
-        guard records.hosts[known.id]?.formerAddresses.contains(written.address) != true else { return known }
+        guard isCurrent || records.hosts[known.id]?.formerAddresses.contains(written.address) != true else {
+            return known
+        }
         var entry = known
         (entry.address, entry.formerAddress) = (written.address, written.formerAddress ?? known.formerAddress)
         return entry

@@ -20,11 +20,15 @@ package struct Directory: Sendable, Equatable {
     /// One member of a shard gives way to one on another host.
     package struct Replacement: Sendable, Equatable {
         package let shard: Int
-        package let leaving: Int
-        /// `nil` for a member that was added in vain.
-        package var arriving: Int?
+        package var leaving: Int
+        package let arriving: Int
         /// The raw value of the new member's role.
         let role: String
+        /// The shard may have got further than the directory knows. So its host undoes the replacement, or finds it finished ◆.
+        package var isCancelled: Bool = false
+
+        /// The host that has no member of the shard in the end.
+        package var losing: Int { isCancelled ? arriving : leaving }
     }
     package struct Removal: Sendable, Equatable {
         /// The version that has decided it.
@@ -94,6 +98,7 @@ package struct Directory: Sendable, Equatable {
 
     /// Each host has the last word on its own address, ports and disks.
     package mutating func enrol(_ entry: Configuration.Member, incarnation: UInt64) {
+        move(entry.id, to: entry.address)
         guard let place = layout.members.firstIndex(where: { $0.id == entry.id }) else { return }
         let former = exchange(&layout.members[place], with: entry).address
         records.hosts[entry.id]?.incarnation = incarnation
@@ -106,6 +111,23 @@ package struct Directory: Sendable, Equatable {
                 }
             }
         }
+    }
+
+    /// `member replace` names only an address, so a host was listed for it. The operator may start the former host there instead.
+    mutating func move(_ host: Int, to address: String) {
+        guard layout.member(host).map({ $0.address != address }) == true, address != "127.0.0.1",
+            let unused = layout.members.first(where: {
+                $0.address == address && records.hosts[$0.id]?.incarnation == nil
+            }),
+            shards(of: unused.id).allSatisfy({ layout.shard($0)?.seat(of: host) == nil })
+        else { return }
+        for (place, shard) in layout.shards.enumerated() {
+            if let seat = shard.members.firstIndex(where: { $0.host == unused.id }) {
+                layout.shards[place].members[seat].host = host
+            }
+        }
+        layout.members.removeAll { $0.id == unused.id }
+        records.hosts[unused.id] = nil
     }
 
     mutating func add(_ move: Move) {
@@ -125,10 +147,17 @@ package struct Directory: Sendable, Equatable {
     /// Drops the work that is done, and chooses the keepers. Every change ends with this.
     package mutating func tidy(_ choice: KeeperChoice) {
         let (layout, former) = (layout, records.keepers)
-        records.replacements.removeAll { replacement in
-            guard let shard = layout.shard(replacement.shard) else { return true }
-            return shard.seat(of: replacement.leaving) == nil
-                && replacement.arriving.map { shard.seat(of: $0) != nil } != false
+        records.replacements.removeAll { layout.shard($0.shard) == nil || layout.member($0.arriving) == nil }
+        while let place = records.replacements.firstIndex(where: { work in
+            layout.shard(work.shard).map { $0.seat(of: work.leaving) == nil && $0.seat(of: work.arriving) != nil }
+                == true
+        }) {
+            let done = records.replacements.remove(at: place)
+            // One that was to take its place now replaces its new member.
+            for (other, work) in records.replacements.enumerated()
+            where (work.shard, work.leaving) == (done.shard, done.leaving) {
+                records.replacements[other].leaving = done.arriving
+            }
         }
         records.moves.removeAll { $0.ranges.isEmpty || layout.shard($0.target) == nil }
         records.removals = records.removals.filter { layout.shard($0.key) != nil }
@@ -140,7 +169,9 @@ package struct Directory: Sendable, Equatable {
         // A host that leaves is not needed to find out what its last version was.
         let keepers = Set((former + records.keepers).map(\.host))
         for host in layout.members
-        where records.hosts[host.id]?.stage == .leaving && !keepers.contains(host.id) && shards(of: host.id).isEmpty {
+        where records.hosts[host.id]?.stage == .leaving && !keepers.contains(host.id) && shards(of: host.id).isEmpty
+            && !records.replacements.contains(where: { $0.arriving == host.id })
+        {
             self.layout.members.removeAll { $0.id == host.id }
             (records.hosts[host.id], records.departed[host.id]) = (nil, host.address)
         }

@@ -10,6 +10,7 @@ final class DirectoryProposer: Sendable {
         var round: UInt64 = 0
         var silentSince: [Int: ContinuousClock.Instant] = [:]
         var isFetching: Bool = false
+        var isTelling: Bool = false
         var isProposing: Bool = false
     }
     private let host: Int
@@ -21,6 +22,14 @@ final class DirectoryProposer: Sendable {
         (self.host, self.store, self.network) = (host, store, network)
         network.announce(version: store.directory?.version ?? 0)
         network.answer(.directory) { store.answer($0, reply: $1) }
+        network.whenDepartedSpeaks { [weak self] other in
+            guard let self, let directory = store.directory, !state.withLock({ exchange(&$0.isTelling, with: true) })
+            else { return }
+            Task {
+                for await _ in self.ask([other], .learn(directory), after: nil) {}
+                self.state.withLock { $0.isTelling = false }
+            }
+        }
         network.whenNewerVersion { [weak self] other in
             guard let self, !state.withLock({ exchange(&$0.isFetching, with: true) }) else { return }
             Task {
@@ -55,7 +64,8 @@ final class DirectoryProposer: Sendable {
     /// - Parameter edit: it may run again on its own result, and must change nothing then.
     /// - Throws: what `edit` throws; `unavailable` where nothing was changed; `outcomeUnknown` where the change may still be decided.
     @discardableResult func change<Value>(
-        timeout: Duration = .seconds(5), _ edit: (inout Directory) throws(TriremeError) -> Value
+        timeout: Duration = .seconds(5), onlyTidies: Bool = false,
+        _ edit: (inout Directory) throws(TriremeError) -> Value
     ) async throws(TriremeError) -> Value {
         let end = ContinuousClock.now + timeout
         var isInDoubt = false
@@ -71,6 +81,8 @@ final class DirectoryProposer: Sendable {
             if let known = store.directory { base = known } else { base = try await found() }
             var wanted = base
             let value = try edit(&wanted)
+            // What changes nothing needs no quorum.
+            guard onlyTidies || wanted != base else { return value }
             wanted.tidy(keeperChoice(in: wanted))
             guard wanted != base else { return value }
             // ◆ No host could read a version whose layout breaks a rule.
@@ -149,7 +161,7 @@ final class DirectoryProposer: Sendable {
                 {
                     throw refusal(
                         "the cluster files of hosts \(host) and \(other) disagree: only that of host \(told.contains(line) ? other : host) has \(line); "
-                            + "give all hosts the present file, and run trireme shard reload there")
+                            + "give all hosts the present file, and restart those whose file was another")
                 }
                 theirs.layout.member(other).map { first.enrol($0, incarnation: incarnation) }
                 founders.append(.init(host: other, number: incarnation))

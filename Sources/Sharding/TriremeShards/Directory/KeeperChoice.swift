@@ -12,8 +12,10 @@ package struct KeeperChoice: Sendable {
 
     /// An odd number, from as many sites as possible. The present keepers stay where they can.
     func keepers(of directory: Directory) -> [Directory.Incarnation] {
+        // A host stays a keeper while it is drained, so that the drain survives the death of another.
         var candidates = directory.records.hosts.compactMap { id, host in
-            host.stage == .active ? host.incarnation.map { Directory.Incarnation(host: id, number: $0) } : nil
+            host.stage == .active || !directory.shards(of: id).isEmpty
+                ? host.incarnation.map { Directory.Incarnation(host: id, number: $0) } : nil
         }
         let usable = candidates.count { !lost.contains($0.host) }
         let wanted = min(Self.most, max(usable, min(3, candidates.count)))

@@ -17,6 +17,8 @@ package final class HostCipher: Sendable {
     }
 
     let mode: Configuration.Encryption
+    /// It rises whenever a secret goes. Connections from before may have used that one.
+    let removals: Atomic<Int> = Atomic(0)
 
     package func wrap(_ message: [UInt8]) -> [[UInt8]] {
         switch mode {
@@ -47,14 +49,20 @@ package final class HostCipher: Sendable {
         }
 
         /// Takes the secrets that the host's replicas hold, so that a rotation needs no step for the host. Without a replica it reads the file.
-        func follow(_ replicas: some Collection<Replica>) {
-            guard let path else { return }
+        ///
+        /// - Returns: whether a secret has gone.
+        func follow(_ replicas: some Collection<Replica>) -> Bool {
+            guard let path else { return false }
             var held: [Secret] = replicas.isEmpty ? (try? KeyFile(path: path).secrets) ?? [] : []
             for case let secret as Secret in replicas.flatMap(\.host.secrets) where !held.contains(where: secret.isSame)
             {
                 held.append(secret)
             }
-            if !held.isEmpty { secrets.withLock { $0 = held.sorted { $0.number < $1.number }.suffix(8) } }
+            guard !held.isEmpty else { return false }
+            let former = secrets.withLock { exchange(&$0, with: held.sorted { $0.number < $1.number }.suffix(8)) }
+            guard former.contains(where: { !held.contains(where: $0.isSame) }) else { return false }
+            removals.add(1, ordering: .sequentiallyConsistent)
+            return true
         }
 
         /// `nil` without a key.
@@ -106,7 +114,7 @@ package final class HostCipher: Sendable {
         /// A replica refuses to start with a key file, and says why. A host without replicas then talks to nobody.
         package init(_ configuration: Configuration) throws(TriremeError) { mode = configuration.encryptionInUse }
 
-        func follow(_ replicas: some Collection<Replica>) {}
+        func follow(_ replicas: some Collection<Replica>) -> Bool { false }
         package func session(isServer: Bool) -> TLSSession? { nil }
         private func encrypt(_ message: [UInt8]) -> [UInt8] { [] }
         private func decrypt(_ datagram: [UInt8]) -> [UInt8]? { nil }

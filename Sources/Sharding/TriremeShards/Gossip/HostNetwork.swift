@@ -27,7 +27,7 @@ package final class HostNetwork: Sendable {
         var isStopping: Bool = false
         var swim: Swim
         var version: UInt64 = 0
-        var addresses: HostAddresses = HostAddresses()
+        var addresses: HostAddresses
         /// Where a host's last datagram came from.
         var origins: [Int: HostPort] = [:]
         /// Their machines have refused a datagram since they were last heard.
@@ -36,6 +36,7 @@ package final class HostNetwork: Sendable {
         var bin: ParcelBin = ParcelBin()
         var questions: [UInt64: Question] = [:]
         var answerers: [Topic: Answerer] = [:]
+        var onDeparted: (@Sendable (_ host: Int) -> Void)?
         var onNewerVersion: (@Sendable (_ host: Int) -> Void)?
     }
     private static let messages: Wire<Message> = TransactionCoding.wire()
@@ -53,8 +54,8 @@ package final class HostNetwork: Sendable {
     init(_ configuration: Configuration, host: Int) throws(TriremeError) {
         (me, cluster) = (host, UInt128(configuration.clusterID.high) << 64 | UInt128(configuration.clusterID.low))
         (cipher, bell) = (try HostCipher(configuration), try Bell())
-        var first = State(swim: Swim(host: host, seed: .random(in: .min ... .max)))
-        first.addresses = HostAddresses(configuration, guests: [], earlier: HostAddresses())
+        var first = State(
+            swim: Swim(host: host, seed: .random(in: .min ... .max)), addresses: HostAddresses(configuration))
         first.swim.set(hosts: configuration.members.map(\.id))
         let unknown = TriremeError(
             .network, "this host has no address or no UDP port: check its name, and lower group.port")
@@ -87,8 +88,8 @@ package final class HostNetwork: Sendable {
 
     var addresses: HostAddresses { state.withLock { $0.addresses } }
     /// It may look names up.
-    func meet(_ configuration: Configuration, guests: [Configuration.Member]) {
-        let present = HostAddresses(configuration, guests: guests, earlier: addresses)
+    func meet(_ configuration: Configuration, file: Configuration, departed: [Int: String]) {
+        let present = HostAddresses(configuration, file: file.members, departed: departed, earlier: addresses)
         state.withLock { state in
             state.origins = state.origins.filter { present.places[$0.key] == state.addresses.places[$0.key] }
             state.addresses = present
@@ -106,6 +107,10 @@ package final class HostNetwork: Sendable {
     }
     func whenNewerVersion(_ body: @escaping @Sendable (_ host: Int) -> Void) {
         state.withLock { $0.onNewerVersion = body }
+    }
+
+    func whenDepartedSpeaks(_ body: @escaping @Sendable (_ host: Int) -> Void) {
+        state.withLock { $0.onDeparted = body }
     }
 
     package func health(of host: Int) -> Swim.Health {
@@ -208,8 +213,13 @@ package final class HostNetwork: Sendable {
         else { return }
         let sender = Int(parcel.sender)
         let work: (() -> Void)? = state.withLock { state in
+            if let former = state.addresses.departed[sender] {
+                guard former == origin.address, let tell = state.onDeparted else { return nil }
+                state.origins[sender] = origin
+                return { tell(sender) }
+            }
             // With the key, a host may be new to this one.
-            guard form == .encrypted || state.addresses.has(origin.address, host: sender) else { return nil }
+            guard form == .encrypted || state.addresses.isOfHost(origin.address) else { return nil }
             state.origins[sender] = origin
             state.refusing.remove(sender)
             if form == .keyless { state.keylessAt = .now }

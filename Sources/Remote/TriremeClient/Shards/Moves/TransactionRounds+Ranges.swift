@@ -101,6 +101,25 @@ extension TransactionRounds {
         return KeyRanges(disputed)
     }
 
+    /// Gives those of the ranges that are disputed to one shard, with the keys that it has of them. Returns them.
+    package func settle(_ ranges: KeyRanges, at owner: Int, timeout: Duration) async throws(TriremeError) -> KeyRanges {
+        guard router.atlas[owner] != nil else { throw router.map.unknown(owner) }
+        try await learnAllRanges(timeout: timeout)
+        let disputed = try await disputedRanges(timeout: timeout).intersection(ranges)
+        guard !disputed.isEmpty else { return disputed }
+        let epoch = (router.atlas.places.runs.map(\.epoch).max() ?? 0) + 1
+        // The owner is last, so the ranges stay disputed until all shards have the word.
+        for shard in router.map.shards.map(\.id).filter({ $0 != owner }) + [owner] {
+            guard
+                case .refused(let refusal) = try await send(
+                    .settle(disputed, owner: owner, epoch: epoch, at: shard), to: shard)
+            else { continue }
+            throw refusal.explanation(of: "the repair", at: shard).error
+        }
+        try await learnAllRanges(timeout: timeout)
+        return disputed
+    }
+
     private func failureToLearnRanges(of shard: Int, timeout: Duration) async -> TriremeError? {
         do {
             for other in Set(try await learnRanges(of: shard, timeout: timeout)?.runs.map(\.shard) ?? [])
