@@ -47,9 +47,9 @@ final class HandCluster: @unchecked Sendable {
         }
         host.lateReplies = { [late] _ in late }
         var settings = RespConfiguration()
-        settings.node = host.node(of: 0, storeVersion: { [unowned self] in storeVersion }) {
-            RespNodeState(isReady: true, epoch: 1, hosts: [0, 1, 2])
-        }
+        settings.node = host.node(
+            of: 0, storeVersion: { [unowned self] in storeVersion },
+            state: { RespNodeState(isReady: true, epoch: 1, hosts: [0, 1, 2]) })
         (settings.access, settings.cluster) = (access, try file.ofShard(0).clusterID)
         harness = RespHarness(settings, eventLoop: eventLoop)
         harness.sink.takesEnvelopes = true

@@ -119,7 +119,8 @@ final class HostHandle: @unchecked Sendable {
     fileprivate func client(_ options: trireme_connect_options) throws(TriremeError) -> RoutedEnd {
         var settings = try RemoteSettings(options)
         if settings.addresses.isEmpty { settings.addresses = guides }
-        return try RoutedEnd(following: { [host] in host.map }) {
+        let map: @Sendable () -> ShardMap = { [host] in host.map }
+        return try RoutedEnd(following: map) {
             [settings, host, started] (shard, _, use) throws(TriremeError) in
             let own = started.handles.withLock { $0[shard.id] }?.replica
             guard let replica = own, !replica.host.isWitness, host.hasSeat(in: shard.id),

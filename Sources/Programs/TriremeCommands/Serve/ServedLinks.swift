@@ -21,7 +21,8 @@ final class ServedLinks: Sendable {
 
     init(_ base: HostBase, user: ShardHost.User?, logger: Logger) throws(TriremeError) {
         let (file, network) = (base.configuration, base.network)
-        let gossip = RespGossip(isInUse: { network.version > 0 }) { host, probe, timeout, settle in
+        let isInUse: @Sendable () -> Bool = { network.version > 0 }
+        let gossip = RespGossip(isInUse: isInUse) { host, probe, timeout, settle in
             network.health(of: host) == .dead
                 ? settle(nil) : network.ask(host, .redis, probe, timeout: timeout, settle: settle)
         }

@@ -65,7 +65,7 @@ package final class Steward: Sendable {
         }
         Task.detached { [weak self, rings = bell.rings] in
             for await _ in rings where await self?.review() != true { break }
-            self?.state.withLock { $0.running }.values.forEach { $0.cancel() }
+            for task in (self?.state.withLock { $0.running } ?? [:]).values { task.cancel() }
         }
         Task.detached { [weak self, sink = bell.sink] in
             while let isBusy = self?.isBusy, self?.links.isRunning == true {
