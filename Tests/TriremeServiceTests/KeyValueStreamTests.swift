@@ -305,6 +305,15 @@ import TriremeKeyValue
         #expect(target.run(.get, ["bar"]) == "$1\r\n1\r\n")
     }
 
+    @Test func aSourceThatHasMissedARepairKeepsItsKeys() throws {
+        source.run(.set, ["bar", "1"])
+        try target.insist(.move(.settle(KeyRanges([KeyRange.of("bar")]), owner: 2, epoch: 3, at: 1)))
+        let stream = try HandStream(["bar"], in: shards)
+        #expect(throws: TransactionRefusal.self) { try stream.finish() }
+        try stream.abandon()
+        #expect(source.run(.get, ["bar"]) == "$1\r\n1\r\n")
+    }
+
     @Test func aShardOfVersionFiveTakesNoStream() throws {
         source.version = 5
         let step = TransactionStep.stream(.begin(.init(id: .init(1), source: 0, target: 1, ranges: KeyRanges([1]))))

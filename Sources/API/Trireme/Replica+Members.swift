@@ -49,8 +49,14 @@ extension Replica {
     public func addMember(
         address: String, role: MemberRole = .voter, id: Int? = nil, force: Bool = false
     ) async throws(TriremeError) -> Int {
+        try await addMember(address: address, role: role, id: id, force: force) { true }
+    }
+    @discardableResult
+    package func addMember(address: String, role: MemberRole, id: Int?, force: Bool, provided isWanted: () -> Bool)
+        async throws(TriremeError) -> Int
+    {
         let found = await awayFromTasks { Result { () throws(TriremeError) in try ReplicaHost.address(address) } }
-        return try await change(.add(address: found.get(), role: role, id: id), force: force)!
+        return try await change(.add(address: found.get(), role: role, id: id), force: force, provided: isWanted)!
     }
 
     /// Removes a member for good. It may be down, the sequencer, or this replica. Its replica ends once it hears of that.
@@ -95,10 +101,15 @@ extension Replica {
     }
 
     /// Returns the member that the request concerns.
+    ///
+    /// - Parameter isWanted: is asked just before the request is made, which is a while after the call.
     @discardableResult
-    private func change(_ request: ChangeRequest, force: Bool) async throws(TriremeError) -> Int? {
+    package func change(_ request: ChangeRequest, force: Bool, provided isWanted: () -> Bool = { true })
+        async throws(TriremeError) -> Int?
+    {
         await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
         guard !Task.isCancelled else { throw TriremeError(.stopped, "the task was cancelled; nothing was changed") }
+        guard isWanted() else { throw TriremeError(.unavailable, "the members or the request have changed meanwhile") }
         let plan = try wording.errors { () throws(TriremeError) in try host.plan(request, force: force) }
         guard let errand = try wording.errors({ () throws(TriremeError) in try host.begin(plan) })
         else { return plan.member }
@@ -235,6 +246,7 @@ extension ReplicaHost {
         case .unknown: throw Self.unknown(member)
         }
     }
+    package func hasUnresolvedChange(of member: Int) -> Bool { reactor.hasUnresolvedChange(of: ReplicaID(member)) }
     package var wasRemoved: Bool { failure?.hasSuffix(Advice.removed(reactor.options.identity.replica)) ?? false }
 
     private static func subject(_ member: ReplicaID?) -> String { member.map { "member \($0)" } ?? "the quorums" }

@@ -195,6 +195,7 @@ public final class ShardHost: Sendable {
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
     package func hasSeat(in shard: Int) -> Bool { links.configuration.shard(shard)?.seat(of: id) != nil }
+    package func isAlone(in shard: Int) -> Bool { links.others.count(of: shard) < 2 }
     package func linkSettings(to shard: ShardMap.Entry, like settings: RemoteSettings) throws(TriremeError)
         -> RemoteSettings
     {

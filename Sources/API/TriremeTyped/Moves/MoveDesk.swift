@@ -229,6 +229,7 @@ final class MoveDesk {
         }
         // ◆ So the time of a key's events never falls, and a merged feed keeps them in order.
         guard contents.now > move.frozenAt else { throw .early(microseconds: move.frozenAt - contents.now) }
+        if contents.canStream { try ranges.checkIsNews(move) }
         guard let copied else {
             guard !streams.hidden.overlaps(move.request.ranges) else { throw .locked }
             return try ranges.prepareArrival(move, accepts: contents.accepts(_:))

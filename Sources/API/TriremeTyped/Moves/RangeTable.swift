@@ -233,6 +233,12 @@ struct RangeTable {
         setGates()
     }
 
+    /// ◆ After a repair that the source has missed, the move would not count here, and its keys would be lost.
+    func checkIsNews(_ move: RangeMove) throws(TransactionRefusal) {
+        let later = Set(move.request.ranges.all.compactMap { stored.places[$0] }.filter { $0.epoch >= move.epoch })
+        guard later.isEmpty else { throw .moved(later.sorted { $0.first < $1.first }) }
+    }
+
     /// The target votes yes only with all pieces ◆.
     mutating func prepareArrival(_ move: RangeMove, accepts: ([UInt8]) -> Bool) throws(TransactionRefusal) {
         let request = move.request

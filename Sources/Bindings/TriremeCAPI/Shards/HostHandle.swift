@@ -124,7 +124,7 @@ final class HostHandle: @unchecked Sendable {
             [settings, host, started] (shard, _, use) throws(TriremeError) in
             let own = started.handles.withLock { $0[shard.id] }?.replica
             guard let replica = own, !replica.host.isWitness, host.hasSeat(in: shard.id),
-                !replica.hasEnded || shard.addresses.count < 2
+                !replica.hasEnded || host.isAlone(in: shard.id)
             else {
                 let present = host.map[shard.id] ?? shard
                 // Without client ports only a host gets in.

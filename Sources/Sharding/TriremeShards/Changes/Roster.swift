@@ -42,8 +42,11 @@ final class Roster: Sendable {
     func duties(in directory: Directory, _ file: Configuration, _ replicas: [Int: Replica]) -> [Duty] {
         let (id, records, local) = (base.id, directory.records, base.supervisor)
         let leaving = state.withLock { state in
-            state.leaving = state.leaving.filter { local[$0] != nil && file.shard($0)?.seat(of: id) == nil }
-                .union(records.replacements.filter { $0.losing == id }.map(\.shard))
+            // A cancellation, or its end, may come too late for the shard.
+            let own = records.replacements.filter { $0.leaving == id || $0.arriving == id }
+            state.leaving = state.leaving.filter { shard in
+                local[shard] != nil && file.shard(shard)?.seat(of: id) == nil || own.contains { $0.shard == shard }
+            }.union(own.filter { $0.leaving == id || $0.isCancelled }.map(\.shard))
             return state.leaving
         }
         let isDrained = directory.hasRemoved(host: id) || records.hosts[id]?.stage ?? .active != .active

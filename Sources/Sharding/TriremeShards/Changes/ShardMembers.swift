@@ -100,11 +100,18 @@ struct ShardMembers {
     /// - Returns: what the replacement waits for.
     func advance(_ replacement: Directory.Replacement, in directory: Directory) async throws(TriremeError) -> String? {
         guard let known = directory.layout.shard(shard), known.members.map(\.id) == report.ids else { return nil }
+        // ◆ Otherwise a cancellation would remove the new member while the old one leaves.
+        guard !report.ids.contains(where: { report.members[$0].nextRole == .vacant }) else { return nil }
         guard !replacement.isCancelled else {
             if let added = known.seat(of: replacement.arriving) {
-                try await remove(added.id)
-            } else {
-                try await base.proposer.change { $0.records.replacements.removeAll { $0 == replacement } }
+                try await remove(added.id, for: replacement)
+            } else if !replica.host.hasUnresolvedChange(of: vacancy) {
+                try await base.proposer.change { directory in
+                    guard isCurrent, directory.layout.shard(shard)?.seat(of: replacement.arriving) == nil else {
+                        return
+                    }
+                    directory.records.replacements.removeAll { $0 == replacement }
+                }
             }
             return nil
         }
@@ -112,8 +119,9 @@ struct ShardMembers {
             let role = MemberRole(rawValue: replacement.role) ?? .voter
             guard let seat = known.seat(of: arriving.id) else {
                 // With its number, a repetition adds no second member. Hosts may share a machine, which needs force.
-                let number = (0...).first { !report.ids.contains($0) }
-                try await replica.addMember(address: arriving.address, role: role, id: number, force: true)
+                try await replica.addMember(address: arriving.address, role: role, id: vacancy, force: true) {
+                    isWanted(replacement)
+                }
                 return nil
             }
             let member = report.members[seat.id]
@@ -126,16 +134,25 @@ struct ShardMembers {
             }
         }
         if known.seat(of: replacement.arriving) != nil, let leaving = known.seat(of: replacement.leaving) {
-            try await remove(leaving.id)
+            try await remove(leaving.id, for: replacement)
         }
         return nil
     }
 
-    private func remove(_ member: Int) async throws(TriremeError) {
+    private var vacancy: Int { (0...report.ids.count).first { !report.ids.contains($0) } ?? 0 }
+    private var isCurrent: Bool {
+        ShardMembers(of: shard, replica, base).map { $0.isInCharge && $0.report.newestEpoch == report.newestEpoch }
+            == true
+    }
+    private func isWanted(_ replacement: Directory.Replacement) -> Bool {
+        isCurrent && base.store.directory?.records.replacements.contains(replacement) == true
+    }
+
+    private func remove(_ member: Int, for replacement: Directory.Replacement) async throws(TriremeError) {
         // The shard then survives as much as it did before the new member came.
         let isWhole = report.ids.allSatisfy {
             $0 == member || !report.members[$0].isAcceptor || report.members[$0].isVoting
         }
-        try await replica.removeMember(member, force: isWhole)
+        try await replica.change(.assign(nil, to: member, quorums: nil), force: isWhole) { isWanted(replacement) }
     }
 }

@@ -108,8 +108,9 @@ extension TransactionRounds {
         let disputed = try await disputedRanges(timeout: timeout).intersection(ranges)
         guard !disputed.isEmpty else { return disputed }
         let epoch = (router.atlas.places.runs.map(\.epoch).max() ?? 0) + 1
-        // The owner is last, so the ranges stay disputed until all shards have the word.
-        for shard in router.map.shards.map(\.id).filter({ $0 != owner }) + [owner] {
+        let others = router.map.shards.map(\.id).filter { $0 != owner }
+        // Epoch 0 changes nothing, and shows whether the owner would refuse. The owner is last, so the ranges stay disputed until then.
+        for (shard, epoch) in [(owner, UInt32(0))] + (others + [owner]).map({ ($0, epoch) }) {
             guard
                 case .refused(let refusal) = try await send(
                     .settle(disputed, owner: owner, epoch: epoch, at: shard), to: shard)
@@ -117,6 +118,10 @@ extension TransactionRounds {
             throw refusal.explanation(of: "the repair", at: shard).error
         }
         try await learnAllRanges(timeout: timeout)
+        guard try await !disputedRanges(timeout: timeout).overlaps(disputed) else {
+            throw TriremeError(
+                .unavailable, "some of the ranges moved during the repair, and are still disputed: repeat it")
+        }
         return disputed
     }
 
