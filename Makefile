@@ -74,6 +74,8 @@ explore: simulator
 	$(BINARY) explore --replicas 3 --quorums 2,2,3 --candidacies 2 --losses 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --crashes 0 --batches 1 --ordering fast
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --crashes 0 --batches 1 --ordering mixed --states 5000000
+	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --crashes 0 --batches 1 --ordering due --states 5000000
+	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1 --ordering rotating --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 1 --replacements 1 --snapshots 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --freezes 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 3 --quorums 3,1,2 --candidacies 2 --crashes 0 --batches 1 --announce 1 --states 5000000
@@ -169,7 +171,7 @@ tuning-test: simulator library test-setup
 # A script that fails with any part of a pipe (pipefail) must not end one with grep -q: the program before it may still write when that has found
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
-	pyflakes3 $(TYPED_PYTHON)
+	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/lint-rust

@@ -181,6 +181,9 @@ let tools = layer(
         "TriremeStorage", "TriremeTransport"),
     module("TriremeCAPIBench", "Trireme", "TriremeCAPI", "TriremeExecution"))
 
+/// An example whose test needs network namespaces. It is built with the rest, which is quicker than as a package of its own.
+let examples = layer("Examples", executable("site", "TriremeShards", path: "Sites/Sources/site"))
+
 let tests = layer(
     "Tests",
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
@@ -275,8 +278,10 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
     targets: Array(
-        [api, engine, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools, tests].joined()
-    )
+        [
+            api, engine, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools, examples,
+            tests,
+        ].joined())
 )
 
 // `make quick`. SwiftPM links all test targets into one bundle, so the only way to build fewer is to declare fewer.

@@ -2,7 +2,7 @@
 #   make bench-network [ARGS="…"]   replicas in network namespaces with shaped links (root)
 #   make bench-hosts [ARGS="…"]     the same through a daemon on each, as on real hosts, beside bench-network (root)
 #   make bench-moves [ARGS="…"]     what a move between shards costs their writers, and a transaction beside a command
-#   make bench-sites [ARGS="…"]     latency from each of some distant sites, classic, fast and adaptive (root)
+#   make bench-sites [ARGS="…"]     latency from each of some distant sites, in each ordering (root)
 #   make bench-failover [ARGS="…"]  the longest gap when the sequencer is killed or stopped, over 15 runs
 #   make bench-quorums [ARGS="…"]   small second-phase quorums beside majorities
 #   make bench-votes [ARGS="…"]     votes to everybody first beside votes to the sequencer first, by number of members

@@ -3,11 +3,13 @@
   sites_table.py delays ROUND-TRIPS                  the one-way delays of a matrix of round trips, or of a file that holds one
   sites_table.py bounds DELAYS REPLICAS Q2           the rows of what the distances allow
   sites_table.py row LOAD ORDERING RESULT.json...    the row of the median run
+  sites_table.py pauses LOAD ORDERING RESULT.json... the row of the runs' longest pauses
 """
 import json
 import math
 import os
 import re
+import statistics
 import sys
 
 Matrix = list[list[float]]
@@ -72,11 +74,21 @@ def row(load: str, ordering: str, paths: list[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
+def pauses(load: str, ordering: str, paths: list[str]) -> str:
+    found = []
+    for path in paths:
+        with open(path, encoding="utf-8") as file:
+            found.append(float(json.load(file)["counters"]["longestGapMilliseconds"]))
+    return f"| {load} | {ordering} | {statistics.median(found):.1f} | {min(found):.1f} to {max(found):.1f} |"
+
+
 def main(command: str, arguments: list[str]) -> None:
     if command == "delays":
         print(delays(arguments[0]))
     elif command == "bounds":
         print("\n".join(bounds(arguments[0], int(arguments[1]), int(arguments[2]))))
+    elif command == "pauses":
+        print(pauses(arguments[0], arguments[1], arguments[2:]))
     else:
         print(row(arguments[0], arguments[1], arguments[2:]))
 

@@ -61,7 +61,7 @@ extension Cluster {
             case .members: "tells of \(node.core.epochs.current)"
             case .readmit(let question): "asks to \(question.question)"
             case .readmitAnswer(let question): answer(question, from: node, destination)
-            case .recall, .memory, .clock, .measurements, .memberRequest: "\(message.kind)"
+            case .recall, .memory, .clock, .measurements, .memberRequest, .transits, .turnOrder: "\(message.kind)"
             }
         guard message.kind == .recall || message.kind == .memory else {
             return send(message.kind, from: node.id, destination, body, text)

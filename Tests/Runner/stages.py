@@ -32,7 +32,7 @@ REGULAR: list[Stage] = [
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
     Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
-    *scripts("chaos network daemons faults strangers", "networks"),
+    *scripts("chaos network daemons faults strangers sites", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing shards moves comparing c-library container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),

@@ -167,6 +167,19 @@ import TriremeTerminal
                 + "\"adaptive\", or leave announcedMembers out")
     }
 
+    @Test func rotatingIsOneMoreOrdering() throws {
+        var configuration = try parse(file(members: 5, "[3, 3, 4], \"ordering\": \"rotating\""))
+        #expect(configuration.rotatesProposers && configuration.ordering == .classic)
+        configuration.shards = Configuration.Shard.evenly(3, over: [0, 1, 2])
+        (configuration.quorums, configuration.shards[1].ordering, configuration.shards[2].rotatesProposers) = (
+            nil, .fast, true
+        )
+        #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
+        #expect(configuration.shards.map(\.rounds) == [nil, .fast, .rotating])
+        let announcing = file(members: 5, "[4, 2, 4], \"announcedMembers\": 2, \"ordering\": \"rotating\"")
+        #expect(refusal(announcing).contains("ordering is \"rotating\", whose rounds name nobody"))
+    }
+
     /// A file with so many members and these quorums.
     private func file(members n: Int, _ quorums: String) -> String {
         let list = (0..<n).map { "{\"id\": \($0), \"address\": \"10.0.0.\($0 + 1)\"}" }.joined(separator: ", ")

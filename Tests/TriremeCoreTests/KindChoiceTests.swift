@@ -4,10 +4,9 @@ import TriremeCore
 
 @Suite struct KindChoiceTests {
     /// Lets time pass under a load whose decisions take so long in each kind; returns how long each kind was in force, in milliseconds.
-    /// Each of three members has a decision to report every `interval` milliseconds, of as many batches as there are.
+    /// Each of three members has a decision to report every `interval` milliseconds.
     func run(
-        _ choice: inout KindChoice, seconds: UInt64, interval: UInt64 = 1, origins: Int = 3,
-        batches: (UInt64) -> UInt64 = { _ in 1 },
+        _ choice: inout KindChoice, seconds: UInt64, interval: UInt64 = 1,
         classic: (UInt64) -> UInt32,
         fast: (UInt64) -> UInt32
     ) -> (classic: UInt64, fast: UInt64, changes: Int) {
@@ -17,10 +16,7 @@ import TriremeCore
         choice.began(now: 0)
         for step in 1...(seconds * 1_000) {
             let now = step * 1_000_000
-            if step.isMultiple(of: interval) {
-                samples += 1
-                for lane in 0..<origins { choice.decided(lane, batches: batches(now)) }
-            }
+            if step.isMultiple(of: interval) { samples += 1 }
             for member in 0..<3 {
                 choice.take(member, microseconds: kind == .fast ? fast(now) : classic(now), samples: samples)
             }
@@ -68,35 +64,10 @@ import TriremeCore
         let kept = run(&choice, seconds: 600, interval: interval, classic: { _ in 10_000 }, fast: { _ in 15_000 })
         #expect(kept.fast > 0 && kept.fast <= 8_500 && kept.changes < 40)
     }
-    /// With two batches of others under way all the time, half of the slots of a fast round collide: that is not tried, since a trial has
-    /// two changes of round. Once there are fewer, it is, whatever trials had found before.
-    @Test func aCrowdIsNotTried() {
+    @Test func aFastRoundThatBecomesSlightlySlowerIsLeftSoon() {
         var choice = KindChoice()
-        let crowded = run(&choice, seconds: 60, batches: { _ in 3 }, classic: { _ in 1_000 }, fast: { _ in 4_000 })
-        #expect(crowded.fast == 0)
-        choice = KindChoice()
-        let thinning = run(
-            &choice, seconds: 60, batches: { $0 < 30_000_000_000 ? 10 : 1 }, classic: { _ in 400 }, fast: { _ in 280 })
-        #expect(thinning.fast > 25_000 && thinning.fast <= 30_000)
-        // And out of a crowded fast round there is a way.
-        choice = KindChoice()
-        let growing = run(
-            &choice, seconds: 60, batches: { $0 < 20_000_000_000 ? 1 : 30 },
-            classic: { $0 < 20_000_000_000 ? 900 : 4_000 },
-            fast: { $0 < 20_000_000_000 ? 500 : 9_000 })
-        #expect(growing.fast > 15_000 && growing.fast < 25_000)
-    }
-    /// One origin proposes its slots one after the other: nothing collides, however many are under way.
-    @Test func oneOriginIsNoCrowd() {
-        var choice = KindChoice()
-        let alone = run(
-            &choice, seconds: 60, origins: 1, batches: { _ in 50 }, classic: { _ in 1_000 }, fast: { _ in 700 })
-        #expect(alone.fast > 50_000)
-        // Two do, though the members without clients are many.
-        choice = KindChoice()
-        let two = run(
-            &choice, seconds: 60, origins: 2, batches: { _ in 5 }, classic: { _ in 1_000 }, fast: { _ in 4_000 })
-        #expect(two.fast == 0)
+        let times = run(&choice, seconds: 60, classic: { _ in 1_000 }, fast: { $0 < 40_000_000_000 ? 700 : 1_040 })
+        #expect(times.fast > 35_000 && times.fast < 41_500)
     }
     @Test func withoutMeasurementsNothingChanges() {
         var choice = KindChoice()

@@ -51,6 +51,17 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
         #expect(exploration.states > 300_000 && exploration.decisions > 0)
     }
 
+    /// Due times, and turns with a second ballot at any moment.
+    @Test(arguments: [(Bounds.Rounds.due, 2, 1), (.rotating, 1, 2)]) func theNewerRoundsHold(
+        _ rounds: Bounds.Rounds, _ q2: Int, _ candidacies: Int
+    ) throws {
+        let bounds = try Bounds(
+            quorums: try quorums(2, 2, q2), candidacies: candidacies, crashes: 0, batches: 1, rounds: rounds)
+        let exploration = Explorer(bounds).run()
+        #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
+        #expect(exploration.isComplete && exploration.decisions > 0)
+    }
+
     /// Replica 1 has voted, replica 0 may have heard it and decided, and then replica 1 loses its disk. It takes part again in every way that a test has time for.
     @Test func aReplicaThatLostItsDiskTakesPartAgain() throws {
         let bounds = try Bounds(quorums: try quorums(3, 2, 2), candidacies: 1, crashes: 0, batches: 1, losses: 1)

@@ -17,6 +17,9 @@ import TriremeExplorer
                 replacements: 1,
                 snapshots: 2, freezes: 1, evictions: 1))
     }
+    @Test(arguments: [Bounds.Rounds.due, .rotating]) func soDoDueTimesAndTurns(_ rounds: Bounds.Rounds) throws {
+        try compare(Bounds(quorums: quorums(3, 2, 2), candidacies: 3, crashes: 1, batches: 4, rounds: rounds))
+    }
     private func compare(_ bounds: Bounds) throws {
         let comparison = Comparison(bounds)
         var steps = 0
@@ -74,7 +77,7 @@ import TriremeExplorer
         "Lanes", "LaneTrack", "EntryHistory", "Executor", "StatusMessage", "Memory", "VoteRun", "Cut", "Entry",
         "Position",
         "StatusNumber", "Ballot", "Retry", "VainWait", "CoreRandom", "Vow", "FastRound", "FastProposals",
-        "VoteMarks", "Readmission", "ClosedStarts", "Epochs", "Membership",
+        "VoteMarks", "DueTimes", "Rotation", "Readmission", "ClosedStarts", "Epochs", "Membership",
     ]
 
     private var core: URL {

@@ -177,6 +177,28 @@ private struct Link {
         }
     }
 
+    @Test func aDueTimeAndTheSendingTimeShareAHeader() {
+        let origin = DatagramOrigin(cluster: DatagramCluster(low: 1, high: 2), group: 0, me: ReplicaID(0))
+        let (now, sentAt): (UInt64, UInt64) = (1_800_000_000_000_000, 1_800_000_000_000_123_456)
+        var batch = BatchDescriptor(
+            lane: ReplicaID(0), generation: Generation(epoch: 0, counter: 1), sequence: 1, payloadBytes: 61_312,
+            payloadChecksum: 0, count: 61_312, stride: 1, digest: 0)
+        batch.due = BatchDue(time: now + 6_144, sealedAt: now)
+        withUnsafeTemporaryAllocation(byteCount: Limits.headerBytes, alignment: 8) { bytes in
+            let frame = UnsafeRawBufferPointer(bytes)
+            BatchHeader.write(to: bytes.baseAddress!, batch, from: origin)
+            #expect(BatchHeader.sentAt(frame.bytes) == 0)
+            BatchHeader.stamp(bytes.baseAddress!, sentAt: sentAt)
+            let (read, low) = (BatchHeader.read(frame.bytes), BatchHeader.sentAt(frame.bytes))
+            #expect(
+                read == batch && read.due.time(near: now) == now + 6_144 && read.due.leadField == batch.due.leadField)
+            for arrival in [sentAt - 60_000_000_000, sentAt + 5_000_000] {
+                #expect(BatchHeader.wholeTime(low, near: arrival) == sentAt)
+            }
+        }
+        #expect(MemoryLayout<BatchDescriptor>.stride == 48)
+    }
+
     @Test func onlyHeededMembersSlowASenderDown() {
         var pacer = Pacer()
         pacer.advised(9_000_000, by: ReplicaID(1), now: 1)

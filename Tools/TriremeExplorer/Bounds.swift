@@ -13,11 +13,23 @@ package struct Bounds: Sendable {
         case classic, fast
         /// Replicas 0, 2 … open fast rounds, 1, 3 … classic ones: a round of either kind follows one of either.
         case mixed
+        /// Fast rounds with due times, and classic ones whose sequencer gives its slots to all acceptors in turn.
+        case due, rotating
+        /// Replicas 0, 1 and 2 open fast rounds with due times, rotating ones and classic ones, and so on.
+        case all
+
+        /// Whether they need the newest level. The first three kinds stay below it, where origins propose in fast rounds.
+        var areNew: Bool { self == .due || self == .rotating || self == .all }
+        var newer: Rounds { self == .classic ? .rotating : self == .fast ? .due : .all }
+        var hasBothKinds: Bool { self == .mixed || self == .all }
+        var areAllFast: Bool { self == .fast || self == .due }
 
         func ordering(_ id: ReplicaID) -> Ordering {
             switch self {
             case .classic: .classic
-            case .fast: .fast
+            case .fast, .due: .fast
+            case .rotating: .rotating
+            case .all: [.fast, .rotating, .classic][id.index % 3]
             case .mixed: id.rawValue % 2 == 0 ? .fast : .classic
             }
         }
@@ -104,7 +116,7 @@ package struct Bounds: Sendable {
     var epochChanges: Int { budget[.replacement] + budget[.eviction] }
     var hasEpochs: Bool { epochChanges > 0 || hasChanges }
     /// The level in force. The first one keeps the logs short where nothing needs another.
-    var level: UInt8 { emptyDisks > 0 || hasEpochs ? Versions.newestLevel : 1 }
+    var level: UInt8 { rounds.areNew ? Versions.newestLevel : emptyDisks > 0 || hasEpochs ? Versions.dueLevel - 1 : 1 }
     /// Whether a status also goes out for a new epoch or a new incarnation alone. Readmission by an epoch waits for such statuses.
     var tellsStarts: Bool { hasEpochs && (isLate || emptyDisks > 0) }
     /// The most slots that a window of the explorer holds.
@@ -119,7 +131,7 @@ package struct Bounds: Sendable {
         while slots <= (budget[.candidacy] + emptyDisks + 2 * epochChanges) * budget[.batch] + epochChanges {
             slots *= 2
         }
-        return rounds == .classic ? slots : max(4, slots)
+        return rounds == .classic ? slots : max(rounds == .rotating && founders > 2 ? 8 : 4, slots)
     }
     /// Clocks stand still, but for the two choices that are about time: what may be done again is done at once, and nobody
     /// suspects anybody.
@@ -139,7 +151,7 @@ package struct Bounds: Sendable {
     func configuration(_ id: ReplicaID, file: JoinFile?) -> CoreConfiguration {
         var configuration = CoreConfiguration(
             quorums: quorums, me: id, timing: Self.timing, entryHistorySlots: Limits.votingWindowSlots,
-            ordering: rounds.ordering(id), announced: announced)
+            ordering: rounds.ordering(id) == .fast ? .fast : .classic, announced: announced)
         configuration.gathersVotes = isGathered
         configuration.reservedLanes = members
         configuration.listed = file?.listed ?? ListedMembers()

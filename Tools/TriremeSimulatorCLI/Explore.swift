@@ -56,7 +56,7 @@ struct Explore: ParsableCommand {
     var batches = 1
     @Option(
         help: ArgumentHelp(
-            "The kind of rounds: classic, fast, or mixed (replicas 0 and 2 open fast ones, 1 and 3 classic ones).",
+            "The kind of rounds: classic; fast, as origins propose them; mixed, which has both; due, which is fast with due times; rotating; or all.",
             valueName: "kind"))
     var ordering = "classic"
     @Option(help: ArgumentHelp("Members that each ballot names to decide in it; 0: none.", valueName: "n"))
@@ -82,7 +82,7 @@ struct Explore: ParsableCommand {
     func validate() throws {
         if let states, states < 1 { throw ValidationError("--states is \(states); 1 or more are needed") }
         guard Bounds.Rounds(rawValue: ordering) != nil else {
-            throw ValidationError("--ordering is \(ordering); classic, fast or mixed is needed")
+            throw ValidationError("--ordering is \(ordering); classic, fast, mixed, due, rotating or all is needed")
         }
         guard replay == nil || after.isEmpty else {
             throw ValidationError("--replay follows a whole path: leave --after out")

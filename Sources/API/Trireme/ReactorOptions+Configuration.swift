@@ -31,10 +31,11 @@ extension ReactorOptions {
                 epoch: UInt32(configuration.epoch), members: MemberSet(configuration.members.map(\.id)))
         }
         core.ordering =
-            switch configuration.ordering {
+            switch configuration.rounds {
             case .classic: .classic
             case .fast: .fast
             case .adaptive: .adaptive
+            case .rotating: .rotating
             }
         core.sequencerPolicy =
             switch configuration.sequencer {

@@ -48,7 +48,7 @@ extension Configuration {
         do throws(QuorumError) {
             guard founded == nil else {
                 let listed = try listedQuorums.checked(among: acceptors).quorums
-                try Self.checkAnnounced(announcedMembers, listed, ordering)
+                try Self.checkAnnounced(announcedMembers, listed, rounds)
                 do throws(QuorumError) {
                     return try system.quorums(members: founding.members, allowSingleCopy: true)
                 } catch {
@@ -58,7 +58,7 @@ extension Configuration {
             let quorums = try system.quorums(members: members.count, allowSingleCopy: allowSingleCopy)
             // Of one member there is never more than one copy, which nobody should learn too late.
             guard quorums.classic > 1 || allowSingleCopy else { throw Quorums.singleCopy("one member alone") }
-            try Self.checkAnnounced(announcedMembers, quorums, ordering)
+            try Self.checkAnnounced(announcedMembers, quorums, rounds)
             return quorums
         } catch {
             throw TriremeError(.invalidConfiguration, error.description, cause: error)
@@ -104,7 +104,7 @@ extension Configuration {
     }
 
     /// Refuses to name members where that would not be safe, or names nobody (PROTOCOL §14).
-    package static func checkAnnounced(_ announced: Int, _ quorums: Quorums, _ ordering: Ordering = .classic)
+    package static func checkAnnounced(_ announced: Int, _ quorums: Quorums, _ rounds: Rounds = .classic)
         throws(QuorumError)
     {
         guard announced != 0 else { return }
@@ -119,9 +119,9 @@ extension Configuration {
                 "announcedMembers is \(announced); it must be in \(quorums.classic) ... \(quorums.members), from the smallest Q2 to all "
                     + "members, or be 0")
         }
-        guard ordering != .fast else {
+        guard rounds != .fast, rounds != .rotating else {
             throw QuorumError(
-                "announcedMembers is \(announced), and ordering is \"fast\", whose rounds name nobody: set ordering to \"classic\" or "
+                "announcedMembers is \(announced), and ordering is \"\(rounds.rawValue)\", whose rounds name nobody: set ordering to \"classic\" or "
                     + "\"adaptive\", or leave announcedMembers out")
         }
     }

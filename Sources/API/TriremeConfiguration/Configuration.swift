@@ -115,11 +115,25 @@ public struct Configuration: Sendable, Equatable {
     public enum Ordering: String, Sendable, CaseIterable {
         /// The sequencer proposes every slot: from another origin three one-way delays, two where two votes decide.
         case classic
-        /// Whoever has fresh batches proposes them: two one-way delays from every origin, with a larger quorum; where origins collide
-        /// the sequencer orders both.
+        /// All members propose the same cut at an agreed time: two one-way delays from every origin, with a larger quorum. Where they
+        /// disagree, the sequencer decides.
         case fast
         /// The sequencer measures both now and then and stays with the better one. Where two votes decide it stays classic.
         case adaptive
+    }
+
+    /// Both settings in one word, as the cluster's file has them.
+    package enum Rounds: String, Sendable, CaseIterable {
+        case classic, fast, adaptive, rotating
+
+        init(_ ordering: Ordering, rotates: Bool) {
+            self = rotates ? .rotating : Rounds(rawValue: ordering.rawValue) ?? .classic
+        }
+        var settings: (Ordering, rotates: Bool) { (Ordering(rawValue: rawValue) ?? .classic, self == .rotating) }
+    }
+    package var rounds: Rounds {
+        get { Rounds(ordering, rotates: rotatesProposers) }
+        set { (ordering, rotatesProposers) = newValue.settings }
     }
 
     /// Which threads execute the state machine's commands. Replicas of one cluster may differ.
@@ -221,8 +235,10 @@ public struct Configuration: Sendable, Equatable {
     public var mtu: Int?
     /// Whether this replica uses io_uring, or epoll and threads, for its disk and its sockets.
     public var io: IO = .automatic
-    /// Whether the sequencer proposes every slot, or each member proposes its own batches.
+    /// Whether the sequencer proposes every slot, or all members do.
     public var ordering: Ordering = .classic
+    /// Whether the voters propose the slots in turn, which is `"ordering": "rotating"` in a cluster file. What ``ordering`` says counts only without it.
+    public var rotatesProposers: Bool = false
     /// Where the member that orders should be: anywhere, in one site, or near the load.
     public var sequencer: Sequencer = .anywhere
     /// Bounds for how soon a replica suspects the sequencer, and how long it waits for an election.

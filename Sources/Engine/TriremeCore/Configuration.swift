@@ -53,10 +53,12 @@ public struct Timing: Sendable, Equatable {
 public enum Ordering: String, CaseIterable, Sendable {
     /// The sequencer proposes every slot.
     case classic
-    /// Whoever has fresh batches proposes them; the sequencer steps in where that did not decide.
+    /// All acceptors propose the same cut; the sequencer steps in where that did not decide.
     case fast
     /// Either, by what is measured.
     case adaptive
+    /// Classic rounds in which several members propose in turn, while there is load.
+    case rotating
 }
 
 /// The members that a cluster file lists for a later epoch than the first. They only tell a replica whom to ask: the log counts more ◆.

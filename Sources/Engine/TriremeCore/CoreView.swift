@@ -40,6 +40,9 @@ protocol CoreView: ~Copyable {
     var sequencer: ReplicaID? { get }
     var election: Election { get }
     var fast: FastRound { get }
+    var proposers: MemberSet { get }
+    var nextBatchDue: BatchDue { get }
+    var ownTurnAt: UInt64 { get }
     var learner: Learner { get }
     var executor: Executor { get }
     func lookAhead(_ ahead: inout Executor) -> ExecutionStep?

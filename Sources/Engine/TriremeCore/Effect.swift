@@ -17,6 +17,8 @@ public enum FreeMessage: Equatable, Sendable {
     case members
     case memberRequest(MemberRequest)
     case measurements
+    case transits(Transits)
+    case turnOrder(TurnOrder)
     case clock(ClockReading)
     case recall(Recall)
     case memory(of: ReplicaID, asked: Generation)

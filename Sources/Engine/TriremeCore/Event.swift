@@ -50,6 +50,9 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     /// Copying kept events and commands; the application answers these (PROTOCOL §17).
     case feedPull = 39
     case feedPiece = 40
+    /// How long batches take to reach the sender, and who proposes which slots (PROTOCOL §7).
+    case transits = 41
+    case turnOrder = 42
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.

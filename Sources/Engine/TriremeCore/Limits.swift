@@ -36,6 +36,8 @@ public enum Limits {
     /// Slots above its own commit index that an acceptor votes for: four pipelines, so that it need not wait for news of
     /// decisions; few enough that the votes of a promise fit into 255 datagrams at fifteen members.
     public static let votesAheadSlots = 128
+    /// Slots above its own commit index that a proposer of a rotating round proposes: its lead comes on top of the votes.
+    public static var turnsAheadSlots: Int { 256 }
     /// No slot is higher: sums of slots never overflow, whatever a message says.
     public static let slotMaximum: UInt64 = 1 << 62
     /// Slots above its commit index for which a replica keeps proposals of half 0: two pipelines. A power of two.

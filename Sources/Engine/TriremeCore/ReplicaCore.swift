@@ -47,6 +47,8 @@ public struct ReplicaCore: ~Copyable {
     var candidacy: Candidacy
     var sequencing = Sequencing()
     public internal(set) var fast: FastRound
+    var rotation: Rotation = Rotation()
+    var rotationChoice: RotationChoice
     public internal(set) var executor: Executor
     public internal(set) var reports = StatusReports()
     /// No slot above is proposed: where the explorer's smaller rings end.
@@ -76,6 +78,7 @@ public struct ReplicaCore: ~Copyable {
         timeouts = Timeouts(configuration.timing, me: configuration.me)
         placement = SequencerPlacement(configuration)
         rest = Rest(configuration.timing)
+        rotationChoice = RotationChoice(configuration.timing)
         // Tables begin with a row for each founding member.
         let capacity = configuration.members
         lanes = Lanes(laneCapacity: capacity)
@@ -184,6 +187,7 @@ public struct ReplicaCore: ~Copyable {
             appended += 1
             lanes.append(batch, index: appended, committed: learner.committed[batch.lane.index])
             beginSample(batch)
+            if batch.due.isSet || election.currentBallot.kind == .fast { noteDue(batch) }
             placement.count(batch.count, of: batch.lane)
             if batch.lane == me { election.watch.note(isWaiting: true, now: now) }
             progressDue(in: timing.coalesceNanoseconds)
@@ -297,6 +301,8 @@ public struct ReplicaCore: ~Copyable {
             if let measured = Measurements.decode(body, members: founders) {
                 placement.take(measured, from: from, now: now)
             }
+        case .transits: if let report = Transits.decode(body) { fast.leads.take(report, from: from, ownLane: me) }
+        case .turnOrder: if let order = TurnOrder.decode(body) { received(order, from: from) }
         case .clock:
             guard let reading = ClockReading.decode(body) else { return }
             clock.take(reading, from: from, roundTripNanoseconds: timeouts.roundTrip(to: from))

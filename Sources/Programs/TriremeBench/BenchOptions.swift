@@ -49,7 +49,7 @@ package struct BenchOptions: Sendable {
     package var encrypts: Bool = false
     package var compression: Configuration.Compression = .off
     package var io = Configuration.IO.automatic
-    package var ordering = Configuration.Ordering.classic
+    package var ordering = Configuration.Rounds.classic
     package var announcedMembers = 0
     package var gathersVotes: Bool?
     package var pollMicroseconds: Int?

@@ -161,8 +161,9 @@ package struct Bench: ParsableCommand {
             "How long a replica polls before it sleeps; 0: never (default: by the number of CPUs).",
             valueName: "microseconds"))
     var poll: Int?
-    @Option(help: ArgumentHelp("Who proposes the order: classic (default), fast or adaptive.", valueName: "kind"))
-    var ordering: Configuration.Ordering?
+    @Option(
+        help: ArgumentHelp("Who proposes the order: classic (default), fast, adaptive or rotating.", valueName: "kind"))
+    var ordering: Configuration.Rounds?
     @Option(
         help: ArgumentHelp(
             "Members that a sequencer names to decide in its round; 0 (default): any Q2 decides.", valueName: "n"))
@@ -349,7 +350,7 @@ package struct Bench: ParsableCommand {
         options.encrypts = encryption.map { $0 == .on } ?? (file?.keyFile != nil && file?.encryption != .off)
         options.compression = compression ?? file?.compression ?? options.compression
         options.io = io ?? file?.io ?? options.io
-        options.ordering = ordering ?? file?.ordering ?? options.ordering
+        options.ordering = ordering ?? file?.rounds ?? options.ordering
         options.gathersVotes = gatherVotes.map { $0 == .on } ?? file?.gathersVotes
         options.pollMicroseconds = poll ?? file?.pollMicroseconds
         options.announcedMembers = announce ?? file?.announcedMembers ?? options.announcedMembers

@@ -8,4 +8,4 @@ extension Configuration.Compression: ExpressibleByArgument {}
 extension MemberRole: ExpressibleByArgument {}
 extension Configuration.IO: ExpressibleByArgument {}
 extension Configuration.Execution: ExpressibleByArgument {}
-extension Configuration.Ordering: ExpressibleByArgument {}
+extension Configuration.Rounds: ExpressibleByArgument {}

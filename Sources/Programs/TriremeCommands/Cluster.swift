@@ -36,9 +36,9 @@ struct Cluster: ParsableCommand {
     var durability: Configuration.Durability?
     @Option(
         help: ArgumentHelp(
-            "Who proposes the order: classic, fast or adaptive (default: classic, or as DIR has it).",
+            "Who proposes the order: classic, fast, adaptive or rotating (default: classic, or as DIR has it).",
             valueName: "kind"))
-    var ordering: Configuration.Ordering?
+    var ordering: Configuration.Rounds?
     @Option(
         help: ArgumentHelp(
             "Members that a sequencer names to decide in its round; 0: any Q2 decides (default: 0, or as DIR has it).",

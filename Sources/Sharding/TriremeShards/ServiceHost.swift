@@ -12,7 +12,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     /// The same host in the raw layer, with the map, the failures, the restarts, and the changes of hosts and shards.
     public let raw: ShardHost
     private let router: ServiceRouter<Service>
-    private var coder: ServiceCoder<Service> { router.coder }
+    var coder: ServiceCoder<Service> { router.coder }
 
     /// Starts the host's shards, as ``ShardHost`` does.
     ///

@@ -27,6 +27,12 @@ enum ShardExamples {
         return (host, [balance, other])
     }
 
+    static func fold(_ host: ServiceHost<Bank>, positions: inout [Int: CommandPosition]) async throws -> Int {
+        let view = try await host.view(7, atLeast: positions, into: 0) { sum, _, share in sum += share }
+        positions = view.positions
+        return view.value
+    }
+
     struct Database {
         var storedCursor: String?
         let commit: (_ row: Bank.Deposit, _ cursor: String) async throws -> Void

@@ -32,6 +32,7 @@ extension Node {
             $0.put(batch.generation.rawValue)
             $0.put(batch.sequence)
             $0.put(batch.digest)
+            if batch.due.isSet { $0.put(batch.due.timeField) }
         }
         message.batch = batch
         send(message)
@@ -51,7 +52,7 @@ extension Node {
             // Whoever passes one on sends the same bytes, and nobody minds whose they are: it is the owner's message still.
             let owner = proposal.half == .fast ? id : proposal.ballot.owner
             let isBack = to.contains(owner)
-            let from = isBack ? giver(to: owner) : owner
+            let from = !isBack ? owner : to.count > 1 ? id : giver(to: owner)
             var message = vocabulary.message(.propose, from: from, to: isBack ? to : others(than: owner), fill)
             message.proposal = Proposed(
                 ballot: proposal.ballot, half: proposal.half, slot: proposal.slot,

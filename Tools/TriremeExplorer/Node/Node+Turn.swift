@@ -3,7 +3,7 @@ import TriremeCore
 
 extension Node {
     /// Each sequencer's clock shows another time in each ballot, so that no two of them propose equal entries by chance.
-    private var wallClock: UInt64 { 1_000 + UInt64(core.election.currentBallot.round) * 16 + UInt64(id.rawValue) }
+    var wallClock: UInt64 { 1_000 + UInt64(core.election.currentBallot.round) * 16 + UInt64(id.rawValue) }
 
     func receive(_ message: Message) {
         if let batch = message.batch { return receive(batch) }
@@ -86,6 +86,11 @@ extension Node {
             carryOut()
             core.endTurn(into: &effects)
             carryOut()
+            // A sequencer gives its slots away as soon as it has nothing else to propose.
+            if idle == 1, bounds.rounds.ordering(id) == .rotating {
+                core.rotate(among: core.membership.acceptors, isScheduled: false, into: &effects)
+                carryOut()
+            }
             execute()
             writeSuperblock()
             // Without a crash to come nobody sees that a record is not durable yet.
@@ -198,6 +203,10 @@ extension Node {
             stride: 64, digest: 0)
         let before = core.lanes.position(id, generation, sealed - 1)?.digest ?? 0
         batch.digest = BatchDescriptor.chain(before, checksum: name, payloadBytes: 64)
+        // Two lanes share a due time, and some clocks reach it only in the next ballot. A lane's third batch has none.
+        if bounds.rounds.areNew, core.election.currentBallot.kind == .fast, sealed != 3 {
+            batch.due = BatchDue(time: wallClock - UInt64(id.rawValue % 2) + sealed - 1, sealedAt: wallClock)
+        }
         send(batch)
         take(batch)
     }

@@ -151,6 +151,7 @@ final class Node {
         sent.removeAll(keepingCapacity: true)
         appended.removeAll(keepingCapacity: true)
         finding = nil
+        core.advanceClock(now: core.now, wallClock: wallClock)
         let (told, members) = (whatIsTold, core.membership.all)
         switch choice {
         case .deliver(let message): receive(vocabulary.messages[Int(message)])

@@ -102,6 +102,9 @@ extension Message {
             case .close:
                 return Close.decode(bytes).map { "close \($0.ballot) slots \($0.first)…\($0.last)" }
                     ?? "a malformed close"
+            case .turnOrder:
+                return TurnOrder.decode(bytes).map { "turns of \($0.proposers) in \($0.ballot) from slot \($0.from)" }
+                    ?? "malformed turns"
             case .promise: return promiseText(&reader, members)
             case .status: return StatusMessage.decode(bytes, members: members).map(statusText) ?? "a malformed status"
             case .reject:

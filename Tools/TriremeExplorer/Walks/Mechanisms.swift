@@ -43,7 +43,8 @@ package struct Mechanism: Sendable {
     /// A new mechanism joins the search by one line here.
     package static let all = [
         Mechanism("members", forms: [3, 4, 5].map { members in { $0.drawQuorums(members: members) } }),
-        Mechanism("kinds of round", forms: Bounds.Rounds.allCases.map { rounds in { $0.rounds = rounds } }),
+        Mechanism(
+            "kinds of round", forms: [Bounds.Rounds.classic, .fast, .mixed].map { rounds in { $0.rounds = rounds } }),
         Mechanism("announced quorums") { $0.announced = $0.quorums.classic },
         Mechanism("relayed votes") { $0.isGathered = true },
         Mechanism("crashes") { $0.allow(.crash, 3...5) },
@@ -54,6 +55,7 @@ package struct Mechanism: Sendable {
         Mechanism("snapshots") { $0.allow(.snapshot, 3...3) },
         Mechanism("reads") { $0.hasReads = true },
         Mechanism("changes of members, roles and quorums") { $0.hasChanges = true },
+        Mechanism("due times and turns", forms: [{ $0.rounds = $0.rounds.newer }, { _ in }]),
     ]
     /// So many consecutive seeds have each combination once.
     package static var combinations: Int { all.reduce(1) { $0 * $1.forms.count } }

@@ -11,7 +11,7 @@ struct Scheduler {
         init(_ kind: DatagramKind) {
             switch kind {
             case .batch: self = .batch
-            case .propose, .close: self = .proposal
+            case .propose, .close, .turnOrder: self = .proposal
             case .status: self = .status
             case .prepare, .handOver: self = .prepare
             case .promise, .reject: self = .promise

@@ -18,12 +18,12 @@ struct Tension {
             case .rivalVotes: true
             // A fast round votes above a slot that it has not filled, and a classic one leaves these votes as they are.
             case .votesAtEpochEnd:
-                bounds.hasEpochs && bounds.rounds == .mixed && bounds.quorums.fast < bounds.founders
+                bounds.hasEpochs && bounds.rounds.hasBothKinds && bounds.quorums.fast < bounds.founders
             case .laggard: bounds.hasEpochs
             case .forgottenVote: bounds.budget[.loss] > 0
             // The candidate has to wait for more promises than it takes to show a decision.
             case .stalePromise:
-                bounds.budget[.loss] > 0 && bounds.quorums.phase1 > bounds.quorums.classic && bounds.rounds != .fast
+                bounds.budget[.loss] > 0 && bounds.quorums.phase1 > bounds.quorums.classic && !bounds.rounds.areAllFast
             case .emptyDisks: bounds.emptyDisks > 0
             case .snapshots: bounds.budget[.snapshot] > 0
             case .unawareQuorum: bounds.hasReads

@@ -187,7 +187,7 @@ package struct RolePlanner {
             let coming = change.action == .add && result.areMajorities ? next.joining : MemberSet()
             let acceptors = next.acceptors.union(coming)
             if acceptors != next.acceptors { result = try Self.majorities(of: acceptors) }
-            try Configuration.checkAnnounced(configuration.announcedMembers, result, configuration.ordering)
+            try Configuration.checkAnnounced(configuration.announcedMembers, result, configuration.rounds)
             return (result, report.voters.union(acceptors.subtracting(shape.acceptors)).intersection(acceptors))
         } catch {
             throw TriremeError(.invalidArgument, "after this change, \(error)", cause: error)

@@ -154,7 +154,7 @@ package enum ClusterFile {
         read.compression = try file.choice("compression", default: read.compression)
         read.mtu = file.int("mtu")
         read.io = try file.choice("io", default: read.io)
-        read.ordering = try file.choice("ordering", default: read.ordering)
+        read.rounds = try file.choice("ordering", default: read.rounds)
         read.sequencer = file.string("sequencer").map(Configuration.Sequencer.init(word:)) ?? read.sequencer
         read.timeouts.suspicionMinMilliseconds =
             file.int("timeouts.suspicionMinMilliseconds") ?? read.timeouts.suspicionMinMilliseconds

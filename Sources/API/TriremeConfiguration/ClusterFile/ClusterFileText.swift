@@ -63,8 +63,8 @@ package enum ClusterFileText {
         if configuration.io != .automatic {
             all.append(.init(name: "io", value: .string(configuration.io.rawValue)))
         }
-        if configuration.ordering != .classic {
-            all.append(.init(name: "ordering", value: .string(configuration.ordering.rawValue)))
+        if configuration.rounds != .classic {
+            all.append(.init(name: "ordering", value: .string(configuration.rounds.rawValue)))
         }
         if configuration.sequencer != .anywhere {
             all.append(.init(name: "sequencer", value: .string(configuration.sequencer.word)))
@@ -170,7 +170,7 @@ package enum ClusterFileText {
             ("id", .integer(shard.id)), ("members", .array(members)),
             ("ranges", ranges.count == 1 ? ranges[0] : .array(ranges)), ("disk", shard.disk.map(JSON.integer)),
             ("portOffset", shard.portOffset.map(JSON.integer)),
-            ("ordering", shard.ordering.map { .string($0.rawValue) }),
+            ("ordering", shard.rounds.map { .string($0.rawValue) }),
             ("sequencer", shard.sequencer.map { .string($0.word) }), ("interface", shard.interface.map(JSON.string)),
         ])
         return .object(settings + json(shard.quorums, shard.founded, epoch: shard.epoch))

@@ -66,7 +66,7 @@ struct ShardSettings {
         shard.portOffset = file.int("portOffset")
         shard.sequencer = file.string("sequencer").map(Configuration.Sequencer.init(word:))
         if file.string("ordering") != nil {
-            shard.ordering = try file.choice("ordering", default: Configuration.Ordering.classic)
+            shard.rounds = try file.choice("ordering", default: Configuration.Rounds.classic)
         }
         do throws(TriremeError) {
             (shard.quorums, shard.founded) = try ClusterFile.quorumsAndFounding(

@@ -22,7 +22,7 @@ extension Configuration {
         own.members = try shard.members.map { (seat) throws(TriremeError) in try member(seat, of: shard) }
         (own.quorums, own.founded, own.epoch) = (shard.quorums, shard.founded, shard.epoch)
         (own.rangesFollowSeconds, own.removedShards) = (nil, [])
-        (own.ordering, own.interface) = (shard.ordering ?? ordering, shard.interface ?? interface)
+        (own.rounds, own.interface) = (shard.rounds ?? rounds, shard.interface ?? interface)
         if case .site(let site) = sequencer, !own.members.contains(where: { $0.site == site }) {
             own.sequencer = .anywhere
         }

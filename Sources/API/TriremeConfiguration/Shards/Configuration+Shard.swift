@@ -32,6 +32,16 @@ extension Configuration {
         public var quorums: QuorumSystem?
         /// `nil`: the cluster's.
         public var ordering: Ordering?
+        /// As ``Configuration/rotatesProposers``. With `false` and no ``ordering``, the cluster's settings count.
+        public var rotatesProposers: Bool = false
+        package var rounds: Rounds? {
+            get { rotatesProposers ? .rotating : ordering.map { Rounds($0, rotates: false) } }
+            set {
+                (ordering, rotatesProposers) = (
+                    newValue == .rotating ? nil : newValue?.settings.0, newValue == .rotating
+                )
+            }
+        }
         /// `nil`: the cluster's.
         public var sequencer: Sequencer?
         /// The network interface of the shard's link; `nil`: the cluster's.

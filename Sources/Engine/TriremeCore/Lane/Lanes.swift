@@ -152,6 +152,16 @@ public struct Lanes: ~Copyable {
         return best
     }
 
+    /// The highest position of a lane that is held above `known`; what is held of one generation goes before a later one opens.
+    func held(_ lane: ReplicaID, above known: Position) -> Position {
+        if !known.isEmpty, let track = track(lane, known.generation), track.held > known.sequence {
+            return position(lane, known.generation, track.held) ?? known
+        }
+        guard let generation = generationHeld(lane, above: known.generation), let track = track(lane, generation)
+        else { return known }
+        return position(lane, generation, track.held) ?? known
+    }
+
     /// Execution has reached `cut`: what it passed of earlier generations is abandoned for good (PROTOCOL §5). What is only
     /// decided still has to be executed, so its generations stay open.
     mutating func executed(_ cut: @_addressable Cut) {

@@ -52,6 +52,8 @@ public struct Position: BitwiseCopyable, Hashable, Comparable, Sendable, CustomS
 /// What the core and the log know of a batch; the payload itself they never touch (ARCHITECTURE, principle 3).
 public struct BatchDescriptor: Hashable, Sendable {
     public var lane: ReplicaID
+    /// No part of equality: the log has the same batch without it.
+    public var due: BatchDue = BatchDue()
     public var generation: Generation
     public var sequence: UInt64
     /// Bytes of payload after the 128-byte header.
@@ -79,6 +81,15 @@ public struct BatchDescriptor: Hashable, Sendable {
         self.digest = digest
     }
     @inlinable public var position: Position { Position(generation, sequence, digest: digest) }
+
+    @inlinable public static func == (a: Self, b: Self) -> Bool {
+        (a.lane, a.position, a.payloadBytes, a.payloadChecksum, a.count, a.stride)
+            == (b.lane, b.position, b.payloadBytes, b.payloadChecksum, b.count, b.stride)
+    }
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(lane)
+        hasher.combine(position)
+    }
 
     /// The digest of a generation one batch further. Before the first batch the digest is 0.
     @inlinable public static func chain(_ digest: UInt64, checksum: UInt32, payloadBytes: UInt32) -> UInt64 {

@@ -88,6 +88,7 @@ extension ReplicaCore {
         if fast.ballot.epoch < next.epoch { fast.ballot = .none }
         // Otherwise a late status could open the former epoch's fast round again, and this replica would vote in it ◆.
         if election.currentBallot.epoch < next.epoch { election.currentBallot = .none }
+        election.isRotating = false
         election.proposedLast = 0
         widen(to: next.width(founders: founders))
         for member in MemberSet.first(width) {

@@ -143,7 +143,9 @@ extension ReplicaCore {
         guard proposal.half == .classic else { return receivedFast(proposal) }
         if proposal.ballot.owner == from {
             if !status(of: from).pointee.isLast { noteWord(of: from) }
-            heardSequencer(proposal.ballot)
+            // It passes the others' turns on even when it has left office.
+            let isOwn = !election.isRotating || rotation.order.proposer(of: proposal.slot) ?? from == from
+            if isOwn { heardSequencer(proposal.ballot) }
         }
         keep(proposal)
     }
@@ -305,7 +307,8 @@ extension ReplicaCore {
                     guard vote.slot <= learner.commitIndex else { break }
                     acceptor.runFirst = acceptor.runDurable + 2
                 }
-                progressDue(in: 0)
+                let mayWait = election.isRotating && rotation.isWithinTurn(vote.slot)
+                progressDue(in: mayWait ? timing.coalesceNanoseconds : 0)
             } else {
                 // The disk stood still for a whole window: a later slot has this cell, the run starts anew above it.
                 acceptor.runFirst = acceptor.runDurable + 2

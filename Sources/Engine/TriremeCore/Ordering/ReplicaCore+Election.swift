@@ -28,6 +28,8 @@ public struct Election {
     /// First and last slot that the owner of `currentBallot` is known to have proposed; the first is unknown at first.
     var proposedFirst: UInt64 = .max
     var proposedLast: UInt64 = 0
+    /// Whether its owner has given its slots to the proposers of ``ReplicaCore/rotation``.
+    var isRotating: Bool = false
     /// From this slot on nothing is decided in a ballot below `currentBallot`, where that is announced; 0: unknown.
     var openFrom: UInt64 = 0
     var suspectedAt: UInt64?
@@ -75,6 +77,7 @@ extension ReplicaCore {
         election.proposedFirst = .max
         election.proposedLast = 0
         election.openFrom = 0
+        election.isRotating = false
         fast.reset()
         fast.sample.restart()
         if election.role != .follower {
@@ -113,11 +116,11 @@ extension ReplicaCore {
     private mutating func lookAround(into effects: inout Effects) {
         if election.heardSequencerAt == 0 { election.noteSequencer(now: now) }
         timeouts.update(now: now, sequencer: election.currentBallot.owner, membership: membership, isIdle: rest.isIdle)
-        if placement.measure(timeouts, membership: membership, now: now), recalling.isProven,
-            versions.level >= Versions.placementLevel
-        {
-            effects.add(.immediate(.measurements, .all))
-        }
+        let isReportDue =
+            placement.measure(timeouts, membership: membership, now: now) && recalling.isProven
+            && versions.level >= Versions.placementLevel
+        if isReportDue { effects.add(.immediate(.measurements, .all)) }
+        reviewLeads(isReportDue: isReportDue, into: &effects)
         recall(into: &effects)
         reviewClock(into: &effects)
         pursueReadmission(into: &effects)
@@ -125,6 +128,9 @@ extension ReplicaCore {
         tellMembers(into: &effects)
         watch()
         switch election.role {
+        case .follower where relievesSequencer:
+            election.cause = .silence
+            takeBallot(into: &effects)
         case .follower: considerCandidacy(into: &effects)
         case .candidate, .learning: pursueCandidacy(into: &effects)
         case .sequencer where isResolving: break
@@ -136,6 +142,7 @@ extension ReplicaCore {
             considerKind(into: &effects)
             considerMembers()
             considerVersions(into: &effects)
+            considerRotation(into: &effects)
         }
     }
 
@@ -304,7 +311,8 @@ extension ReplicaCore {
     mutating func receivedPromise(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         var r = WireReader(body)
         guard let header = PromiseHeader.decode(&r), election.role == .candidate,
-            header.ballot == candidacy.ballot, header.from == candidacy.from
+            header.ballot == candidacy.ballot, header.from == candidacy.from,
+            rotationChoice.shunned != (from, header.ballot)
         else { return }
         let votes = r.offset
         // Nothing of a malformed answer counts, so it is read twice.

@@ -7,10 +7,10 @@ extension ReplicaCore {
     mutating func progressDue(in wait: UInt64) {
         if gathersVotes { reports.tellAt = min(reports.tellAt, now + wait) } else { statusDue(soonIn: wait) }
     }
-    /// Whether this replica's votes go to the sequencer first. In a fast round, and while anybody is suspected, all need them at once.
+    /// Whether this replica's votes go to the sequencer first. In a fast or rotating round, and while anybody is suspected, all need them at once.
     private var gathersVotes: Bool {
         configuration.gathersVotes && versions.level >= Versions.ringLevel && election.role == .follower
-            && !isSuspecting && !fast.isInUse && sequencer != nil
+            && !isSuspecting && !fast.isInUse && !election.isRotating && sequencer != nil
     }
 
     /// Who is to have a status meanwhile: the sequencer, where votes are gathered.

@@ -222,6 +222,7 @@ extension ReplicaCore {
         for member in membership.others {
             decided = max(decided, peers[member.index].status.commitIndex)
         }
+        if election.isRotating, decided <= learner.commitIndex { return canCommit ? missingTurns() : nil }
         let target = max(decided, election.role == .sequencer ? 0 : election.proposedLast)
         var slot = learner.commitIndex + 1
         guard slot <= target || election.currentBallot.kind == .fast, canCommit else { return nil }
@@ -275,13 +276,13 @@ extension ReplicaCore {
         learner.lacksEntries = ahead && (candidates.bits == 0 || isInVain)
         if !ahead {
             learner.entryWait.stop()
-            if election.currentBallot.owner != me, learner.fetch.attempts % 2 == 0 {
-                return election.currentBallot.owner
-            }
+            let proposer =
+                (election.isRotating ? rotation.order.proposer(of: slot) : nil) ?? election.currentBallot.owner
+            if proposer != me, learner.fetch.attempts % 2 == 0 { return proposer }
             for member in membership.others where hasVoted(member, slot) {
                 candidates.insert(member)
             }
-            if candidates.bits == 0, election.currentBallot.owner != me { return election.currentBallot.owner }
+            if candidates.bits == 0, proposer != me { return proposer }
         }
         guard candidates.count > 0 else { return nil }
         var skip = Int(random.below(UInt64(candidates.count)))
@@ -328,6 +329,7 @@ extension ReplicaCore {
         }
         // Proposals that are not decided here: whoever has one may pass it on, it is the same proposal.
         guard slot > learner.commitIndex else { return }
+        if election.isRotating { rotation.noteRequest(for: request.first) }
         let most = effects.count + 64
         for _ in 0..<32 where slot <= last && effects.count < most {
             let proposal = acceptor.proposals[slot]

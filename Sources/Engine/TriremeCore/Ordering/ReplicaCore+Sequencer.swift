@@ -13,7 +13,7 @@ struct Sequencing {
     /// Sum of the others' counts of votes that had to wait for data, when it was last looked at.
     var waits: UInt64 = 0
     var raisedAt: UInt64 = 0
-    /// The next cut waits until then, while links are full or round trips are long.
+    /// The next cut waits until then: while links are full or round trips are long, or for a due time or a turn.
     var nextCutAt: UInt64 = 0
     /// Whom it hands over to, since when, and when it last said so.
     var successor: ReplicaID?
@@ -59,7 +59,6 @@ extension ReplicaCore {
         election.proposedFirst = sequencing.firstSlot
         opened(from: anyFrom)
         fast.kindChoice.began(now: now)
-        fast.counted = learner.committed
         placement.beginTerm()
         election.failures = 0
         election.pendingSince = nil
@@ -108,6 +107,7 @@ extension ReplicaCore {
     /// Proposes one cut for all lanes, if any lane grew and the pipeline has room.
     @inline(__always)
     mutating func propose(into effects: inout Effects) {
+        guard !election.isRotating else { return takeTurns(into: &effects) }
         guard election.role == .sequencer else { return }
         if sequencing.nextSlot <= candidacy.highestVoted { proposeAgain(into: &effects) }
         // From `any`'s `from` on the owner of a fast round proposes in half 1 only where half 0 has failed ◆.

@@ -68,7 +68,7 @@ extension ReplicaCore {
     }
 
     /// Whether this sequencer has something to propose beside cuts.
-    private var hasConfiguration: Bool { versionsToRaise != nil || epochs.proposes }
+    var hasConfiguration: Bool { versionsToRaise != nil || epochs.proposes }
     /// Proposes it. Returns whether there was any.
     mutating func proposeConfiguration(into effects: inout Effects) -> Bool {
         if let versions = versionsToRaise {

@@ -72,8 +72,10 @@ package struct SequencerPlacement: ~Copyable {
         if isRetiring { own.slow.insert(me) }
         var isBusy = false
         for member in membership.all {
-            own.roundTripMicroseconds[member.index] = UInt32(
-                clamping: (timeouts.roundTrip(to: member) + 999) / 1_000)
+            // A link that has broken keeps its last round trip.
+            let silence = timeouts.silence(of: member, now: now)
+            let trip = silence > 4 * timeouts.absence && silence < .max ? 0 : timeouts.roundTrip(to: member)
+            own.roundTripMicroseconds[member.index] = UInt32(clamping: (trip + 999) / 1_000)
             isBusy = isBusy || commands[member.index] > 0
         }
         take(own, from: me, now: now)
@@ -172,12 +174,13 @@ package struct SequencerPlacement: ~Copyable {
     }
 
     /// A link that one end has reported and not measured does not work. Below their level nobody reports, and all links are alike.
-    private func roundTrip(_ a: ReplicaID, _ b: ReplicaID) -> UInt64 {
+    func roundTrip(_ a: ReplicaID, _ b: ReplicaID) -> UInt64 {
         guard a != b, reports[UInt64(a.index)].at != nil, reports[UInt64(b.index)].at != nil else { return 0 }
         let there = reports[UInt64(a.index)].measurements.roundTripMicroseconds[b.index]
         let back = reports[UInt64(b.index)].measurements.roundTripMicroseconds[a.index]
         return UInt64(min(there, back) == 0 ? .max : max(there, back))
     }
+    func areLinked(_ a: ReplicaID, _ b: ReplicaID) -> Bool { roundTrip(a, b) < UInt32.max }
     /// Whether most of the other members that report find this one slow.
     private func isCalledSlow(_ member: ReplicaID, among members: MemberSet, now: UInt64) -> Bool {
         let reporters = members.count { $0 != member && isFresh($0, now: now) }

@@ -31,6 +31,8 @@ extension ReplicaCore {
         candidacy.walk(&w, election.role)
         sequencing.walk(&w)
         fast.walk(&w)
+        rotation.walk(&w)
+        w.leaveOut(&rotationChoice, as: RotationChoice(configuration.timing))
         executor.walk(&w)
         reports.walk(&w)
         w.visit(&fatal, or: "") { $0.visit(&$1) }
@@ -140,6 +142,7 @@ extension Election {
         w.visit(&proposedFirst)
         w.visit(&proposedLast)
         w.visit(&openFrom)
+        w.visit(&isRotating)
         w.leaveOut(time: &suspectedAt)
         w.leaveOut(&cause, as: .handOver)
         w.leaveOut(&suspicions, as: 0)
@@ -218,7 +221,8 @@ extension FastRound {
         for cell in 0..<UInt64(waitingSlots.capacity) { w.leaveOut(&waitingSlots[cell], as: WaitingSlot()) }
         w.leaveOut(&counts, as: FastCounts())
         w.leaveOut(&kindChoice, as: KindChoice())
-        w.leaveOut(&counted, as: Cut())
+        dueTimes.walk(&w)
+        w.leaveOut(&leads, as: Leads())
         w.leaveOut(&sample, as: DecisionSample())
     }
 }

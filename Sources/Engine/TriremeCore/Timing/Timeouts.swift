@@ -89,6 +89,12 @@ public struct Timeouts: ~Copyable {
         !isGone(member) && silence(of: member, now: now) <= missedHeartbeat + suspicion
     }
 
+    /// Whether a member has been silent for longer than it ever was of late, and so long that the others' statuses can confirm it.
+    func hasMissedHeartbeat(_ member: ReplicaID, now: UInt64) -> Bool {
+        let usual = lateness.worst(among: MemberSet(bits: 1 << member.rawValue))
+        return silence(of: member, now: now) > missedHeartbeat + max(electionRoundTrip / 2, bounds.lowerBound, usual)
+    }
+
     // MARK: Measurements
 
     /// How long a member's disk took for its last write, or has taken for the present one.

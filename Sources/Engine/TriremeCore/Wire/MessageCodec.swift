@@ -12,6 +12,8 @@ extension FreeMessage {
         case .members: .members
         case .memberRequest: .memberRequest
         case .measurements: .measurements
+        case .transits: .transits
+        case .turnOrder: .turnOrder
         case .clock: .clock
         case .recall: .recall
         case .memory: .memory
@@ -31,6 +33,8 @@ extension FreeMessage {
         case .members: core.encodeMembers(into: &w)
         case .memberRequest(let request): request.encode(epoch: core.epoch, into: &w)
         case .measurements: core.encodeMeasurements(into: &w)
+        case .transits(let transits): transits.encode(into: &w)
+        case .turnOrder(let order): order.encode(into: &w)
         case .clock(let reading): reading.encode(into: &w)
         case .recall(let recall): recall.encode(into: &w)
         case .memory(let member, let asked): core.encodeMemory(of: member, asked: asked, into: &w)

@@ -13,7 +13,7 @@ extension CounterRow {
         },
         CounterRow("submissions", "I/O operations handed to the kernel.") { $0.ring.submitted },
         CounterRow("statusesSent", "Status messages sent.") { $0.engine.statusesSent },
-        CounterRow("proposalsSent", "Proposals sent as the sequencer, or as the origin in a fast round.") {
+        CounterRow("proposalsSent", "Proposals sent as the sequencer, or in a fast or rotating round.") {
             $0.engine.proposalsSent
         },
     ]

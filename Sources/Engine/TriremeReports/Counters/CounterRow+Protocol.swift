@@ -167,19 +167,31 @@ extension CounterRow {
         ) { $0.reads.emptyBatches },
     ]
     static let fastRounds: [CounterRow] = [
-        CounterRow("isFast", "1 during a fast round, in which every origin proposes its own batches.", .gauge) {
+        CounterRow("isFast", "1 during a fast round, in which all acceptors propose.", .gauge) {
             $0.ballot.kind == .fast ? 1 : 0
         },
         CounterRow("fastDecided", "Slots of fast rounds that were decided on the fast path.") { $0.fast.decided },
         CounterRow("fastDecidedInHalf1", "Slots of fast rounds that were decided on the slow path.") {
             $0.fast.decidedInHalf1
         },
-        CounterRow("fastJoins", "Collisions of origins that this sequencer joined into one entry.") { $0.fast.joins },
+        CounterRow("fastJoins", "Collisions that this sequencer joined into one entry.") { $0.fast.joins },
         CounterRow("fastCloses", "Slots whose fast path this sequencer asked to close, since they stayed undecided.") {
             $0.fast.closes
         },
         CounterRow("roundChanges", "Rounds that this sequencer opened to change between classic and fast.") {
             $0.fast.changes
+        },
+        CounterRow(
+            "rotatingProposers", "Members that propose in turn at present; 0 outside of a rotating round.", .gauge
+        ) {
+            UInt64($0.proposers.count)
+        },
+        CounterRow("rotations", "Rotating rounds that this sequencer began.") { $0.fast.rotations },
+        CounterRow(
+            "lostProposers",
+            "Rotating rounds that this sequencer ended, since a proposer was silent, slow or restarted."
+        ) {
+            $0.fast.lostProposers
         },
         CounterRow(
             "isStoppedByDamage", "1 while nothing can be executed, since commands that come next are lost.", .gauge

@@ -172,7 +172,20 @@ package struct BatchRepair {
         let target = holder(of: request, attempt: attempt, cursor: cursor, ring, core, now)
         tally.counters.repairsAsked += 1
         network.send(.repair, to: target) { request.encode(into: &$0) }
+        // The slots of a fast round collide until the batch is here, and its owner may have died while it sent it.
+        if attempt == 0, core.election.currentBallot.kind == .fast,
+            let second = core.membership.others.circle(after: me).first(where: {
+                $0 != target && isHeard($0, core, now) && reports($0, request, core)
+            })
+        {
+            tally.counters.repairsAsked += 1
+            network.send(.repair, to: second) { request.encode(into: &$0) }
+        }
         return core.timeouts.roundTrip(to: target)
+    }
+    private func reports(_ member: ReplicaID, _ request: BatchRequest, _ core: borrowing ReplicaCore) -> Bool {
+        let held = core.status(of: member).received(request.lane.index)
+        return held.generation == request.generation && held.sequence >= request.first
     }
 
     /// Who executed the slot that waits for the batch, and keeps batches that old. Else first the owner, if it lives in that
@@ -208,10 +221,7 @@ package struct BatchRepair {
         {
             return owner
         }
-        for i in others where isHeard(other(i), core, now) {
-            let held = core.status(of: other(i)).received(owner.index)
-            if held.generation == request.generation, held.sequence >= request.first { return other(i) }
-        }
+        for i in others where isHeard(other(i), core, now) && reports(other(i), request, core) { return other(i) }
         return other(first)
     }
     /// The n-th of the other members, beginning after this one, in turn.
@@ -260,6 +270,8 @@ package struct BatchRepair {
         _ batch: BatchDescriptor, buffer: UInt32, to member: ReplicaID, pool: BufferPool, network: inout Wire,
         tally: inout Tally
     ) {
+        var batch = batch
+        batch.due.noteHeldUp()
         pool.holdForSend(buffer)
         tally.counters.repairsSent += 1
         tally.counters.repairedBytes += UInt64(batch.payloadBytes)

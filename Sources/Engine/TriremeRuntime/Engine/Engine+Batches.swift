@@ -81,7 +81,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     func sealDueAt(pendingSince since: UInt64) -> UInt64 {
         let wait = snapshots.pace.sealAfter(settings.sealAfterNanoseconds, now: now)
-        return own.sealDueAt(waitedAt: since + wait, decisionRoundTrip: core.decisionRoundTrip)
+        return own.sealDueAt(waitedAt: max(since + wait, core.ownTurnAt), decisionRoundTrip: core.decisionRoundTrip)
     }
 
     /// A log that is full for a moment holds clients up; one that stays full, since its disk takes no snapshot, refuses them
@@ -130,7 +130,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if compressor.isWanted { compress(&submission) }
         reads.admit(sealed: own.sealed, now: now)
         reads.noteSealed(isEmpty: submission.isEmpty)
-        let batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)
+        var batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)
+        batch.due = core.nextBatchDue
         core.note(.sent(sequence: batch.sequence))
         tally.counters.ownBatches += 1
         tally.counters.ownCommands += UInt64(submission.count)
@@ -256,6 +257,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         tally.counters.early += 1
         cell.pointee = EarlyBatches.Cell(batch: batch, buffer: buffer, isFull: true)
+        cell.pointee.batch.due.noteHeldUp()
         core.note(.batchExists(batch.lane, batch.generation, batch.sequence))
     }
 

@@ -18,6 +18,7 @@ public struct CounterSample {
     public var executedSlot: UInt64 = 0
     public var isSequencer = false
     public var ballot = Ballot.none
+    public var proposers: MemberSet = MemberSet()
     public var versions = Versions.first
     public var epoch: UInt32 = 1
     public var isForgetful = false
@@ -64,6 +65,7 @@ public struct CounterSample {
         executedSlot = engine.executedSlot
         isSequencer = engine.core.election.role == .sequencer
         ballot = engine.core.election.currentBallot
+        proposers = engine.core.proposers
         versions = engine.core.versions
         epoch = engine.core.epochs.current.epoch
         isForgetful = engine.core.isForgetful

@@ -216,7 +216,9 @@ extension UDPNetwork {
 
     private mutating func noteArrival(_ batch: Framing.Batch, _ arrivedAt: UInt64) {
         guard paces else { return }
-        advisor.arrived(from: batch.from, bytes: batch.frameBytes, sentAt: batch.sentAt, arrivedAt: arrivedAt, now: now)
+        let isShort = batch.descriptor.due.isSet && batch.sentAt > 0
+        let sentAt = isShort ? BatchHeader.wholeTime(batch.sentAt, near: arrivedAt) : batch.sentAt
+        advisor.arrived(from: batch.from, bytes: batch.frameBytes, sentAt: sentAt, arrivedAt: arrivedAt, now: now)
     }
 
     private mutating func hand(up buffer: ProvidedBuffer, _ batch: Framing.Batch) -> Arrival {

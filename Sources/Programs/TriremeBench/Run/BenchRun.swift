@@ -128,7 +128,7 @@ package final class BenchRun {
         configuration.encryption = options.encrypts ? .require : .off
         configuration.compression = options.compression
         configuration.sequencer = options.sequencer
-        configuration.ordering = options.ordering
+        configuration.rounds = options.ordering
         configuration.announcedMembers = options.announcedMembers
         configuration.gathersVotes = options.gathersVotes
         configuration.pollMicroseconds = options.pollMicroseconds

@@ -26,7 +26,7 @@ package struct ClusterDirectory {
     /// is there.
     package init(
         _ path: String, replicas: Int?, respPort: UInt16?, durability: Configuration.Durability?,
-        quorums: Configuration.QuorumSystem? = nil, ordering: Configuration.Ordering? = nil, announced: Int? = nil,
+        quorums: Configuration.QuorumSystem? = nil, ordering: Configuration.Rounds? = nil, announced: Int? = nil,
         partitions: Int? = nil, shards: Int? = nil
     ) throws {
         self.path = path
@@ -49,7 +49,7 @@ package struct ClusterDirectory {
                 configuration.quorums ?? configuration.shards.first?.quorums
                 ?? .sizes(Configuration.defaultQuorums(members: configuration.members.count))
             try check(quorums, found, "the quorum system", file)
-            try check(ordering?.rawValue, configuration.ordering.rawValue, "--ordering", file)
+            try check(ordering?.rawValue, configuration.rounds.rawValue, "--ordering", file)
             try check(announced, configuration.announcedMembers, "--announce", file)
             try check(partitions, configuration.partitions, "--partitions", file)
             guard configuration.durability == .disk || isNew else {
@@ -128,7 +128,7 @@ package struct ClusterDirectory {
     /// - Parameter quorums: with shards, those of each shard.
     private static func new(
         _ replicas: Int, shards: Int?, _ respPort: UInt16?, _ durability: Configuration.Durability,
-        _ quorums: Configuration.QuorumSystem?, _ ordering: Configuration.Ordering, _ announced: Int,
+        _ quorums: Configuration.QuorumSystem?, _ ordering: Configuration.Rounds, _ announced: Int,
         _ partitions: Int
     ) throws -> Configuration {
         guard (1...15).contains(replicas) else {
@@ -151,7 +151,7 @@ package struct ClusterDirectory {
             configuration.segmentMebibytes = max(4, configuration.segmentMebibytes / shards)
         }
         configuration.keyFile = keyName
-        configuration.ordering = ordering
+        configuration.rounds = ordering
         configuration.announcedMembers = announced
         configuration.partitions = partitions
         // One or two replicas have no majority beside one of them; whoever asks for that few means it.

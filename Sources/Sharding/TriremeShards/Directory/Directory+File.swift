@@ -53,7 +53,7 @@ extension Directory {
     private func merged(_ known: Configuration.Shard, _ written: Configuration.Shard) -> Configuration.Shard {
         guard isSame(known, written) else { return known }
         var shard = written.epoch > known.epoch ? written : known
-        (shard.disk, shard.ordering, shard.interface) = (written.disk, written.ordering, written.interface)
+        (shard.disk, shard.rounds, shard.interface) = (written.disk, written.rounds, written.interface)
         (shard.sequencer, shard.portOffset) = (written.sequencer, known.portOffset)
         for (place, seat) in shard.members.enumerated() {
             guard let own = written.seat(of: seat.host), own.id == seat.id,

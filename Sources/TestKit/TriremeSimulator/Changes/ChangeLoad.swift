@@ -92,6 +92,7 @@ extension Scenario {
         s.segments = 8
         s.healAtNanoseconds *= 6
         s.faultIntervalNanoseconds *= random.pick([2, 4, 8])
+        s.drawRotation()
         s.drawChanges()
         switch random.below(8) {
         case 0: (s.frail, s.damage, s.scrubNanoseconds) = (.first(s.numbers), [.replacement, .rot], 200_000_000)

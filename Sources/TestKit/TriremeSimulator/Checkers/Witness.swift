@@ -34,6 +34,9 @@ package final class Witness {
     /// Slots with votes for two entries in half 0, and the last fast ballot in which there were.
     @exclusivity(unchecked) private var collisions: [UInt64: Ballot] = [:]
 
+    /// Who may propose which slots of a ballot, as its owner has told.
+    private var turnOrders: [Ballot: TurnOrder] = [:]
+
     package init(referee: Referee, members: Int, founders: Int? = nil) {
         self.referee = referee
         self.founders = founders ?? members
@@ -52,6 +55,7 @@ package final class Witness {
         switch kind {
         case .status: if let status = StatusMessage.decode(body, members: founders) { heard(status, from: from) }
         case .propose: if let proposal = Propose.decode(body, members: founders) { heard(proposal, from: from) }
+        case .turnOrder: if let order = TurnOrder.decode(body) { heard(order, from: from) }
         case .close:
             if let close = Close.decode(body) {
                 referee.demand(
@@ -80,6 +84,7 @@ package final class Witness {
     func sentAfterThaw(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, from: ReplicaID) {
         func count(_ name: Proposal) { if frozenCounts(from, for: name.slot) { proposals[name]?.voters.insert(from) } }
         if kind == .propose, let proposal = Propose.decode(body, members: founders) { heard(proposal, from: from) }
+        if kind == .turnOrder, let order = TurnOrder.decode(body) { heard(order, from: from) }
         if kind == .status, let status = StatusMessage.decode(body, members: founders) {
             for slot in stride(from: status.votes.first, through: status.votes.last, by: 1) {
                 count(Proposal(slot: slot, ballot: status.votes.ballot, half: .classic))
@@ -343,6 +348,15 @@ package final class Witness {
         (1...UInt64(Limits.fastWindowSlots)).contains { collisions[decided + $0]?.owner == owner }
     }
 
+    private func heard(_ order: TurnOrder, from: ReplicaID) {
+        var binding = order
+        binding.schedule = TurnSchedule()
+        referee.demand(
+            order.ballot.owner == from && turnOrders[order.ballot] ?? binding == binding,
+            "replica \(from) changes who proposes in ballot \(order.ballot)")
+        turnOrders[order.ballot] = binding
+    }
+
     private func heard(_ proposal: Propose, from: ReplicaID) {
         var name = Proposal(slot: proposal.slot, ballot: proposal.ballot, half: proposal.half)
         if proposal.half == .fast { name.mark = .vote(.fast, for: proposal.entry) }
@@ -353,8 +367,9 @@ package final class Witness {
                     + "\(proposal.ballot), where \(DecidedEntries.describe(known.entry)) was proposed before")
             return
         }
+        let proposer = turnOrders[proposal.ballot]?.proposer(of: proposal.slot) ?? proposal.ballot.owner
         referee.demand(
-            proposal.ballot.owner == from || proposal.half == .fast,
+            proposer == from || proposal.half == .fast,
             "replica \(from) proposes in ballot \(proposal.ballot), whose owner never proposed slot \(proposal.slot)")
         proposals[name] = Proposed(entry: proposal.entry)
         ballots[proposal.slot, default: []].append(proposal.ballot)

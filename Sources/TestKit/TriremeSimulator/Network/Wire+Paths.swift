@@ -8,6 +8,8 @@ package struct PathTrouble: Sendable {
         case long(Int)
         /// What goes to all. Of control messages only the first moments' worth: then they are sent to each member as well.
         case multicast
+        /// All batches of one member.
+        case lane(ReplicaID)
     }
     var kind: Kind
     var everyNanoseconds: UInt64
@@ -20,6 +22,7 @@ package struct PathTrouble: Sendable {
         guard since < lastsNanoseconds else { return false }
         switch kind {
         case .long(let bytes): return datagram.kind == .batch && datagram.length > bytes
+        case .lane(let lane): return datagram.kind == .batch && datagram.batch.lane == lane
         case .multicast: return toAll && (datagram.kind == .batch || since < Self.noticedNanoseconds)
         }
     }

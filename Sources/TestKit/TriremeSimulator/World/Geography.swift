@@ -55,6 +55,7 @@ extension Scenario {
         s.timing.probeNanoseconds = random.pick([25_000_000, 250_000_000])
         s.sequencerPolicy = random.pick([.anywhere, .follow, .among(MemberSet([members - 1]))])
         if random.below(4) == 0 { s.orderings = (0..<members).map { _ in random.pick([.fast, .adaptive, .classic]) } }
+        s.drawRotation()
         return s
     }
 
@@ -129,8 +130,22 @@ extension World {
         crash(nodes[replica], .process, restartAfter: restartAfter)
     }
     package func setLink(from: Int, to: Int, open: Bool) { wire.setLink(from: from, to: to, open: open) }
+    /// From now on only its control messages arrive.
+    package func swallowBatches(of replica: Int) {
+        wire.pathTrouble = PathTrouble(kind: .lane(ReplicaID(replica)), everyNanoseconds: .max, lastsNanoseconds: .max)
+    }
     package func slowDisk(of replica: Int, to nanoseconds: UInt64) {
         nodes[replica].image.longestWriteNanoseconds = nanoseconds
+    }
+    /// Of all lives so far.
+    package var fastCounts: FastCounts {
+        var counts = situations.fast
+        for node in nodes { counts.add(node.participant?.fastCounts ?? FastCounts()) }
+        return counts
+    }
+    /// A replica's process ends without a word.
+    package func kill(_ replica: Int, restartAfter: UInt64) {
+        crash(nodes[replica], .process, restartAfter: restartAfter)
     }
     /// Terms that have begun so far.
     package var elections: Int { situations.elections }

@@ -179,11 +179,25 @@ extension Scenario {
         s.announced = (0..<s.members).map { _ in random.pick([0, s.quorums.classic]) }
         s.gathering = true
         s.shorten(&random)
+        s.drawRotation()
         // Logs go round within the run, so that a machine that joins needs a snapshot.
         s.segments = 8
         s.healAtNanoseconds *= 8
         s.faultIntervalNanoseconds *= 2
         return s
+    }
+
+    /// Lets some replicas of every other run open rotating rounds. It is drawn apart, so that the other runs stay as they were.
+    mutating func drawRotation() {
+        var random = CoreRandom(seed: seed &* 0x7075_D1E5 &+ 0x207A)
+        guard random.below(2) == 0 else { return }
+        if orderings.isEmpty { orderings = [Ordering](repeating: .classic, count: members) }
+        for member in orderings.indices where random.below(3) > 0 {
+            orderings[member] = .rotating
+            if member < announced.count { announced[member] = 0 }
+        }
+        // Schedules need measured round trips, and a rotation also has to end within the run.
+        timing.probeNanoseconds = min(timing.probeNanoseconds, random.pick([10_000_000, 25_000_000]))
     }
 
     /// Makes a short story of it, with faults and suspicions in quick succession.

@@ -236,6 +236,7 @@ package struct Situations: Sendable {
         if mixes.contains(.changing) { none += Self.ofChanges.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.sharded) { none += Self.ofShards.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.transfers) { none += Self.ofTransfers.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
+        if mixes.contains(.combined) { none += FastCounts.later.filter { fast[keyPath: $0.count] == 0 }.map(\.name) }
         if mixes.contains(.mixed) {
             none += (fastRounds + systems).filter { $0.count == 0 }.map(\.name)
         }
@@ -267,7 +268,10 @@ package struct Situations: Sendable {
             + Self.wrapped("transfers:", Self.ofTransfers.map { "\($0.name) \(self[keyPath: $0.count])" })
             + Self.wrapped("faults:", faults) + Self.wrapped("excused:", excuses)
         return Self.wrapped("situations:", counts)
-            + Self.wrapped("fast rounds:", fastRounds.map { "\($0.name) \($0.count)" })
+            + Self.wrapped(
+                "fast rounds:",
+                fastRounds.map { "\($0.name) \($0.count)" }
+                    + FastCounts.later.map { "\($0.name) \(fast[keyPath: $0.count])" })
             + Self.wrapped("runs with:", systems.map { "\($0.name) \($0.count)" })
             + Self.wrapped("runs under:", Circumstance.allCases.map { "\($0) \(circumstances[$0.index])" })
             + Self.wrapped("which met:", Self.ofCircumstances.map { "\($0.name) \(self[keyPath: $0.count])" })

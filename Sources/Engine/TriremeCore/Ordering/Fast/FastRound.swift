@@ -29,7 +29,9 @@ public struct FastRound: ~Copyable {
     var isInUse = false
 
     // As a proposer (ReplicaCore+FastProposer.swift).
-    /// The position of the own lane that its latest proposal covers, and the slot of that.
+    var dueTimes: DueTimes = DueTimes()
+    var leads: Leads = Leads()
+    /// Without due times: the position of the own lane that its latest proposal covers, and the slot of that.
     var claimed = Position.empty
     var claimedSlot: UInt64 = 0
     /// Since when batches that this replica holds have waited with no slot under way.
@@ -49,8 +51,6 @@ public struct FastRound: ~Copyable {
 
     // Which kind of round is the better one (ReplicaCore+Kind.swift).
     var kindChoice = KindChoice()
-    /// Up to where it has counted what was decided.
-    var counted = Cut()
     var sample = DecisionSample()
 
     init(members: Int, windowSlots: Int) {
@@ -66,10 +66,11 @@ public struct FastRound: ~Copyable {
         claimed = .empty
         claimedSlot = 0
         idleSince = nil
+        dueTimes.noteGap()
     }
 }
 
-/// How often what happened in fast rounds, at this replica since it started.
+/// How often what happened in fast and rotating rounds, at this replica since it started.
 public struct FastCounts: Equatable, Sendable {
     /// Slots that this replica saw decided in half 0, and in half 1 of a fast round.
     public var decided: UInt64 = 0
@@ -88,6 +89,12 @@ public struct FastCounts: Equatable, Sendable {
     public var phase1Decided: UInt64 = 0
     /// Rounds that this sequencer opened to change the kind.
     public var changes: UInt64 = 0
+    /// Cuts that this acceptor proposed by due times.
+    public var dueCuts: UInt64 = 0
+    /// Slots that this replica proposed in its turns; rotations that it began as the sequencer, and that it ended for a proposer.
+    public var turns: UInt64 = 0
+    public var rotations: UInt64 = 0
+    public var lostProposers: UInt64 = 0
     public init() {}
 
     /// Every count with its name.
@@ -98,8 +105,13 @@ public struct FastCounts: Equatable, Sendable {
         ("choosable in phase 1", \.phase1Choosable), ("joins in phase 1", \.phase1Joins),
         ("decided in phase 1", \.phase1Decided), ("changes of kind", \.changes),
     ]
+    /// Those that need ``Versions/dueLevel``.
+    public nonisolated(unsafe) static let later: [(name: String, count: WritableKeyPath<FastCounts, UInt64>)] = [
+        ("cuts by due times", \.dueCuts), ("turns", \.turns), ("rotations", \.rotations),
+        ("lost proposers", \.lostProposers),
+    ]
     public mutating func add(_ other: FastCounts) {
-        for (_, count) in Self.all { self[keyPath: count] += other[keyPath: count] }
+        for (_, count) in Self.all + Self.later { self[keyPath: count] += other[keyPath: count] }
     }
     public var missing: [String] { Self.all.filter { self[keyPath: $0.count] == 0 }.map(\.name) }
 }

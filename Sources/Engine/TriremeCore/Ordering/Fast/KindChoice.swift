@@ -10,8 +10,6 @@ public struct KindChoice {
     private var since: UInt64 = 0
     private var sum: UInt64 = 0
     private var count: UInt64 = 0
-    /// Batches of each origin that were decided in it.
-    private var batches = InlineArray<16, UInt64>(repeating: 0)
     /// Samples of a member that were seen before, and in this measurement.
     private var seen = InlineArray<16, UInt32>(repeating: 0)
     private var settled = InlineArray<16, UInt32>(repeating: 0)
@@ -39,20 +37,12 @@ public struct KindChoice {
     /// A member's first samples after a change may still stem from before it: it has not heard of the change yet, and then starts anew.
     public static let settlingSamples: UInt32 = 2
 
-    /// So many batches under way of all origins but the busiest: about half of the slots of a fast round collide then, which is where it
-    /// stops to be the better one (measured with five origins: `make bench-sites`). It is no crowd any more once there are fewer than
-    /// half as many.
-    public static let crowd: UInt64 = 2
-    private var isCrowded = false
-
     /// A round has begun in which this replica reigns.
     public mutating func began(now: UInt64) {
         restart(now)
         settled = InlineArray(repeating: 0)
         if trialAt == 0 { trialAt = now + wait }
     }
-
-    public mutating func decided(_ lane: Int, batches count: UInt64) { batches[lane] += count }
 
     /// A member's status: its smoothed time to a decision and how many it has measured.
     public mutating func take(_ member: Int, microseconds: UInt32, samples: UInt32) {
@@ -77,8 +67,8 @@ public struct KindChoice {
             isTrial = false
             let pause = Self.pause * (now - since)
             if count > 0 { scores[place] = mean }
-            // A tenth better, or the kept one stays: else two that are alike would change places for ever.
-            if count >= Self.fewSamples, mean * 10 <= known * 9 {
+            // A fast round has to be a twentieth better, or two that are alike would change places for ever. A classic one wins a tie.
+            if count >= Self.fewSamples, mean * 20 <= known * (kind == .fast ? 19 : 20) {
                 wait = Self.firstWait * 4
                 trialAt = now + max(wait, pause)
                 reference = mean
@@ -91,26 +81,18 @@ public struct KindChoice {
             return other
         }
         guard isMeasured(now) else { return nil }
+        // A fast round has changed, too, once it is slower than the classic one was, twice in a row.
+        let isOutdone = kind == .fast && reference <= known && known < min(scores[place], mean)
         scores[place] = scores[place] == 0 ? mean : (scores[place] + mean) / 2
-        var hasChanged = false
-        if reference > 0, scores[place] > 2 * reference || scores[place] * 2 < reference {
-            reference = scores[place]
-            hasChanged = true
-        }
-        let underWay = underWay(mean, now)
-        if isCrowded ? underWay < Self.crowd / 2 : underWay >= Self.crowd {
-            isCrowded.toggle()
-            hasChanged = true
-        }
+        let hasChanged = reference > 0 && (isOutdone || scores[place] > 2 * reference || scores[place] * 2 < reference)
         // Load or distances have changed: what lost then may win now.
         if hasChanged {
+            reference = scores[place]
             wait = Self.firstWait
             trialAt = min(trialAt, now + wait)
         }
         restart(now)
         guard now >= trialAt else { return nil }
-        // The trial would cost two changes of round to find what is known.
-        guard other == .classic || !isCrowded else { return nil }
         isTrial = true
         return other
     }
@@ -122,16 +104,6 @@ public struct KindChoice {
         trialAt = now + max(wait, Self.pause * (now - since))
     }
 
-    /// Batches under way, by Little's law: as many as come in the time that one takes. Those of the busiest origin do not count: an origin's
-    /// own do not collide with each other.
-    private func underWay(_ mean: UInt64, _ now: UInt64) -> UInt64 {
-        var (all, busiest): (UInt64, UInt64) = (0, 0)
-        for lane in 0..<16 {
-            all += batches[lane]
-            busiest = max(busiest, batches[lane])
-        }
-        return (all - busiest) * mean * 1_000 / max(1, now - since)
-    }
     private func isMeasured(_ now: UInt64) -> Bool {
         count >= Self.trialSamples || count >= Self.fewSamples && now - since >= Self.trialNanoseconds
     }
@@ -139,7 +111,6 @@ public struct KindChoice {
         since = now
         sum = 0
         count = 0
-        batches = InlineArray(repeating: 0)
     }
 }
 

@@ -1,35 +1,96 @@
-// Whoever has fresh batches proposes them itself, in half 0 (PROTOCOL §7).
+// Who proposes what in half 0 (PROTOCOL §7).
 
 extension ReplicaCore {
-    /// Proposes this replica's own fresh batches for the first slot that it has not seen proposed or voted for. The proposal leaves in
-    /// the turn in which the batches do.
+    /// Whether acceptors propose by due times. Before that, every origin proposes its own batches.
+    var hasDueTimes: Bool { versions.level >= Versions.dueLevel }
+
+    /// The due time of a batch that is sealed now. Adaptive replicas set it in classic rounds too, so that a trial begins with good leads.
+    @inline(__always)
+    public var nextBatchDue: BatchDue {
+        election.currentBallot.kind == .fast || configuration.ordering == .adaptive ? dueByLead : BatchDue()
+    }
+    private var dueByLead: BatchDue {
+        guard hasDueTimes, election.currentBallot.kind == .fast || fastMayPay, let time = clock.time else {
+            return BatchDue()
+        }
+        return fast.leads.due(now: time)
+    }
+
+    @inline(never)
+    mutating func noteDue(_ batch: BatchDescriptor) {
+        guard hasDueTimes, let time = clock.time else { return fast.dueTimes.noteGap() }
+        fast.dueTimes.note(batch, now: time)
+        if batch.lane != me {
+            fast.leads.noteArrival(batch, now: time)
+        } else if batch.generation == generation {
+            fast.leads.noteSealed(batch.due, now: time)
+        }
+    }
+
+    /// - Parameter isReportDue: whether this replica tells its measurements now.
+    mutating func reviewLeads(isReportDue: Bool, into effects: inout Effects) {
+        guard election.currentBallot.kind == .fast || configuration.ordering == .adaptive || isReportDue else { return }
+        let awaited = membership.otherAcceptors.intersection(heard).subtracting(timeouts.slowMembers)
+        fast.leads.review(acceptors: awaited, hasSpareVote: membership.quorums.isFast(awaited), timeouts)
+        if isReportDue, let report = fast.leads.takeReport() { effects.add(.immediate(.transits(report), .all)) }
+    }
+
     @inline(__always)
     mutating func proposeFast(into effects: inout Effects) {
         guard election.currentBallot.kind == .fast, fast.from > 0, recalling.isProven else { return }
+        if hasDueTimes { proposeDue(into: &effects) } else { proposeOwn(into: &effects) }
+    }
+
+    /// The first slot that this replica has not seen proposed or voted for, from `from` on ◆. `nil` while the pipeline is full.
+    private var freeSlot: UInt64? {
+        let slot = max(fast.from, learner.commitIndex + 1, fast.highest + 1)
+        return slot <= min(learner.commitIndex + fastPipeline, lastSlot) ? slot : nil
+    }
+
+    private mutating func propose(_ cut: @_addressable Cut, inHalf0Of slot: UInt64, into effects: inout Effects) {
+        let entry = Entry(cut)
+        let proposal = Propose(ballot: election.currentBallot, half: .fast, slot: slot, first: fast.from, entry: entry)
+        effects.add(.immediate(.propose(proposal), .all))
+        keepFast(slot, entry)
+    }
+
+    private mutating func proposeDue(into effects: inout Effects) {
+        guard mayPromise, let time = clock.time else { return }
+        while let slot = freeSlot {
+            var cut = learner.committed
+            cut.epoch = epoch
+            let depth = slot - learner.commitIndex
+            switch fast.dueTimes.plan(depth: depth, extending: &cut, lanes, width: width, now: time) {
+            case .idle: return
+            case .wait(let due):
+                sequencing.nextCutAt = now + (due - time) * 1_000
+                return
+            case .untimed:
+                guard election.role == .sequencer else { return }
+                for lane in 0..<width { cut[lane] = lanes.held(ReplicaID(lane), above: cut[lane]) }
+                cut.timestamp = time
+            case .propose: fast.counts.dueCuts += 1
+            }
+            propose(cut, inHalf0Of: slot, into: &effects)
+        }
+    }
+
+    /// Proposes this replica's own fresh batches, in the turn in which they leave.
+    private mutating func proposeOwn(into effects: inout Effects) {
         // Those of the own lane that are neither decided nor in a proposal of this replica that may still win.
         let isClaimed = fast.claimedSlot > learner.commitIndex
         let known = isClaimed ? max(learner.committed[me.index], fast.claimed) : learner.committed[me.index]
         var cut = Cut(epoch: epoch)
-        let own = held(me, above: known)
+        let own = lanes.held(me, above: known)
         if known < own { cut[me.index] = own }
         if election.role == .sequencer { takeUpIdle(into: &cut) }
-        let slot = max(fast.from, learner.commitIndex + 1, fast.highest + 1)
-        guard !cut.isEmpty, slot <= min(learner.commitIndex + fastPipeline, lastSlot), let time = clock.time else {
-            return
-        }
+        guard !cut.isEmpty, let slot = freeSlot, let time = clock.time else { return }
         cut.timestamp = time
-        let entry = Entry(cut)
-        effects.add(
-            .immediate(
-                .propose(
-                    Propose(ballot: election.currentBallot, half: .fast, slot: slot, first: fast.from, entry: entry)),
-                .all)
-        )
         if known < own {
             fast.claimed = own
             fast.claimedSlot = slot
         }
-        keepFast(slot, entry)
+        propose(cut, inHalf0Of: slot, into: &effects)
     }
 
     /// Slots that may be undecided in half 0: three quarters of those that a status can tell of. With fifteen lanes that is none,
@@ -37,17 +98,6 @@ extension ReplicaCore {
     var fastPipeline: UInt64 {
         let capacity = UInt64(VoteMarks.capacity(members: width))
         return capacity - capacity / 4
-    }
-
-    /// The highest position of a lane that is held above `known`; what is held of one generation goes before a later one opens.
-    private func held(_ lane: ReplicaID, above known: Position) -> Position {
-        if !known.isEmpty, let track = lanes.track(lane, known.generation), track.held > known.sequence {
-            return lanes.position(lane, known.generation, track.held) ?? known
-        }
-        guard let generation = lanes.generationHeld(lane, above: known.generation),
-            let track = lanes.track(lane, generation)
-        else { return known }
-        return lanes.position(lane, generation, track.held) ?? known
     }
 
     /// Batches whose owner does not propose them any more: the sequencer does, when nothing else has been under way for a while.
@@ -58,7 +108,7 @@ extension ReplicaCore {
         }
         var reach = cut
         for lane in 0..<width {
-            let held = held(ReplicaID(lane), above: learner.committed[lane])
+            let held = lanes.held(ReplicaID(lane), above: learner.committed[lane])
             if learner.committed[lane] < held { reach[lane] = held }
         }
         guard !reach.isEmpty else {

@@ -35,7 +35,8 @@ extension ReplicaCore {
                 case .choosable: fast.counts.choosable += 1
                 case .join:
                     fast.counts.joins += 1
-                    takeAlong(in: &entry)
+                    // With due times, the next slots have those batches already.
+                    if !hasDueTimes { takeAlong(in: &entry) }
                 case .free, .classic: fast.counts.empty += 1
                 }
                 proposeInHalf1(slot, entry, into: &effects)
@@ -59,19 +60,7 @@ extension ReplicaCore {
     private func verdict(_ slot: UInt64, _ ballot: Ballot, isLate: Bool) -> Verdict {
         let quorums = membership.quorums
         var count = VoteCount()
-        var answered = MemberSet()
-        // Whoever has not answered may still vote, if it lives.
-        var silent = MemberSet()
-        for member in membership.all {
-            let mark = mark(of: member, slot, in: ballot)
-            if !mark.isNone { answered.insert(member) }
-            if mark.half == .fast { count.add(member, mark.rawValue) }
-            if mark.isNone, mayAnswer(member) { silent.insert(member) }
-        }
-        var isOpen = quorums.isFast(silent)
-        for i in 0..<count.count {
-            isOpen = isOpen || quorums.isFast(MemberSet(bits: count.voters(i).bits | silent.bits))
-        }
+        let (answered, isOpen) = answers(slot, ballot, awaiting: membership.all, into: &count)
         guard !isOpen || isLate else { return .wait }
         guard quorums.isPhase1(answered) else { return isLate ? .close : .wait }
         guard count.count > 0 else { return .propose(.free) }
@@ -86,6 +75,46 @@ extension ReplicaCore {
             join.join(entry)
         }
         return .propose(.join(join))
+    }
+
+    /// Who has answered for a slot, and whether half 0 may still decide it.
+    ///
+    /// - Parameter awaiting: those who may still vote, if they live.
+    private func answers(_ slot: UInt64, _ ballot: Ballot, awaiting: MemberSet, into count: inout VoteCount)
+        -> (answered: MemberSet, isOpen: Bool)
+    {
+        var (answered, silent) = (MemberSet(), MemberSet())
+        for member in membership.all {
+            let mark = mark(of: member, slot, in: ballot)
+            if !mark.isNone { answered.insert(member) }
+            if mark.half == .fast { count.add(member, mark.rawValue) }
+            if mark.isNone, awaiting.contains(member), mayAnswer(member) { silent.insert(member) }
+        }
+        var isOpen = membership.quorums.isFast(silent)
+        for i in 0..<count.count { isOpen = isOpen || membership.quorums.isFast(count.voters(i).union(silent)) }
+        return (answered, isOpen)
+    }
+
+    /// Whether this follower takes over at once: the next slot needs the sequencer, which has missed a heartbeat at a `Q1`. An election costs a
+    /// fast round little more than that collision does, so it does not wait for the suspicion timeout.
+    var relievesSequencer: Bool {
+        let (ballot, slot) = (election.currentBallot, learner.commitIndex + 1)
+        guard ballot.kind == .fast, hasDueTimes, fast.from > 0, slot <= fast.highest, ballot.owner != me,
+            !isProposed(slot, in: ballot), timeouts.hasMissedHeartbeat(ballot.owner, now: now), mayPromise
+        else { return false }
+        var (others, confirming) = (punctualVoters, MemberSet())
+        others.remove(ballot.owner)
+        let (last, silence) = (status(of: ballot.owner).pointee.number, timeouts.silence(of: ballot.owner, now: now))
+        for member in others where member != me {
+            guard status(of: member).echo(of: ballot.owner) <= last else { return false }
+            // A replica that has gone deaf has only old statuses.
+            if timeouts.silence(of: member, now: now) + timeouts.missedHeartbeat < silence { confirming.insert(member) }
+        }
+        confirming.insert(me)
+        let fit = others.intersection(caughtUp).subtracting(placement.unfit(among: membership.acceptors, now: now))
+        var count = VoteCount()
+        return fit.member(after: ballot.owner) == me && mayElect(confirming) && membership.quorums.isClassic(confirming)
+            && !answers(slot, ballot, awaiting: others, into: &count).isOpen
     }
 
     /// Nothing of half 0 can be decided, so the slot is free and any cut may be proposed: the join takes along what this replica holds,

@@ -4,7 +4,9 @@ extension ReplicaCore {
     /// The kind of the next ballot that this replica takes. A new cluster settles its versions first, which takes a classic round.
     var kindToOpen: Ballot.Kind {
         let raisesFirst = isFounding && !learner.committed.versions.covers(configuration.offers)
-        return configuration.ordering == .fast && !raisesFirst && fastPipeline > 0 ? .fast : .classic
+        // An adaptive successor keeps the kind.
+        let goesOn = configuration.ordering == .adaptive && election.currentBallot.kind == .fast && mayGoFast
+        return (configuration.ordering == .fast || goesOn) && !raisesFirst && fastPipeline > 0 ? .fast : .classic
     }
 
     /// Goes on sequencing in a new round of a kind: phase 1 again, which picks up what is under way. When to do so is no question of safety.
@@ -18,27 +20,25 @@ extension ReplicaCore {
         takeBallot(kind, into: &effects)
     }
 
-    /// Whether a round of a kind can be opened and decide, as far as is heard.
-    private func mayOpen(_ kind: Ballot.Kind) -> Bool {
-        couldBeElected && (kind == .classic || membership.quorums.isFast(voters) && !isFragile && fastPipeline > 0)
-    }
+    /// Whether a fast round can decide on its fast path, as far as is heard.
+    private var mayGoFast: Bool { membership.quorums.isFast(voters) && !isFragile && fastPipeline > 0 }
 
-    /// From `any`'s `from` on a slot of a fast round needs a `QF` or a `Q1`, of a classic one a `Q2`, which may be fewer: whether one more
-    /// failure could stop the one and not the other.
-    private var isFragile: Bool {
+    /// From `any`'s `from` on a slot of a fast round needs a `QF` or a `Q1`, of a classic one a `Q2`, which may be fewer.
+    private var isFragile: Bool { isOutlastedByClassic(voters) { membership.quorums.isFast($0) } }
+    /// Whether one more failure could leave a `Q2` that can elect nobody, and with which a round of another kind does not go on.
+    func isOutlastedByClassic(_ voters: MemberSet, unless goesOn: (MemberSet) -> Bool = { _ in false }) -> Bool {
         let quorums = membership.quorums
-        let voters = voters
         for member in membership.others where voters.contains(member) {
             var left = voters
             left.remove(member)
-            if quorums.isClassic(left), !quorums.isPhase1(left), !quorums.isFast(left) { return true }
+            if quorums.isClassic(left), !quorums.isPhase1(left), !goesOn(left) { return true }
         }
         return false
     }
 
     /// Whether a fast round can be the better one: where two votes decide, the classic half is as fast from everywhere, and a `QF` is
     /// larger (PROTOCOL §7).
-    private var fastMayPay: Bool { membership.quorums.classic > 2 }
+    var fastMayPay: Bool { membership.quorums.classic > 2 }
 
     /// Changes the kind where the other one was measured to decide sooner, or to find that out.
     mutating func considerKind(into effects: inout Effects) {
@@ -49,10 +49,9 @@ extension ReplicaCore {
             fast.kindChoice.take(
                 member.index, microseconds: status.pointee.decideMicroseconds, samples: status.pointee.decideSamples)
         }
-        countDecided()
         let other: Ballot.Kind = election.currentBallot.kind == .fast ? .classic : .fast
-        guard mayOpen(other) else { return }
-        if election.currentBallot.kind == .fast, isFragile {
+        guard couldBeElected, other == .classic || mayGoFast else { return }
+        if other == .classic, !mayGoFast {
             fast.kindChoice.gaveUp(now: now)
             openRound(.classic, into: &effects)
         } else if fast.kindChoice.decide(election.currentBallot.kind, now: now) != nil {
@@ -60,20 +59,11 @@ extension ReplicaCore {
         }
     }
 
-    /// What was decided since the last look, in batches.
-    private mutating func countDecided() {
-        for lane in 0..<width {
-            let (position, last) = (learner.committed[lane], fast.counted[lane])
-            guard position != last else { continue }
-            let before = position.generation == last.generation ? last.sequence : 0
-            fast.kindChoice.decided(lane, batches: position.sequence - min(before, position.sequence))
-            fast.counted[lane] = position
-        }
-    }
-
     /// How long this replica's batches take to be decided, as far as distance explains it.
     public var decisionRoundTrip: UInt64 {
-        let most = timeouts.roundTrip(to: election.currentBallot.owner) + timeouts.quorumRoundTrip
+        // The sequencer's own batches wait for their due times or turns, too.
+        let wait = election.currentBallot.kind == .fast || election.isRotating ? timeouts.quorumRoundTrip : 0
+        let most = max(wait, timeouts.roundTrip(to: election.currentBallot.owner)) + timeouts.quorumRoundTrip
         return fast.sample.count == 0 ? most : min(most, UInt64(fast.sample.microseconds) * 1_000)
     }
 

@@ -140,7 +140,7 @@ extension TriremeError {
     static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, "the move was cancelled") }
 
     /// An error of a local replica does not say which shard it is about, and one of a remote link does not say whose user it means.
-    func naming(_ shard: Int) -> TriremeError {
+    package func naming(_ shard: Int) -> TriremeError {
         guard code != .unauthenticated else {
             return TriremeError(
                 code,
