@@ -55,7 +55,7 @@ def run(sites):
         "members": [{"id": site, "address": namespaces.address(site), "clientPort": 7400} for site in SITES],
         "shards": [{"id": site, "members": [site], "ranges": ranges} for site, ranges in enumerate([[0, 99], [100, 199], [200, 16383]])]})
     for site in SITES:
-        sites.start(site, "format")
+        sites.start(site, "--format")
     for site in SITES:
         sites.expect(site, "view", "0 []", 60)
     sites.write(0, "count 1", "add kept", "add gone")
@@ -68,7 +68,7 @@ def run(sites):
     for site in SITES:
         for other in set(SITES) - {site}:
             sites.expect(site, f"invite {namespaces.address(other)}", "ok", 30)
-            sites.expect(other, f"join {site}", "ok", 30)
+            sites.expect(other, f"join {site}", "ok")
     for site in SITES:
         sites.expect(site, "view", '1 ["gone", "kept"]', 30)
 

@@ -83,8 +83,20 @@ final class LocalShards: HostRunner {
     }
 
     func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
+        // This host learns of a member that was just added through the directory.
+        let end = ContinuousClock.now + .seconds(joins ? 3 : 0)
+        while .now < end, !Task.isCancelled,
+            present.withLock({ $0.shard(shard).map { $0.seat(of: start.id) == nil } }) == true
+        {
+            try? await Task.sleep(for: .milliseconds(50))
+        }
         guard let part = try await plan().first(where: { $0.shard == shard }) else {
-            throw TriremeError(.invalidArgument, present.withLock { $0 }.absence(ofShard: shard, at: start.id))
+            let file = present.withLock { $0 }
+            throw TriremeError(
+                .invalidArgument,
+                joins && file.shard(shard) != nil
+                    ? "shard \(shard) has no member on host \(start.id): add one at a host of that shard, and then repeat this"
+                    : file.absence(ofShard: shard, at: start.id))
         }
         if let error = await run(part, base.intent(for: shard) ?? .start(format: start.format && !joins, joins: joins))
         {

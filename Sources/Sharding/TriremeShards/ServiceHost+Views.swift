@@ -57,7 +57,11 @@ extension ServiceHost {
                 }
                 fold(&value, shard, answer)
                 reached[shard] = position
-            } catch { throw error.naming(shard) }
+            } catch {
+                let named = error.naming(shard)
+                guard raw.replicas[shard] == nil, raw.map[shard] != nil else { throw named }
+                throw TriremeError(named.code, "\(named.message); this host runs no learner of it", cause: named.cause)
+            }
         }
         return ShardView(value: value, positions: reached)
     }

@@ -115,6 +115,14 @@ import TriremeCore
         #expect(rotates(sequencer(single, finding: [Entry(Membership(epoch: 2))])).isEmpty)
     }
 
+    @Test func votesThatPhaseOneHasMissedGetEmptySlots() {
+        let sequencer = sequencer(Single { $0(.item(.versions(Versions(level: Versions.rotationLevel, machine: 1)))) })
+        sequencer.status(from: 2) { $0.highestVoted = 3 }
+        let proposals = sequencer.turn(milliseconds: 2).proposals
+        #expect(proposals.map(\.slot) == [1, 2, 3] && proposals.allSatisfy { $0.entry == .nothing })
+        #expect(sequencer.turn(milliseconds: 2).proposals.isEmpty)
+    }
+
     @Test func theLeadsOfFiveRegionsComeNearTheBound() throws {
         let trips: [[UInt64]] = [
             [0, 72, 88, 80, 145], [72, 0, 19, 153, 102], [88, 19, 0, 137, 89], [80, 153, 137, 0, 212],

@@ -61,10 +61,10 @@ import TriremeStateMachine
     }
 
     /// Member 1 echoes everything so far.
-    private func echo(_ bench: EngineLivesTests.Bench, number: UInt64 = 1) {
+    private func echo(_ bench: EngineLivesTests.Bench, number: UInt64 = 1, highestVoted: UInt64 = 0) {
         var status = StatusMessage()
         status.number = StatusNumber(EngineAloneTests.generation, number)
-        status.epoch = 1
+        (status.epoch, status.highestVoted) = (1, highestVoted)
         status.echoes[0] = StatusNumber(bench.generation, 1_000_000 + number)
         bench.arrive(.status) { status.encode(into: &$0, members: 3) }
     }
@@ -84,6 +84,19 @@ import TriremeStateMachine
         bench.turns()
         decideOwnBatch(bench)
         #expect(client.events == ["read", "command"] && client.readCount == 100)
+    }
+
+    /// Member 1 has voted for a slot that nobody proposes any more, so no round passes.
+    @Test func aStalledReplicaStillFallsBackOnTheLog() throws {
+        let client = Client()
+        let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client, refuseAfter: 1_000_000)
+        bench.decide(1, Entry(Versions(level: Versions.emptyBatchLevel, machine: 1)))
+        for number in 1...2 as ClosedRange<UInt64> {
+            echo(bench, number: number, highestVoted: 5)
+            client.read()
+            bench.turns()
+            #expect(client.refusals.count == number && bench.engine.readCounters.emptyBatches == number - 1)
+        }
     }
 
     @Test func readsAreRefusedWhenTheirThreadIsStuck() throws {

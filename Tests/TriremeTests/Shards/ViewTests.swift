@@ -39,7 +39,7 @@ extension ShardHostTests {
             }
             other.stop()
             let error = await thrown { try await host.view(1, timeout: .milliseconds(300), into: 0) { _, _, _ in } }
-            #expect(error?.message.contains("shard 2") == true)
+            #expect(error?.message.contains("shard 2") == true && error?.message.contains("no learner") == true)
         }
 
         @Test func rangesThatMayMoveHaveNoView() async throws {

@@ -1,16 +1,32 @@
-// One host of a site: "site CLUSTER-FILE HOST DIRECTORY", and "format" at its first start. It answers each line of its input with one line.
+// One host of a site. It answers each line of its input with one line.
 import Foundation
 import TriremeShards
 
-let arguments: [String] = CommandLine.arguments
-guard arguments.count >= 4, let id = Int(arguments[2]) else { fatalError("site CLUSTER-FILE HOST DIRECTORY [format]") }
-let configuration: Configuration = try Configuration(file: arguments[1])
-guard let own = configuration.shards.first(where: { $0.seat(of: id)?.role == .voter })?.id else {
-    fatalError("host \(id) is a voter of no shard in \(arguments[1])")
+func fail(_ message: String) -> Never {
+    FileHandle.standardError.write(Data("site: \(message)\n".utf8))
+    exit(1)
 }
-let host: ServiceHost<Site> = try await ServiceHost(
-    configuration, id: id, dataDirectory: arguments[3], format: arguments.contains("format")
-) { _ in Site() }
+
+/// Returns the host, and its site's shard.
+func start(_ words: [String]) async -> (ServiceHost<Site>, Int) {
+    guard words.count >= 4, let id = Int(words[2]) else {
+        fail(
+            "usage: site CLUSTER-FILE HOST DIRECTORY, with --format at the first start, and --join after a loss of data"
+        )
+    }
+    do {
+        let configuration = try Configuration(file: words[1])
+        guard let own = configuration.shards.first(where: { $0.seat(of: id)?.role == .voter })?.id else {
+            fail("host \(id) is a voter of no shard in \(words[1])")
+        }
+        let host = try await ServiceHost(
+            configuration, id: id, dataDirectory: words[3], format: words.contains("--format"),
+            joins: words.contains("--join")
+        ) { _ in Site() }
+        return (host, own)
+    } catch { fail(error.message) }
+}
+let (host, own): (ServiceHost<Site>, Int) = await start(CommandLine.arguments)
 
 /// Everything that this host has shown or written so far. No later view shows less.
 var positions: [Int: CommandPosition] = [:]
@@ -24,7 +40,9 @@ var positions: [Int: CommandPosition] = [:]
 }
 
 @MainActor func answer(_ verb: String, _ word: String) async throws -> String {
-    guard let replica = host.replicas[own] else { return "error: shard \(own) does not run here" }
+    guard let replica = host.replicas[own] else {
+        return "error: \(host.raw.failures[own]?.message ?? "shard \(own) does not run here")"
+    }
     let command: Site.Command
     switch (verb, Int(word)) {
     case ("count", let amount?): command = .count(amount)
@@ -36,10 +54,11 @@ var positions: [Int: CommandPosition] = [:]
     case ("invite", _):
         try await replica.raw.addMember(address: word, role: .learner)
         return "ok"
-    case ("join", let shard?):
+    case ("join", let shard?) where shard != own:
         try await host.raw.restart(shard: shard, joins: true)
         return "ok"
-    default: return "error: the commands are count NUMBER, add WORD, remove WORD, view, invite ADDRESS and join SHARD"
+    default:
+        return "error: the commands are count NUMBER, add WORD, remove WORD, view, invite ADDRESS and join OTHER-SHARD"
     }
     positions[own] = try await replica.submitWithPosition(command).position
     return "ok"

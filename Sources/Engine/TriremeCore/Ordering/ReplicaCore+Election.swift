@@ -143,6 +143,7 @@ extension ReplicaCore {
             considerMembers()
             considerVersions(into: &effects)
             considerRotation(into: &effects)
+            coverLeftVotes(into: &effects)
         }
     }
 

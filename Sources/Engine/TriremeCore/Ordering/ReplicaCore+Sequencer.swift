@@ -132,6 +132,20 @@ extension ReplicaCore {
         proposeNext(Entry(cut), into: &effects)
     }
 
+    /// A member outside the `Q1` may have voted for slots that phase 1 has not found, as for a rotation's last turns. Until those are decided,
+    /// it suspects the sequencer, and reads that count on it wait.
+    mutating func coverLeftVotes(into effects: inout Effects) {
+        guard election.role == .sequencer, election.currentBallot.kind == .classic, !election.isRotating,
+            sequencing.nextSlot > candidacy.highestVoted, versions.level >= Versions.rotationLevel
+        else { return }
+        var highest: UInt64 = 0
+        for member in membership.otherAcceptors where status(of: member).pointee.epoch == epoch {
+            highest = max(highest, status(of: member).pointee.highestVoted)
+        }
+        guard highest <= learner.commitIndex + UInt64(Limits.votingWindowSlots) else { return }
+        while sequencing.nextSlot <= highest, hasRoom { proposeNext(.nothing, into: &effects) }
+    }
+
     /// Spreads the undecided slots over a round trip. Otherwise they would all leave in its first moments, and later batches would wait.
     private var cutSpacing: UInt64 {
         let slots = UInt64(Limits.undecidedSlots)

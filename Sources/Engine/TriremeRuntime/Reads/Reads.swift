@@ -265,7 +265,8 @@ final class Reads: AnswerSink {
             if !mode.isLinearizable { waitsUntil = min(waitsUntil, arrival.at + ReadRules.localWaitNanoseconds) }
         }
         if arrival.batch > surroundings.sealed, queues.mayUseLog {
-            if batchAt <= rules.now { wantsBatch = true } else { waitsUntil = min(waitsUntil, batchAt) }
+            // A stalled replica refuses each read at once, so none would wait long enough.
+            if batchAt <= rules.now || isStalled { wantsBatch = true } else { waitsUntil = min(waitsUntil, batchAt) }
         }
         if surroundings.refusal == .damaged { return .damaged }
         // Commands have found out already that nothing is decided. A round may pass all the same.
