@@ -99,7 +99,8 @@ struct ShardList: ParsableCommand {
         }
         let largest = stride(from: 2, to: numbers.count, by: 3).map { "\(numbers[$0]) (\(size(at: $0 + 1)))" }
         Terminal.say(
-            "    \(size(at: 0))" + (largest.isEmpty ? "" : "; largest ranges: \(largest.joined(separator: ", "))"))
+            "    size: \(size(at: 0))" + (largest.isEmpty ? "" : "; largest ranges: \(largest.joined(separator: ", "))")
+        )
     }
 }
 
