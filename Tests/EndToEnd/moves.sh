@@ -54,7 +54,7 @@ has_keys "$(port 2 2)" || die "keys are lost after the balance"
 [ $(($(for shard in 0 1 2; do ask "$(port 0 $shard)" dbsize; done | paste -sd+))) = 300 ] || die "a key is in two shards"
 grep -q 'All 16384 slots covered' <(timeout 20 redis-cli --cluster check "127.0.0.1:$(port 1 0)") || die "redis-cli --cluster check"
 says 'ranges 0-0,' "$TRIREME" status 2
-[ "$("$TRIREME" shard list --data 0 | awk '$2 == "keys" { sum += $1 } END { print sum }')" = 300 ] || die "shard list does not count the keys"
+[ "$("$TRIREME" shard list --data 0 | awk '$1 == "size:" { sum += $2 } END { print sum }')" = 300 ] || die "shard list does not count the keys"
 say "moves: a new shard gets its share, although the mover's host is killed"
 
 # The keys {bar}… are in range 5061.
