@@ -66,7 +66,9 @@ def load(network: namespaces.Network, seconds: float) -> list[list[float]]:
 
 
 def ranges(network: namespaces.Network) -> str:
-    return subprocess.run(network.command(0, "shard", "list"), capture_output=True, text=True, check=True).stdout
+    """Without the sizes, which change with every write."""
+    listed = subprocess.run(network.command(0, "shard", "list"), capture_output=True, text=True, check=True).stdout
+    return "\n".join(line for line in listed.splitlines() if "size:" not in line)
 
 
 def measure(follows: bool, seconds: float) -> float:
