@@ -1,21 +1,15 @@
-// Five replicas at a distance under a steady load, in virtual time.
+// Five replicas, 5 ms from each other, under a steady load, in virtual time.
 import TriremeCore
 import TriremeSimulator
 
 final class DistantSites {
-    static let equal = (0..<5).map { from in (0..<5).map { $0 == from ? 0 : UInt64(10) } }
     let world: World
 
-    /// - Parameters:
-    ///   - roundTrips: in milliseconds.
-    ///   - rate: commands a second of all together.
-    init(
-        _ ordering: Ordering, roundTrips: [[UInt64]] = equal, rate: UInt64 = 5_000,
-        _ change: (inout Scenario) -> Void = { _ in }
-    ) throws {
+    /// - Parameter rate: commands a second of all together.
+    init(_ ordering: Ordering, rate: UInt64, _ change: (inout Scenario) -> Void) throws {
         var scenario = Scenario(seed: 4, quorums: try .standard(members: 5))
         scenario.geography = Geography(
-            sites: Array(0..<5), siteRoundTrips: roundTrips.map { $0.map { $0 * 1_000_000 } },
+            sites: Array(0..<5), siteRoundTrips: (0..<5).map { from in (0..<5).map { $0 == from ? 0 : 10_000_000 } },
             diskWrites: Array(repeating: 20_000, count: 5))
         (scenario.segments, scenario.segmentBytes, scenario.batchIndexCapacity) = (16, 16 << 20, 16_384)
         (scenario.windowBatches, scenario.retainedBatches, scenario.entryHistorySlots) = (16, 64, 65_536)
@@ -34,7 +28,7 @@ final class DistantSites {
 
     struct Figures {
         /// In milliseconds.
-        var median = 0.0, mean = 0.0, p99 = 0.0
+        var median = 0.0, p99 = 0.0
         /// The longest time without any answer.
         var pause = 0.0
         /// Of all replicas together.
@@ -51,7 +45,6 @@ final class DistantSites {
         var figures = Figures(pause: Double(zip(times, times.dropFirst()).map { $1 - $0 }.max() ?? 0) / 1e6)
         if !waits.isEmpty {
             (figures.median, figures.p99) = (waits[waits.count / 2], waits[waits.count * 99 / 100])
-            figures.mean = waits.reduce(0, +) / Double(waits.count)
         }
         figures.counts = world.fastCounts
         for (_, count) in FastCounts.all + FastCounts.later { figures.counts[keyPath: count] -= before[keyPath: count] }

@@ -3,7 +3,7 @@
 extension ReplicaCore {
     /// Those who take turns in the present ballot, as far as this replica knows.
     public var proposers: MemberSet { election.isRotating ? rotation.order.proposers : MemberSet() }
-    /// A partial batch gains nothing by leaving before this time; 0: it does.
+    /// When this replica takes its next turn; 0 if that is not known. A partial batch can wait until then at no cost.
     @inline(__always)
     public var ownTurnAt: UInt64 { election.isRotating ? rotation.certainTurnAt : 0 }
 
@@ -17,11 +17,11 @@ extension ReplicaCore {
         (election.isRotating, election.proposedFirst) = (true, order.first)
     }
 
-    /// A cut has the own lane, and the sequencer's also the lanes of members without turns.
+    /// Proposes the own slots that are due. Each cut has the own lane. The sequencer adds the lanes of members without turns.
     @inline(never)
     mutating func takeTurns(into effects: inout Effects) {
         let (ballot, isSequencer) = (election.currentBallot, election.role == .sequencer)
-        // ◆ A replica that may have lost its data may also have lost that it was this incarnation before.
+        // ◆ A replica that may have lost its data may have used these slots already.
         guard mayPromise, ballot >= acceptor.promise, isSequencer || ballot.owner != me, let time = clock.time else {
             return
         }
@@ -140,7 +140,7 @@ extension ReplicaCore {
         }
     }
 
-    /// Versions and members change in classic rounds. There a distant member is also few enough slots behind to count as caught up.
+    /// Versions and members change in classic rounds. Empty turns would also keep a distant member too many slots behind for its promotion.
     private var awaitsChange: Bool {
         let joining = epochs.current.shape?.joining ?? MemberSet()
         return hasConfiguration || epochs.wish != nil
@@ -163,7 +163,7 @@ extension ReplicaCore {
             isProposed(slot, in: election.currentBallot)
             ? acceptor.waitingSlot == slot && acceptor.nextVote == slot : election.proposedLast > slot
         let proposer = isAwaited ? rotation.order.proposer(of: slot) : nil
-        let patience = timeouts.absence + 2 * timeouts.roundTrip(to: proposer ?? me)
-        return rotationChoice.isLate(proposer.map { (slot, $0) }, patience: patience, now: now) ? proposer : nil
+        let timeout = timeouts.absence + 2 * timeouts.roundTrip(to: proposer ?? me)
+        return rotationChoice.isLate(proposer.map { (slot, $0) }, timeout: timeout, now: now) ? proposer : nil
     }
 }

@@ -54,12 +54,12 @@ struct RotationChoice {
     /// Whether the order has waited too long for a member's turn. That member gets none for 10 s.
     ///
     /// - Parameter awaited: the slot that comes next and is not proposed, if there is one.
-    mutating func isLate(_ awaited: (slot: UInt64, proposer: ReplicaID)?, patience: UInt64, now: UInt64) -> Bool {
+    mutating func isLate(_ awaited: (slot: UInt64, proposer: ReplicaID)?, timeout: UInt64, now: UInt64) -> Bool {
         guard let awaited else {
             lateTurn.stop()
             return false
         }
-        guard lateTurn.isOver(awaited.slot, now: now, patience: patience) else { return false }
+        guard lateTurn.isOver(awaited.slot, now: now, patience: timeout) else { return false }
         barredUntil[awaited.proposer.index] = now + 40 * interval
         return true
     }
