@@ -125,8 +125,11 @@ soon 'was removed' "$TRIREME" member remove 2 --shard 2 --data old-1 --force
 ! wait "${PIDS[3]}" || die "a host without a running shard ends as if all were well"
 says 'no shard runs' cat host-3.log
 says 'Member 3 of shard 0 is host 4' "$TRIREME" member add --address 127.0.0.5 --role learner --shard 0 --data old-1 --force
-mkdir old-1-4
-"$TRIREME" serve --replica 4 --data old-4 --join "$(at 1)" "${LOGIN[@]}" >host-4.log 2>&1 &
+# The new host gets disks like those of the host that it asks, whichever host has noted it in the directory.
+noted=$("$TRIREME" member file --data old-1 | grep -o -m 1 'old-[0-2]-4' | head -n 1)
+asked=$(((${noted:4:1} + 1) % 3))
+mkdir old-$asked-4
+"$TRIREME" serve --replica 4 --data old-4 --join "$(at $asked)" "${LOGIN[@]}" >host-4.log 2>&1 &
 CHILDREN+=($!) PIDS[4]=$!
 await old-4
 stop 4

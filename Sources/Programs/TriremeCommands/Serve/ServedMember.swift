@@ -116,6 +116,17 @@ struct ServedMember: Sendable {
         try checkAddress()
         takeAdminPort(of: report.flatMap { configuration.member($0.me) })
         takeOwnInterface()
+        if report == nil { takeDisks(ofHost: try link.hostStatus().host) }
+    }
+
+    /// After `member add`, the directory has disks like those of whichever host noted the new one. Where this machine has none of these,
+    /// it takes disks like those of the host through which it joins.
+    private mutating func takeDisks(ofHost model: Int) {
+        func exist(_ disks: [String]) -> Bool { disks.contains { access($0, F_OK) == 0 } }
+        guard !exist(entry.disks), model != id, let model = configuration.member(model) else { return }
+        var equipped = configuration
+        equipped.equip(at: place, like: model, adminAddress: entry.adminAddress)
+        if exist(equipped.members[place].disks) { configuration.members[place].disks = equipped.members[place].disks }
     }
 
     /// Refuses a directory of another cluster than the one at this admin address, and takes the shards that have changed since the kept file.
