@@ -61,9 +61,7 @@ extension ReplicaCore {
 
     /// How long this replica's batches take to be decided, as far as distance explains it.
     public var decisionRoundTrip: UInt64 {
-        // The sequencer's own batches wait for their due times or turns, too.
-        let wait = election.currentBallot.kind == .fast || election.isRotating ? timeouts.quorumRoundTrip : 0
-        let most = max(wait, timeouts.roundTrip(to: election.currentBallot.owner)) + timeouts.quorumRoundTrip
+        let most = timeouts.roundTrip(to: election.currentBallot.owner) + timeouts.quorumRoundTrip
         return fast.sample.count == 0 ? most : min(most, UInt64(fast.sample.microseconds) * 1_000)
     }
 
