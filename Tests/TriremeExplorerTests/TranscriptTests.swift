@@ -1,4 +1,4 @@
-// Five paths on which two replicas once decided different entries for one slot. Each is followed to the step that did it.
+// Paths on which two replicas once decided different entries for one slot. Each is followed to the step that did it.
 import Testing
 import TriremeCore
 import TriremeExplorer
@@ -111,6 +111,28 @@ private final class Story {
         #expect(!story.lastLine.contains("promise"), story.text)
         try story.take("\(vote)>0old")
         #expect(story.holds && story.lastLine.hasSuffix("ends, since it was replaced"), story.text)
+    }
+
+    /// Its successor is readmitted and becomes the only voter. The thawed process learns of that from entries, which name no incarnation.
+    @Test func aThawedProcessDoesNotBecomeTheOnlyVoter() throws {
+        let story = Story(
+            try Bounds(
+                quorums: quorums(3, 2, 2), candidacies: 15, crashes: 0, batches: 6, rounds: .fast, announced: 2,
+                losses: 3, replacements: 3, freezes: 1, isGathered: true, hasChanges: true))
+        let path = """
+            candidacy@0 durable@0 0>1 durable@1 1>0 2>2 candidacy@0 durable@0 candidacy@2 durable@2 5>0 durable@0
+            6>2 7>1 remove0@1 durable@1 8>0 durable@0 9>1 durable@1 10>0 durable@0 11>2 12>1 durable@1 durable@1
+            durable@1 17>2 19>1 20>2 durable@2 durable@2 durable@2 heartbeat@1 18>2 durable@2 24>2 25>1 26>2
+            durable@2 28>1 durable@1 30>2 durable@2 31>1 durable@1 32>2 durable@2 33>1 durable@1 34>1 durable@1
+            durable@1 35>2 durable@2 durable@2 durable@2 42>1 durable@1 43>2 addVoter3@2 freeze@1 durable@1
+            durable@2 48>2 50>1 51>1 heartbeat@2 52>2 54>1 durable@1 durable@1 durable@1 durable@1 56>2 55>2
+            durable@2 57>1 58>2 59>1 durable@1 durable@1 durable@1 durable@1 53>1 durable@1 62>2 durable@2 63>1
+            remove2@1 durable@1 67>2 durable@2 68>1 durable@1 70>2 69>2 durable@2 74>1 75>2 76>1old
+            """
+        for word in path.split(whereSeparator: \.isWhitespace) { try story.take(String(word)) }
+        #expect(
+            story.lastLine.contains("voters {1},") && story.lastLine.hasSuffix("ends, since it was replaced"),
+            story.text)
     }
 
     @Test func aForgottenVoteDoesNotCountThroughAPromise() throws {

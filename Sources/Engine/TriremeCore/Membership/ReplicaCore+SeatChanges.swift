@@ -108,6 +108,13 @@ extension ReplicaCore {
         if change.address != 0 { next.seats[change.member.index].address = change.address }
         // No incarnation that the seat has had speaks for it any more ◆.
         if shape.members != former.members { next.seats[change.member.index].since = nextMachine(of: change.member) }
+        // A member that elects and decides by itself needs no status, so only the entry can end its thawed predecessor ◆.
+        for member in shape.acceptors {
+            let alone = MemberSet(bits: 1 << member.rawValue)
+            guard quorums.isPhase1(alone), quorums.isClassic(alone) else { continue }
+            let readmitted = member == me ? readmittedAs : peers[member.index].readmittedAs
+            next.seats[member.index].since = max(next.seats[member.index].since, readmitted)
+        }
         return true
     }
 
