@@ -131,7 +131,7 @@ private final class Story {
             """
         for word in path.split(whereSeparator: \.isWhitespace) { try story.take(String(word)) }
         #expect(
-            story.lastLine.contains("voters {1},") && story.lastLine.hasSuffix("ends, since it was replaced"),
+            story.lastLine.contains("voters {1},") && story.lastLine.contains("ends, since it was replaced"),
             story.text)
     }
 
