@@ -39,6 +39,7 @@ let nioSSL = product("NIOSSL", of: "swift-nio-ssl", with: "Encryption")
 let encryption = Target.Dependency.target(name: "TriremeEncryption", condition: .when(traits: ["Encryption"]))
 let tls = Target.Dependency.target(name: "TriremeTLS", condition: .when(traits: ["Encryption"]))
 let access = Target.Dependency.target(name: "TriremeAccess", condition: .when(traits: ["Encryption"]))
+let admin = Target.Dependency.target(name: "TriremeAdmin", condition: .when(traits: ["Admin"]))
 let lz4 = Target.Dependency.target(name: "CLZ4", condition: .when(traits: ["Compression"]))
 
 // MARK: The layers, which docs/internals/architecture.md draws
@@ -127,7 +128,7 @@ let bindings = layer(
     "Sources/Bindings",
     module(
         "TriremeCAPI", "CTriremeAPI", "Trireme", "TriremeClient", "TriremeClientProtocol", "TriremeExecution",
-        "TriremeRuntime", "TriremeServer", "TriremeShards", logging),
+        "TriremeRuntime", "TriremeServer", "TriremeShards", admin, logging),
     .target(name: "CTriremeAPI"))
 
 /// The simulator, and the kit that runs a service in it.
@@ -149,8 +150,9 @@ let programs = layer(
         "TriremeCLISupport", "TriremeCommands", "TriremeReports", "TriremeRuntime", "TriremeTerminal", "TriremeTuning",
         arguments),
     module(
-        "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeCore",
-        "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeReports", "TriremeRuntime",
+        "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeClient",
+        "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeReports",
+        "TriremeRuntime",
         "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),
     module("TriremeCLISupport", "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal", arguments),
     module("TriremeTerminal", "CTrireme", "TriremeConfiguration"),
@@ -188,6 +190,7 @@ let tests = layer(
     "Tests",
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
     executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
+    executable("typed-service", "TriremeAdmin", "TriremeServer", "TriremeShards", path: "EndToEnd/TypedService"),
     // The part of the core's tests that computes.
     .target(
         name: "CoreCluster", dependencies: ["TriremeCore"],

@@ -43,7 +43,7 @@ void test_values(void) {
     unsigned major, minor;
     CHECK(sscanf(trireme_version(), "%u.%u.", &major, &minor) == 2);
     CHECK(!strcmp(trireme_code_name(TRIREME_OK), "ok") && !strcmp(trireme_code_name(TRIREME_OVERLOADED), "overloaded"));
-    CHECK(!strcmp(trireme_code_name(TRIREME_NOT_PERMITTED), "notPermitted"));
+    CHECK(!strcmp(trireme_code_name(TRIREME_NOT_PERMITTED), "notPermitted") && !strcmp(trireme_code_name(TRIREME_CONFLICT), "conflict"));
     CHECK(!strcmp(trireme_code_name(-1), "unknown") && !strcmp(trireme_code_name(1000), "unknown"));
 
     trireme_position position = {{UINT64_MAX, 2}, UINT64_MAX, UINT32_MAX - 1, UINT32_MAX}, parsed;

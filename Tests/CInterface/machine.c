@@ -48,6 +48,7 @@ static void misbehave(const trireme_batch *batch, uint32_t i, trireme_effects *e
     TRY(trireme_emit(effects, batch->count, "x", 1, &why), "the batch has");
     TRY(trireme_emit(effects, i, "x", SIZE_MAX / 2, &why), "at most");
     TRY(trireme_answers_expire(effects, 1, &why), "during query");
+    TRY(trireme_refuse_read(effects, i, &why), "during query");
     TRY(trireme_write(NULL, "x", 1, &why), "writer is NULL");
     reply_word(effects, i, accepted);
     CHECK(trireme_reply(effects, i, "x", 1, &why) == TRIREME_INVALID_ARGUMENT && strstr(why.message, "has a reply already"));
@@ -62,7 +63,7 @@ static void apply(void *state, const trireme_batch *batch, trireme_effects *effe
         CHECK(!batch->stride || (bytes.length == batch->stride && bytes.data == (const char *)batch->commands[0].data + i * batch->stride));
         operation op = operation_of(bytes);
         if (op.kind == ADD) {
-            self->words[TOTAL_WORD] += op.value;
+            self->words[TOTAL_WORD] += op.value + self->observer->miscounts;
             reply_word(effects, i, self->words[TOTAL_WORD]);
             emit_word(effects, i, self->words[TOTAL_WORD]);
             has_emitted = i > 0;
@@ -99,6 +100,11 @@ static void query(const void *state, const trireme_batch *queries, trireme_effec
     CHECK(trireme_emit(effects, 0, "x", 1, NULL) == TRIREME_INVALID_ARGUMENT);
     for (uint32_t i = 0; i < queries->count; i++) {
         operation op = operation_of(queries->commands[i]);
+        if (op.kind == FORBIDDEN) {
+            CHECK(trireme_refuse_read(effects, i + 1, NULL) == TRIREME_INVALID_ARGUMENT);
+            OK(trireme_refuse_read(effects, i, NULL));
+            continue;
+        }
         reply_word(effects, i, op.kind == IS_PAST ? queries->time_us >= op.value : self->words[TOTAL_WORD]);
         if (op.kind == IS_PAST && queries->time_us < op.value) OK(trireme_answers_expire(effects, op.value, NULL));
     }

@@ -15,7 +15,10 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
     {"sessions-and-timers", test_sessions_and_timers}, {"partitions", test_partitions}, {"snapshots", test_snapshots},
     {"holds", test_holds}, {"closing", test_closing}, {"members", test_members},
     {"remote-client", test_remote_client}, {"failover", test_failover}, {"shards", test_shards}, {"one-shard", test_one_shard},
-    {"ended-shard", test_ended_shard},
+    {"ended-shard", test_ended_shard}, {"backup", test_backup}, {"recover", test_recover}, {"resync", test_resync},
+    {"schema", test_schema},
+    // These come last, since the admin page makes the process ignore SIGPIPE.
+    {"admin", test_admin}, {"host-admin", test_host_admin},
 };
 
 // The shell may have started this program with some signals ignored, but SIGPIPE is reset below.
@@ -32,14 +35,14 @@ int main(int argc, char **argv) {
     signal(SIGPIPE, SIG_DFL);
     work_directory = argv[1];
     const char *first_port = getenv("BASE_PORT");
-    next_port = first_port ? (unsigned)atoi(first_port) : 20000;
     int ran = 0;
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         if (argc == 3 && strcmp(argv[2], tests[i].name)) continue;
         printf("%s\n", tests[i].name);
         fflush(stdout);
+        next_port = first_port ? (unsigned)atoi(first_port) : 20000;
         tests[i].run();
-        check_signals();
+        if (!strstr(tests[i].name, "admin")) check_signals();
         ran++;
     }
     CHECK(ran > 0);

@@ -36,6 +36,7 @@ enum {
     TOTAL,     // A query.
     SUM,       // A query of all partitions.
     IS_PAST,   // A query: whether the time has reached `value`.
+    FORBIDDEN, // A query that is refused.
 };
 enum { FIRED = 1000000007, CLOSED = 2000000000, EXPIRED = 3000000000 };
 typedef struct { uint64_t kind, key, value; } operation;
@@ -46,6 +47,7 @@ typedef struct {
     atomic_int created, destroyed, snapshots, pieces, snapshot_ends, restores, lines, failures;
     bool refuses_restore;
     atomic_bool stalls_snapshots;
+    atomic_bool miscounts; // ADD adds one too many.
     int refused_partition; // Not 0: `create` fails for it.
     char failure[1016];
 } observer;
@@ -99,3 +101,4 @@ void check_load(trireme_client *client, uint64_t count, void (*midway)(void *), 
 void test_values(void), test_wrong_options(void), test_attached_client(void), test_sessions_and_timers(void);
 void test_partitions(void), test_snapshots(void), test_holds(void), test_closing(void), test_members(void);
 void test_remote_client(void), test_failover(void), test_shards(void), test_one_shard(void), test_ended_shard(void);
+void test_backup(void), test_recover(void), test_resync(void), test_schema(void), test_admin(void), test_host_admin(void);

@@ -12,7 +12,7 @@ export PKG_CONFIG_PATH=$PREFIX/lib/pkgconfig
 needed=$(ldd "$LIBRARY" | awk '{ print $1 }' | grep -vE '^(linux-vdso|/lib(64)?/ld-linux.*|lib(c|m|gcc_s|stdc\+\+|numa))\.so' || true)
 [ -z "$needed" ] || die "the C library needs libraries that docs/coding/c.md does not name: $needed"
 grep -q 'SONAME.*\[libtrireme\.so\.1\]' <(readelf -d "$LIBRARY") || die "the C library's soname is not libtrireme.so.1"
-declared=$(sed -nE 's/^(int |void |const char \*)(trireme_[a-z_]+)\(.*/\2/p' "$PREFIX/include/trireme.h" | sort)
+declared=$(sed -nE 's/^(int |void |const char \*)(trireme_[a-z_]+)\(.*/\2/p' "$PREFIX"/include/trireme*.h | sort)
 diff <(echo "$declared") <(nm -D --defined-only "$LIBRARY" | awk '{ print $3 }' | sort) \
     || die "the C library exports other names than trireme.h declares"
 for name in $declared; do
@@ -25,7 +25,12 @@ cd "$WORK/source"
 clang -x c++ -std=c++11 -Wall -Wextra -Wpedantic -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C++"
 gcc -std=c99 -Wall -Wextra -Wpedantic -Wpadded -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C99"
 gcc -std=gnu11 -g -Wall -Wextra -Werror -pthread ./*.c "${flags[@]}" -o tests || die "the tests of trireme.h do not build"
-BASE_PORT=$BASE_PORT LD_LIBRARY_PATH=$PREFIX/lib timeout 300 ./tests "$WORK" "$@" >"$WORK/tests.log" 2>"$WORK/stderr.log" || die "a test of trireme.h has failed, or took 300 s"
+# The tests of the schema need a typed service.
+echo "{\"clusterID\": \"$ID\", \"interface\": \"lo\", \"group\": {\"port\": $GROUP}, \"allowSingleCopy\": true, \"durability\": \"memory\",
+    \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\", \"adminAddress\": \"127.0.0.1:$((BASE_PORT + 1))\"}]}" >typed.json
+launch 0 "$WORK/typed.log" "$ROOT/.build/release/typed-service" typed.json 0 "$WORK/typed" "127.0.0.1:$BASE_PORT" --format
+export TYPED_ADDRESS=127.0.0.1:$BASE_PORT
+BASE_PORT=$((BASE_PORT + 20)) LD_LIBRARY_PATH=$PREFIX/lib timeout 300 ./tests "$WORK" "$@" >"$WORK/tests.log" 2>"$WORK/stderr.log" || die "a test of trireme.h has failed, or took 300 s"
 [ ! -s "$WORK/stderr.log" ] || die "the C library wrote to stderr, although it had a log callback"
 
 make -C "$ROOT" uninstall PREFIX="$PREFIX" DESTDIR= >/dev/null

@@ -3,12 +3,13 @@ import Glibc
 import NIOHTTP1
 import Synchronization
 import Testing
+import Trireme
 import TriremeAdmin
 
 @Suite(.timeLimit(.minutes(5))) struct ControlRouteTests {
-    private final class Echo: AdminControl {
+    private final class Echo: Control {
         func onlyReads(_ request: String) -> Bool { request == "look" }
-        func answer(_ request: String, from caller: String) -> AdminAnswer { .text("\(request) by \(caller)") }
+        func answer(_ request: String, from caller: String) -> ControlAnswer { .line("\(request) by \(caller)") }
     }
     private let here: Premises
     private let echo: Echo = Echo()
@@ -29,7 +30,7 @@ import TriremeAdmin
             try await here.client(server.address.port, as: user).send("/control", headers: headers, body: line)
         }
         let done = try await ask("change")
-        #expect(done.body == Array("change by user root at 127.0.0.1".utf8))
+        #expect(done.body == Array("change by user root at 127.0.0.1\n".utf8))
         #expect(try await ask("look", as: "reader").status == 200)
         #expect(try await ask("change", as: "writer").status == 403)
         #expect(try await ask("change", [:]).status == 403)

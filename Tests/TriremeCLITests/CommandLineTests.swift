@@ -165,7 +165,7 @@ import TriremeTerminal
         let path = temporary()
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
-        #expect(throws: CLIError.self) { try ControlSocket.ask("restart 1", in: path) }
+        #expect(throws: ControlError.self) { try ControlSocket.ask("restart 1", in: path) }
         let socket = try ControlSocket(in: path)
         // Asked from a thread of its own: one that waits for an answer must not take a thread of the tests' pool.
         let asked = Asking("restart 1", in: path)
@@ -175,13 +175,13 @@ import TriremeTerminal
         while refused.outcome == nil {
             socket.serve(milliseconds: 100) { _ in throw CLIError("there is no replica 9") }
         }
-        #expect(throws: CLIError.self) { try refused.outcome?.get() }
+        #expect(throws: ControlError.self) { try refused.outcome?.get() }
         #expect(throws: ControlSocket.NoAnswer.self) { try ControlSocket.ask("late", in: path, timeoutSeconds: 1) }
         socket.serve(milliseconds: 100) { request in
             Issue.record("\(request) is carried out, though nobody waits for it")
             return ""
         }
-        #expect(throws: CLIError.self) { try ControlSocket(in: path) }
+        #expect(throws: ControlError.self) { try ControlSocket(in: path) }
     }
 }
 

@@ -15,7 +15,7 @@ public struct BackupSummary: Sendable, Equatable {
     public let digest: UInt64?
     private let checksum: UInt32
 
-    init(_ backup: BackupDescription) {
+    package init(_ backup: BackupDescription) {
         clusterID = ClusterID(backup.owner.cluster)!
         (slot, timestamp, digest, checksum) = (backup.slot, backup.timestamp, backup.digest, backup.checksum)
     }

@@ -100,7 +100,7 @@ public final class Replica: Sendable {
     package convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
         machine: StateMachines, placement: Placement? = nil, beforeVoting: @escaping @Sendable () -> String? = { nil },
-        logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
+        lead: HostLead? = nil, logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
         let start = Start(machine: machine)
         let dataDirectory = absolute(dataDirectory)
@@ -127,6 +127,7 @@ public final class Replica: Sendable {
         }
         try self.init(
             try result.mapError(wording.of).get(), configuration, dataDirectory: dataDirectory, logger: logger)
+        host.operatorAccess.open(to: host, directory: dataDirectory, logger: logger, lead: lead)
     }
 
     /// For a host that runs already: the benchmark starts its own.

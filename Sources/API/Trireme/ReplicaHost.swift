@@ -28,6 +28,7 @@ package final class ReplicaHost: Sendable {
         ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
     }
     private let hasDroppedTags = Flag()
+    package let operatorAccess: OperatorAccess = OperatorAccess()
     /// Those in force.
     var quorums: Quorums { board.report.quorums ?? reactor.options.engine.core.quorums }
     /// What the replica was started with.
@@ -321,6 +322,7 @@ package final class ReplicaHost: Sendable {
     package func stop() {
         for chore in chores { chore.cancel() }
         ending.stop()
+        operatorAccess.close()
     }
     /// Refuses new commands, and waits until those in flight have their outcomes, or until the deadline on the monotonic clock.
     func drainClients(by deadline: UInt64) async {
@@ -335,6 +337,7 @@ package final class ReplicaHost: Sendable {
     func stop(by deadline: UInt64) {
         for chore in chores { chore.cancel() }
         ending.stop(by: deadline)
+        operatorAccess.close()
         feeds.close()
     }
 }

@@ -89,7 +89,7 @@ extension TriremeError {
         .unavailable, "the read was not answered within its timeout: try again, or use another replica")
     static let unreadable = TriremeError(
         .invalidArgument,
-        "the state machine answers no such reads: implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions"
+        "the state machine has refused the read, or answers no such reads: implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions"
     )
     static let unknownPosition = TriremeError(
         .invalidArgument,

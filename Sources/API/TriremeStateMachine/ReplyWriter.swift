@@ -134,6 +134,9 @@ public struct ReplyWriter: ~Copyable, ReplyOutput {
     /// The state machine answers no reads.
     mutating func refuseReads() { while isWanted, left > 0 { finish(as: .unreadable) } }
 
+    /// The state machine refuses the next read alone.
+    package mutating func refuseRead() { if isWanted, left > 0 { finish(as: .unreadable) } }
+
     /// Stores a fault in place of the open reply.
     @usableFromInline
     mutating func finish(as fault: ReplyFault) {

@@ -28,3 +28,8 @@ AT(trireme_subscription, shard_count, 72);
 AT(trireme_completion, session, 80);
 AT(trireme_client_status, session, 16);
 AT(trireme_shard, session, 16);
+AT(trireme_connect_options, schema, 72);
+AT(trireme_backup_file, key_file, 16);
+AT(trireme_backup_summary, time_us, 48);
+AT(trireme_survival, slots_left_out, 48);
+AT(trireme_recovery, accepts_loss, 24);

@@ -10,7 +10,7 @@ extension Replica {
     /// await admin.stop()
     /// ```
     ///
-    /// Keep the result: the server ends when nobody refers to it. Nobody can change anything through it. Anybody who reaches the address can
+    /// Keep the result: the server ends when nobody refers to it. Only ``Configuration/isOperable`` lets administrators send commands through it. Anybody who reaches the address can
     /// read the pages, unless the configuration has a `usersFile` or a `tls.clientAuthority`. Those and `tls` need the trait `Encryption`.
     /// The replica tells the other members the address, so that their live pages show it too. It keeps a loopback address to
     /// itself, unless it is a member at a loopback address.

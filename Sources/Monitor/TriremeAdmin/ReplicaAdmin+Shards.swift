@@ -73,6 +73,9 @@ private final class EmbeddedHostSite: AdminPages {
     private func refresh() {
         let ((replicas, failures), configuration) = (shards(), present())
         site.adopt(configuration)
+        if let control = replicas.values.lazy.compactMap(\.host.operatorAccess.control?.lead?.control).first {
+            site.control.attach(control)
+        }
         pages.withLock { pages in
             for shard in pages.keys where configuration.shard(shard)?.seat(of: host) == nil {
                 pages[shard] = nil

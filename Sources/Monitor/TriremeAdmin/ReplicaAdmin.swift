@@ -1,7 +1,7 @@
 // The admin server of one replica or of a host's shards, embedded or in the daemon.
 import Trireme
 
-/// An HTTP server that shows a replica to browsers, Prometheus and load balancers. It changes nothing.
+/// An HTTP server that shows a replica to browsers, Prometheus and load balancers.
 ///
 /// It runs until ``stop()``, or until nobody refers to it any more. It does not keep its replica alive. When the replica ends, the
 /// server goes on, and `/healthz` and `/readyz` answer 503.

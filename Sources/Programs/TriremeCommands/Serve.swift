@@ -1,7 +1,6 @@
 // `trireme serve`: one replica with the key-value service, or the shards of one host, until it is told to end.
 import ArgumentParser
 import CTrireme
-import Dispatch
 import Glibc
 import Logging
 import Trireme
@@ -174,7 +173,7 @@ struct Serve: ParsableCommand {
         Announcer.warn(member.keep(in: data))
         let signals = ServeSignals(
             signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
-            onReload: served.links.reloadAccess
+            onReload: served.sharding.reloadAccess
         ) { served.keys }
         let control = HostControl(served, directory: data, isLocalCluster: parent != nil)
         try served.start(host.plan, joins: join, founding: founding)
@@ -184,10 +183,9 @@ struct Serve: ParsableCommand {
         // The command that has removed this host may be asking it.
         var leftAt: ContinuousClock.Instant?
         while anyRuns, leftAt.map({ .now < $0 + .seconds(2) }) != false, signals.goesOn() {
-            if leftAt == nil, served.links.steward.hasLeft { leftAt = .now }
+            if leftAt == nil, served.steward.hasLeft { leftAt = .now }
             control.serve(milliseconds: 100)
             watch.review(served.shards)
-            served.recordRanges()
         }
         let hasFailed = !anyRuns
         Announcer.warn(announcer.manager.stopping())
@@ -265,34 +263,4 @@ struct Serve: ParsableCommand {
                 : "trireme serve: durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember)"
         )
     }
-}
-
-/// Runs asynchronous work to its end on other threads while the main thread waits.
-package func blocking<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value {
-    let done = DispatchSemaphore(value: 0)
-    let box = ResultBox<Value>()
-    Task.detached {
-        do {
-            box.result = .success(try await body())
-        } catch {
-            box.result = .failure(error)
-        }
-        done.signal()
-    }
-    done.wait()
-    return try box.result!.get()
-}
-
-func blocking(_ body: @escaping @Sendable () async -> Void) {
-    let done = DispatchSemaphore(value: 0)
-    Task.detached {
-        await body()
-        done.signal()
-    }
-    done.wait()
-}
-
-/// Written before the semaphore is signalled, read after.
-private final class ResultBox<Value>: @unchecked Sendable {
-    var result: Result<Value, any Error>?
 }

@@ -4,7 +4,8 @@ import ArgumentParser
 package enum ServerCommands {
     /// Those that run replicas, talk to them, or prepare their data directories.
     package static let operating: [any ParsableCommand.Type] = [
-        Serve.self, Cluster.self, Status.self, Member.self, HostCommand.self, ShardCommand.self, BackupCommand.self,
+        Serve.self, Cluster.self, Status.self, Call.self, Member.self, HostCommand.self, ShardCommand.self,
+        BackupCommand.self,
         RestoreCommand.self,
         RecoverCommand.self, Keygen.self, UserCommand.self,
     ]

@@ -1,19 +1,12 @@
 // Numbers and tables for people.
+import TriremeConfiguration
 
 package enum Format {
     /// An `Int` holds it. Another host may send any number.
     private static let largest: Double = 9e18
 
     /// With thousands apart: 11,204,512.
-    package static func grouped(_ value: some BinaryInteger) -> String {
-        var digits = String(value)
-        var out = ""
-        while digits.count > 3 {
-            out = "," + digits.suffix(3) + out
-            digits.removeLast(3)
-        }
-        return digits + out
-    }
+    package static func grouped(_ value: some BinaryInteger) -> String { value.grouped }
 
     package static func fixed(_ value: Double, _ places: Int) -> String {
         guard abs(value) < largest else { return "-" }

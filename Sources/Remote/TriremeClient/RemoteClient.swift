@@ -50,6 +50,7 @@ public final class RemoteClient: @unchecked Sendable {
     public var replica: String? { endpoint?.description }
     var endpoint: Endpoint? { connector.replica }
     package var map: ShardMap? { connector.map }
+    var toldSchema: ServiceSchema.Stored? { connector.toldSchema }
     package var isOfRemovedShard: Bool { connector.refusal?.isShardRemoval == true }
     private var hasArrived: Bool { connector.replica != nil || connector.map != nil }
     /// All addresses that the client would try: those of its settings, and those of the members.

@@ -51,6 +51,8 @@ public struct RemoteSettings: Sendable {
 
     /// Of a typed client, which compares it with the service's.
     package var schema: ServiceSchema?
+    /// Of a client without types, which asks for the service's.
+    var asksForSchema: Bool = false
 
     /// The defaults, with the addresses to begin with.
     public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {

@@ -11,7 +11,9 @@ package struct HostStart: Sendable {
     let user: ShardHost.User?
     let logger: Logger
     let onFailure: ShardHost.FailureHandler?
-    var hasTransactions: Bool = false
+    let lead: HostLead
+    /// Set for a service with transactions.
+    var transactions: TransactionCoding.Encoder?
     /// Set for a service whose ranges can move.
     var moves: TransactionCoding.Encoder?
     var schema: ServiceSchema?
@@ -22,10 +24,13 @@ package struct HostStart: Sendable {
     ) {
         (self.configuration, self.id, self.dataDirectory) = (configuration, id, absolute(dataDirectory))
         (self.format, self.joins, self.user, self.logger, self.onFailure) = (format, joins, user, logger, onFailure)
+        lead = HostLead { configuration }
     }
 
     func checkReach(in file: Configuration) throws(TriremeError) {
-        guard hasTransactions, let obstacle = HostLinks.obstacle(in: file, at: id, hasUser: user != nil) else { return }
+        guard transactions != nil, let obstacle = HostLinks.obstacle(in: file, at: id, hasUser: user != nil) else {
+            return
+        }
         throw TriremeError(.invalidConfiguration, obstacle)
     }
 }
@@ -37,6 +42,7 @@ package struct ShardStart: Sendable {
     let part: HostPlan.Part
     let mode: HostDirectory.Mode
     let beforeVoting: @Sendable () -> String?
+    let lead: HostLead
     let logger: Logger
     let onFailure: @Sendable (TriremeError) async -> Void
 
@@ -47,7 +53,7 @@ package struct ShardStart: Sendable {
         try await Replica(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
             joins: mode == .join, machine: machine, placement: part.placement,
-            beforeVoting: beforeVoting, logger: logger,
+            beforeVoting: beforeVoting, lead: lead, logger: logger,
             onFailure: onFailure)
     }
 }

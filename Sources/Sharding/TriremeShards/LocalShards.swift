@@ -131,7 +131,8 @@ final class LocalShards: HostRunner {
             let mode = try await awayFromTasks { Result { () throws(TriremeError) in try incarnation.mode() } }.get()
             let replica = try await starting(
                 ShardStart(
-                    part: part, mode: mode, beforeVoting: incarnation.beforeVoting, logger: part.logger(start.logger),
+                    part: part, mode: mode, beforeVoting: incarnation.beforeVoting, lead: start.lead,
+                    logger: part.logger(start.logger),
                     onFailure: onFailure))
             await awayFromTasks { incarnation.noteStarted() }
             do throws(TriremeError) { try incarnation.route(to: replica) } catch {

@@ -48,7 +48,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     ) async throws(TriremeError) {
         let coder = try ServiceCoder<Service>()
         var start = start
-        start.hasTransactions = Service.self is any TransactionalService.Type
+        start.transactions = Service.self is any TransactionalService.Type ? coder.wires.steps : nil
         start.moves = Service.self is any MovableService.Type ? coder.wires.steps : nil
         start.schema = coder.wires.schema
         try start.configuration.validate()
@@ -66,7 +66,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
             return replica
         }
         router = ServiceRouter(raw.router, coder, usage: raw.links.usage)
-        if start.hasTransactions { raw.links.tend(signals, coder.wires.steps, logger: start.logger) }
+        if let steps = start.transactions { raw.links.tend(signals, steps, logger: start.logger) }
     }
 
     /// Submits a command to the shard of its key, and waits for its reply.

@@ -34,6 +34,7 @@ public final class ShardHost: Sendable {
     let local: LocalShards
     let links: HostLinks
     let steward: Steward
+    private let control: EmbeddedControl?
     package var router: ShardRouter { links.router }
 
     /// Starts the host's shards side by side, and returns when each of them runs or has failed.
@@ -87,6 +88,7 @@ public final class ShardHost: Sendable {
             links,
             Steward(local.base, links, moves: start.moves.map { Coordinator(links.router, $0) }, logger: start.logger)
         )
+        control = start.configuration.isOperable ? EmbeddedControl(local, links, steward) : nil
         steward.start(local)
     }
 
@@ -191,6 +193,7 @@ public final class ShardHost: Sendable {
     ///
     /// A replica that ``restart(shard:joins:)`` is starting meanwhile ends before that call throws.
     public func stop() {
+        control?.close()
         local.stop()
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
@@ -204,6 +207,7 @@ public final class ShardHost: Sendable {
     package func waitForStarts() { local.waitForStarts() }
     /// Ends each replica as ``Replica/stop(within:)`` does, all side by side. It also waits for a restart in progress.
     public func stop(within timeout: Duration) async {
+        control?.close()
         await local.stop(within: timeout)
         await router.close(timeout: min(timeout, .seconds(1)))
     }

@@ -82,8 +82,11 @@ final class Chore: @unchecked Sendable {
     private static let everyNanoseconds: UInt64 = 250_000_000
     private let timer: any DispatchSourceTimer
 
-    init(_ label: String, _ body: @escaping @Sendable () -> Void) {
-        timer = DispatchSource.makeTimerSource(queue: DispatchQueue(label: label))
+    convenience init(_ label: String, _ body: @escaping @Sendable () -> Void) {
+        self.init(on: DispatchQueue(label: label), body)
+    }
+    init(on queue: DispatchQueue, _ body: @escaping @Sendable () -> Void) {
+        timer = DispatchSource.makeTimerSource(queue: queue)
         // The chores of all shards come at the same moments, so that they share a wake-up.
         let now = DispatchTime.now().uptimeNanoseconds
         timer.schedule(

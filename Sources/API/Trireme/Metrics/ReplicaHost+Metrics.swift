@@ -26,3 +26,20 @@ extension ReplicaHost {
         ]
     }
 }
+
+extension MetricFamily {
+    /// What stands before a replica's counters.
+    package static func identity(cluster: ClusterID, replica: Int, isReady: Bool) -> [MetricFamily] {
+        let labels = [
+            Label("version", TriremeVersion.text), Label("cluster", "\(cluster)"), Label("replica", "\(replica)"),
+        ]
+        return [
+            MetricFamily(
+                name: "trireme_info", help: "Which replica this is, and its release.", kind: .gauge,
+                samples: [.init(labels: labels, value: 1)]),
+            MetricFamily(
+                name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
+                samples: [.init(value: isReady ? 1 : 0)]),
+        ]
+    }
+}

@@ -167,6 +167,7 @@ package enum ClusterFile {
         read.announcedMembers = file.int("announcedMembers") ?? read.announcedMembers
         read.gathersVotes = file.bool("gatherVotes")
         read.allowSingleCopy = file.bool("allowSingleCopy") ?? read.allowSingleCopy
+        read.isOperable = file.bool("operable") ?? read.isOperable
         read.allowMemoryFileSystem = file.bool("allowMemoryFileSystem") ?? read.allowMemoryFileSystem
         read.segmentMebibytes = file.int("log.segmentMebibytes") ?? read.segmentMebibytes
         read.segments = file.int("log.segments") ?? read.segments

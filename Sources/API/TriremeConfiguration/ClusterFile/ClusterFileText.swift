@@ -105,6 +105,7 @@ package enum ClusterFileText {
         if configuration.allowMemoryFileSystem {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
         }
+        if configuration.isOperable { all.append(.init(name: "operable", value: .bool(true))) }
         if let keyFile = configuration.keyFile { all.append(.init(name: "keyFile", value: .string(keyFile))) }
         if let encryption = configuration.encryption {
             all.append(.init(name: "encryption", value: .string(encryption.rawValue)))

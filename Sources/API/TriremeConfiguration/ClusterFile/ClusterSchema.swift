@@ -71,6 +71,7 @@ enum ClusterSchema {
         ("gatherVotes", .boolean, false),
         ("allowSingleCopy", .boolean, false),
         ("allowMemoryFileSystem", .boolean, false),
+        ("operable", .boolean, false),
         ("log.segmentMebibytes", .integer, false),
         ("log.segments", .integer, false),
         ("batchBytes", .integer, false),

@@ -27,3 +27,16 @@ extension String {
         return String(text)
     }
 }
+
+extension BinaryInteger {
+    /// With thousands apart: 11,204,512.
+    package var grouped: String {
+        var digits = String(self)
+        var out = ""
+        while digits.count > 3 {
+            out = "," + digits.suffix(3) + out
+            digits.removeLast(3)
+        }
+        return digits + out
+    }
+}

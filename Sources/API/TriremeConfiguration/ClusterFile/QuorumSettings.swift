@@ -154,6 +154,7 @@ extension SettingsTree {
         case .bool(let bool): "\(bool)"
         case .int(let int): "\(int)"
         case .double(let double): "\(double)"
+        case .literal(let text): text
         case .string(let string): "\"\(string)\""
         case .array: "a list of other things"
         case .object: "an object"

@@ -9,12 +9,13 @@ struct SettingsParser {
     let bytes: [UInt8]
     private(set) var offset = 0
     private var depth = 0
+    private let keepsLiterals: Bool
 
-    private init(_ bytes: [UInt8]) { self.bytes = bytes }
+    private init(_ bytes: [UInt8], keepsLiterals: Bool) { (self.bytes, self.keepsLiterals) = (bytes, keepsLiterals) }
 
     /// - Parameter bytes: UTF-8.
-    static func parse(_ bytes: [UInt8]) throws(TriremeError) -> SettingsTree {
-        var parser = SettingsParser(bytes)
+    static func parse(_ bytes: [UInt8], keepsLiterals: Bool = false) throws(TriremeError) -> SettingsTree {
+        var parser = SettingsParser(bytes, keepsLiterals: keepsLiterals)
         try parser.skipBlanks()
         guard parser.current != nil else {
             throw TriremeError(
@@ -184,6 +185,7 @@ struct SettingsParser {
             offset = start
             throw refusal(at: start, "\(Self.excerpt(word())) is not a JSON number, such as 1500")
         }
+        if keepsLiterals { return .literal(String(decoding: bytes[start..<end], as: UTF8.self)) }
         if !isFraction, !isPower, end - digits < 19 {
             let number = bytes[digits..<end].reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) }
             return .int(isNegative ? -number : number)

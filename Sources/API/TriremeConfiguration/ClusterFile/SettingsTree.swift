@@ -6,6 +6,8 @@ package enum SettingsTree {
     case bool(Bool)
     case int(Int)
     case double(Double)
+    /// A number as it is written. Only ``init(exactJSON:)`` gives it, and no other number.
+    case literal(String)
     case string(String)
     case array([SettingsTree])
     case object([String: SettingsTree])
@@ -16,6 +18,12 @@ package enum SettingsTree {
         self = try SettingsParser.parse(SettingsEncoding.utf8(Array(json.utf8)))
     }
 
+    /// Keeps all digits of each number.
+    package init(exactJSON bytes: [UInt8]) throws(TriremeError) {
+        guard bytes.contains(where: { $0 > 32 }) else { throw TriremeError(.invalidArgument, "it is empty") }
+        self = try SettingsParser.parse(SettingsEncoding.utf8(bytes), keepsLiterals: true)
+    }
+
     /// The settings of this tree. A `null` counts as absent. A name with points, as the documentation writes it, is a path, too.
     func flattened(_ path: [String] = []) -> [(path: [String], value: Setting)] {
         switch self {
@@ -23,7 +31,7 @@ package enum SettingsTree {
         case .bool(let bool): [(path, .bool(bool))]
         case .int(let int): [(path, .int(int))]
         case .double(let double): [(path, .double(double))]
-        case .string(let string): [(path, .string(string))]
+        case .string(let string), .literal(let string): [(path, .string(string))]
         case .object(let members):
             members.sorted { $0.key < $1.key }.flatMap {
                 $0.value.flattened(

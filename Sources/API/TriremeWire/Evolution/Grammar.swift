@@ -132,14 +132,18 @@
     /// The value without the added fields that the type does not have; `nil` if it has another case.
     package func trimmed(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {
         var inPlace = WireBuffer()
-        var wire = WireBuffer()
-        guard join(bytes, .drop, into: &inPlace), inPlace.withBytes({ split($0, into: &wire) }) else { return nil }
-        return wire.withBytes { Array($0) }
+        return join(bytes, .drop, into: &inPlace) ? inPlace.withBytes(onWire) : nil
     }
     /// The value with its added fields in their places; `nil` if the bytes are none.
-    package func inPlace(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {
+    package func inPlace(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? { inPlace(bytes, strangers: .refuse) }
+    package func inPlace(_ bytes: UnsafeRawBufferPointer, strangers: Strangers) -> [UInt8]? {
         var buffer = WireBuffer()
-        return join(bytes, .refuse, into: &buffer) ? buffer.withBytes { Array($0) } : nil
+        return join(bytes, strangers, into: &buffer) ? buffer.withBytes { Array($0) } : nil
+    }
+    /// The reverse of ``inPlace(_:strangers:)``.
+    package func onWire(_ inPlace: UnsafeRawBufferPointer) -> [UInt8]? {
+        var wire = WireBuffer()
+        return split(inPlace, into: &wire) ? wire.withBytes { Array($0) } : nil
     }
     /// How many bytes precede the trailer; `nil` if they are no value.
     package func lengthWithoutAdditions(_ bytes: UnsafeRawBufferPointer) -> Int? {

@@ -72,8 +72,11 @@ func store(_ text: String, in target: UnsafeMutableRawBufferPointer) {
     target[count] = 0
 }
 
-/// Writes all of a text and a NUL, or fails.
-func store(whole text: String, at target: UnsafeMutableRawPointer?, capacity: Int) throws(TriremeError) {
+/// Writes all of a text and a NUL, or fails. It sets `length` in both cases.
+func store(
+    whole text: String, at target: UnsafeMutableRawPointer?, capacity: Int, length: UnsafeMutablePointer<Int>? = nil
+) throws(TriremeError) {
+    length?.pointee = text.utf8.count
     let needed = text.utf8.count + 1
     guard UInt(bitPattern: capacity) >= needed else {
         throw .argument("the capacity is \(capacity) bytes, and the text needs \(needed): pass a larger buffer")

@@ -11,6 +11,7 @@ private let codeNames: [StaticString] = [
     "storage", "network", "unsupportedMachine", "unsupportedVersion", "stateMachine", "unavailable", "overloaded",
     "commandTooLarge", "unattainableDurability", "stopped", "notSubmitted", "outcomeUnknown", "expired", "sessionEnded",
     "tooManySessions", "replyDropped", "numberRetired", "trimmed", "internal", "unauthenticated", "notPermitted",
+    "conflict",
 ]
 private let codeNumbers: [String: Int32] = Dictionary(
     uniqueKeysWithValues: codeNames.enumerated().map { ($1.description, Int32($0 + 1)) })
@@ -21,6 +22,17 @@ private let phrases: [(swift: String, c: String)] = [
     ("format: true", "TRIREME_FORMAT"), ("joins: true", "TRIREME_JOIN"), ("force: true", "force"),
     ("Replica.addMember", "trireme_change_members"), ("Replica.setRole", "trireme_change_members"),
     ("Replica.members", "trireme_get_members"), ("Replica.configurationInForce", "trireme_get_configuration"),
+    ("Replica.resync(from:)", "trireme_resync"), ("Replica.resync()", "trireme_resync"),
+    ("the parameter from:", "the argument from"), ("Replica.restore", "trireme_restore"),
+    ("Replica.recover with beforeSlot:", "trireme_recover with before_slot"), ("Replica.recover", "trireme_recover"),
+    ("Replica.backup(to:allowStale: true)", "trireme_backup with TRIREME_ALLOW_STALE"),
+    ("Replica.backup(to:)", "trireme_backup"), ("allowStale: true", "TRIREME_ALLOW_STALE"),
+    ("with keyFile:", "with key_file"), ("without keyFile:", "without key_file"),
+    (
+        "implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions",
+        "check the query, and the replica's log"
+    ),
+    ("serveAdmin: ", ""), ("on: \"", "\""), ("ReplicaAdmin.reload()", "trireme_reload_access"),
     ("Replica.hold", "trireme_set_hold"), ("atMostBytes", "bound_bytes"), ("oldestUnanswered", "oldest_unanswered"),
     (", or take the numbers from SessionNumbers", ""), ("silenceTimeout", "silence_timeout_ms"),
     ("or start a Replica", "or call trireme_open"), ("renewsSession is off", "TRIREME_ONE_SESSION is set"),

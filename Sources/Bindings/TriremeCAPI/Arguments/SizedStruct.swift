@@ -24,6 +24,9 @@ extension trireme_subscription: SizedStruct { static var leastSize: Int { 24 } }
 extension trireme_completion: SizedStruct { static var leastSize: Int { 72 } }
 extension trireme_client_status: SizedStruct { static var leastSize: Int { 16 } }
 extension trireme_shard: SizedStruct { static var leastSize: Int { 8 } }
+extension trireme_backup_file: SizedStruct { static var leastSize: Int { 16 } }
+extension trireme_backup_summary: SizedStruct { static var leastSize: Int { 8 } }
+extension trireme_recovery: SizedStruct { static var leastSize: Int { 32 } }
 
 /// A larger size is taken for a field that was never set.
 private var mostSize: Int { 4_096 }

@@ -125,6 +125,7 @@ extension RemoteSettings {
             privateKey: text(options.tls_private_key))
         if Int(options.flags) & TRIREME_TLS != 0 || tls != RemoteSettings.TLS() { self.tls = tls }
         renewsSession = Int(options.flags) & TRIREME_ONE_SESSION == 0
+        schema = options.schema.map { SchemaHandle.at(UnsafeRawPointer($0)).coder.schema }
         if options.outstanding > 0 { outstanding = Int(options.outstanding) }
         if options.session_idle_ms > 0 { sessionIdle = .milliseconds(options.session_idle_ms) }
         if options.silence_timeout_ms > 0 { silenceTimeout = .milliseconds(options.silence_timeout_ms) }

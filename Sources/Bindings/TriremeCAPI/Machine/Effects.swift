@@ -110,6 +110,17 @@ struct Effects {
         events.pointee.emit(event)
     }
 
+    mutating func refuseRead(_ index: UInt32) throws(TriremeError) {
+        guard let replies, call == .queries else { throw misplaced("a refusal", needs: "query") }
+        guard index < count else { throw outOfRange(Int(index)) }
+        guard index == next, straightCount > 0 else {
+            throw .argument(
+                "query \(index) is refused out of turn; reply to the queries before it first, in their order")
+        }
+        next += 1
+        replies.pointee.refuseRead()
+    }
+
     func expire(at timestamp: UInt64) throws(TriremeError) {
         guard let replies, call == .queries else { throw misplaced("an expiry", needs: "query") }
         replies.pointee.expires(at: timestamp)
@@ -162,4 +173,9 @@ public func emitEvent(
 @_cdecl("trireme_answers_expire")
 public func expireAnswers(_ pointer: OpaquePointer?, _ timestamp: UInt64, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in try effects(pointer).pointee.expire(at: timestamp) }
+}
+
+@_cdecl("trireme_refuse_read")
+public func refuseRead(_ pointer: OpaquePointer?, _ index: UInt32, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in try effects(pointer).pointee.refuseRead(index) }
 }

@@ -18,11 +18,11 @@ final class Listening: Sendable {
             return new.port
         }
     }
-    fileprivate func reloadAccess() throws(TriremeError) {
-        guard let listener = listener.withLock({ $0 }) else {
-            throw .argument("the replica does not listen, so it has read no users: call trireme_listen first")
-        }
+    /// Returns whether it listens.
+    fileprivate func reloadAccess() throws(TriremeError) -> Bool {
+        guard let listener = listener.withLock({ $0 }) else { return false }
         try listener.reloadAccess()
+        return true
     }
     func stop() { listener.withLock { $0.take()?.stop() } }
 }
@@ -42,7 +42,15 @@ public func startListening(
 
 @_cdecl("trireme_reload_access")
 public func reloadAccess(_ pointer: UnsafeRawPointer?, _ error: ErrorPointer) -> Int32 {
-    reporting(to: error) { () throws(TriremeError) in try ReplicaHandle.at(pointer).listening.reloadAccess() }
+    reporting(to: error) { () throws(TriremeError) in
+        let handle = try ReplicaHandle.at(pointer)
+        // A certificate that one of them refuses must not keep a removed user in at the other.
+        let admin = Result { () throws(TriremeError) in try handle.admin.reloadAccess() }
+        let (listens, servesAdmin) = (try handle.listening.reloadAccess(), try admin.get())
+        guard listens || servesAdmin else {
+            throw .argument("the replica does not listen, so it has read no users: call trireme_listen first")
+        }
+    }
 }
 
 @_cdecl("trireme_stop_listening")

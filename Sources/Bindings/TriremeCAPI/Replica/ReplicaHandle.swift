@@ -8,6 +8,7 @@ import TriremeExecution
 final class ReplicaHandle: @unchecked Sendable {
     let replica: Replica
     let listening: Listening = Listening()
+    let admin: AdminPort = AdminPort()
     /// `nil` for a shard of a host, which owns the handle, the notices and the states.
     private let notices: Notices?
     private let states: CallbackStates?
@@ -41,6 +42,11 @@ final class ReplicaHandle: @unchecked Sendable {
             throw error
         }
         (self.notices, self.states) = (notices, states)
+        guard configuration.servesAdmin(at: id) else { return }
+        do { try admin.serve(replica, on: nil) } catch {
+            end()
+            throw error
+        }
     }
 
     static func checked(_ options: trireme_options) throws(TriremeError) -> (Configuration, directory: String) {
@@ -88,6 +94,7 @@ final class ReplicaHandle: @unchecked Sendable {
                 format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
                 machine: machines, load: nil, countersPath: directory + "/counters", logger: logger, wording: wording,
                 onFailure: { notices.tell(failure: TriremeError($0.code, wording.of($0.message))) })
+            host.operatorAccess.open(to: host, directory: directory, logger: logger)
             return try Replica(host, configuration, dataDirectory: directory, logger: logger)
         } catch {
             throw TriremeError(error.code, wording.of(error.message))
@@ -100,6 +107,7 @@ final class ReplicaHandle: @unchecked Sendable {
     func end() {
         replica.stop()
         listening.stop()
+        admin.stop()
         // An earlier stop may have given up on a callback that still uses its state.
         while replica.host.isLeftBehind { usleep(10_000) }
         replica.stop()
@@ -136,7 +144,7 @@ public func openReplica(
 public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let replica = try ReplicaHandle.at(pointer).replica
-        try blocking { await replica.stop(within: .milliseconds(timeout)) }
+        blocking { await replica.stop(within: .milliseconds(timeout)) }
     }
 }
 

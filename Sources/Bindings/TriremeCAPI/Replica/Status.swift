@@ -55,7 +55,20 @@ public func getConfiguration(
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let json = ClusterFileText.json(try ReplicaHandle.at(pointer).replica.configurationInForce).text
-        length?.pointee = json.utf8.count
-        try store(whole: json, at: target, capacity: capacity)
+        try store(whole: json, at: target, capacity: capacity, length: length)
+    }
+}
+
+@_cdecl("trireme_get_metrics")
+public func getMetrics(
+    _ pointer: UnsafeRawPointer?, _ target: UnsafeMutableRawPointer?, _ capacity: Int,
+    _ length: UnsafeMutablePointer<Int>?, _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let replica = try ReplicaHandle.at(pointer).replica
+        let status = replica.status
+        let identity = MetricFamily.identity(
+            cluster: replica.host.cluster, replica: replica.host.board.report.me, isReady: status.isReady)
+        try store(whole: MetricFamily.text(identity + replica.metrics), at: target, capacity: capacity, length: length)
     }
 }

@@ -60,6 +60,7 @@ final class HostHandle: @unchecked Sendable {
     private let started: Started
     private let notices: Notices
     private let machines: Machines
+    private let admin: AdminPort = AdminPort()
     /// The hosts' ports, which tell where a shard is.
     private let guides: [String]
 
@@ -89,11 +90,17 @@ final class HostHandle: @unchecked Sendable {
         }
         (self.started, self.notices, self.machines) = (started, notices, machines)
         guides = configuration.guideAddresses
+        guard configuration.servesAdmin(at: host.id) else { return }
+        do { try admin.serve(host, on: nil) } catch {
+            end()
+            throw error
+        }
     }
 
     /// No callback is called after it.
     fileprivate func end() {
         host.stop()
+        admin.stop()
         // A shard that the directory has just brought may still be starting.
         host.waitForStarts()
         Self.end(started, notices, machines)
@@ -104,10 +111,15 @@ final class HostHandle: @unchecked Sendable {
         machines.destroy()
     }
 
-    fileprivate func stop(within timeout: Duration) throws(TriremeError) {
-        try blocking { [host] in await host.stop(within: timeout) }
+    fileprivate func stop(within timeout: Duration) {
+        blocking { [host] in await host.stop(within: timeout) }
     }
-    fileprivate func reloadAccess() throws(TriremeError) { try host.reloadAccess() }
+    fileprivate func reloadAccess() throws(TriremeError) {
+        let admin = Result { () throws(TriremeError) in try self.admin.reloadAccess() }
+        try host.reloadAccess()
+        _ = try admin.get()
+    }
+    fileprivate func serveAdmin(on address: String?) throws(TriremeError) -> Int { try admin.serve(host, on: address) }
 
     fileprivate func replica(of shard: Int) throws(TriremeError) -> ReplicaHandle {
         if let handle = started.handles.withLock({ $0[shard] }), host.hasSeat(in: shard) { return handle }
@@ -191,5 +203,16 @@ public func attachToHost(
             try HostHandle.at(pointer).client(
                 options == nil ? trireme_connect_options() : trireme_connect_options(from: options, "options"))
         }
+    }
+}
+
+@_cdecl("trireme_serve_host_admin")
+public func serveHostAdmin(
+    _ pointer: UnsafeRawPointer?, _ address: UnsafePointer<CChar>?, _ port: UnsafeMutablePointer<UInt16>?,
+    _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let found = try HostHandle.at(pointer).serveAdmin(on: text(address))
+        port?.pointee = UInt16(found)
     }
 }

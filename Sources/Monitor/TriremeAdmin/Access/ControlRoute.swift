@@ -2,17 +2,9 @@
 import Synchronization
 import Trireme
 
-/// What answers the requests of the control socket.
-package protocol AdminControl: AnyObject, Sendable {
-    /// Whether a user who may only read can ask this.
-    func onlyReads(_ request: String) -> Bool
-    /// - Parameter caller: names the user and its address, for the log.
-    func answer(_ request: String, from caller: String) async -> AdminAnswer
-}
-
 package final class ControlRoute: Sendable {
     private struct State {
-        weak var control: (any AdminControl)?
+        weak var control: (any Control)?
     }
     private let gate: AdminGate
     private let absence: String
@@ -26,17 +18,18 @@ package final class ControlRoute: Sendable {
         self.absence = absence
     }
 
-    convenience init(gate: AdminGate, wording: Wording) {
+    convenience init(gate: AdminGate, wording: Wording, isOperable: Bool) {
         let absence =
-            switch wording {
-            case .command: "the replica is starting or ending: try again when it is ready"
-            case .library: "an embedded replica takes no commands here: its service calls the methods of Replica"
+            if case .library = wording, !isOperable {
+                "this embedded replica takes no commands: set operable in its configuration, and restart it"
+            } else {
+                "the replica is starting or ending: try again when it is ready"
             }
         self.init(gate: gate, absence: absence)
     }
 
     /// It does not keep `control` alive.
-    package func attach(_ control: any AdminControl) { state.withLock { $0.control = control } }
+    package func attach(_ control: any Control) { state.withLock { $0.control = control } }
 
     package func answer(_ request: AdminRequest) async -> AdminAnswer {
         func refusal(_ status: Int, _ sentence: String) -> AdminAnswer { .text(sentence + "\n", status: status) }
@@ -67,7 +60,16 @@ package final class ControlRoute: Sendable {
             gate.refusals.note(.notPermitted, from: request.peer, detail: "user \(name)")
             return refusal(403, "the user \(name) lacks the permission administer: name a user who has it")
         }
-        return await control.answer(line, from: "user \(name) at \(request.peer)")
-            .with(AdminProtocol.controlHeader, process)
+        let answer: AdminAnswer
+        do {
+            answer =
+                switch try await control.answer(line, from: "user \(name) at \(request.peer)") {
+                case .line(let line): .text(line + "\n")
+                case .stream(let stream): .stream(stream)
+                }
+        } catch {
+            answer = refusal(409, "\(error)")
+        }
+        return answer.with(AdminProtocol.controlHeader, process)
     }
 }

@@ -37,7 +37,7 @@ package final class AdminSite: AdminPages {
         self.gate = gate
         self.shard = shard
         others = OtherMembers(gate: gate, shard: shard)
-        control = ControlRoute(gate: gate, wording: wording)
+        control = ControlRoute(gate: gate, wording: wording, isOperable: configuration.isOperable)
         self.log = log
         self.wording = wording
         self.configuration = configuration
@@ -46,7 +46,10 @@ package final class AdminSite: AdminPages {
     }
 
     /// From now on there are latencies, too.
-    package func attach(_ host: ReplicaHost) { state.withLock { ($0.host, $0.hasStarted) = (host, true) } }
+    package func attach(_ host: ReplicaHost) {
+        state.withLock { ($0.host, $0.hasStarted) = (host, true) }
+        if let operated = host.operatorAccess.control { control.attach(operated) }
+    }
     /// The replica has ended or could not start, and its process goes on.
     package func note(failure: String) { state.withLock { ($0.failure, $0.hasStarted) = (failure, true) } }
     private var failure: String? { state.withLock { $0.failure } ?? host?.failure.map(wording.of) }
@@ -122,19 +125,9 @@ package final class AdminSite: AdminPages {
     private var page: StatusPage? { try? StatusPage(name: nil, path: directory) }
 
     var metrics: [MetricFamily] {
-        let families = host?.metrics ?? []
-        let labels = [
-            MetricFamily.Label("version", TriremeVersion.text),
-            MetricFamily.Label("cluster", "\(configuration.clusterID)"), MetricFamily.Label("replica", "\(replica)"),
-        ]
-        return [
-            MetricFamily(
-                name: "trireme_info", help: "Which replica this is, and its release.", kind: .gauge,
-                samples: [.init(labels: labels, value: 1)]),
-            MetricFamily(
-                name: "trireme_ready", help: "1 while this replica serves its clients.", kind: .gauge,
-                samples: [.init(value: report?.readiness == .ready ? 1 : 0)]),
-        ] + families + (store?.metrics ?? [])
+        let identity = MetricFamily.identity(
+            cluster: configuration.clusterID, replica: replica, isReady: report?.readiness == .ready)
+        return identity + (host?.metrics ?? []) + (store?.metrics ?? [])
     }
 
     package func sample() {

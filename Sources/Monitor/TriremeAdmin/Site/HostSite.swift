@@ -40,7 +40,7 @@ package final class HostSite: AdminPages {
         self.gate = gate
         self.host = host
         self.log = log
-        control = ControlRoute(gate: gate, wording: wording)
+        control = ControlRoute(gate: gate, wording: wording, isOperable: configuration.isOperable)
         state = Mutex(State(configuration: configuration))
     }
 
@@ -105,45 +105,17 @@ package final class HostSite: AdminPages {
         case "/host.js": .script(PackageResources.host_js)
         case "/metrics": .metrics(metrics)
         case "/status": .json(JSON.object(status.json + [.init(name: "events", value: log.json)]).text + "\n")
-        case AdminProtocol.clusterFilePath: .json(ClusterFileText.json(configurationInForce).text + "\n")
+        case AdminProtocol.clusterFilePath: .json(ClusterFileText.json(shards.configurationInForce).text + "\n")
         case AdminProtocol.countersPath, "/cluster":
             .text(MissingShard.refusal(among: sites.map(\.shard), at: "this host") + "\n", status: 409)
         default: .asset(path)
         }
     }
 
-    /// The cluster file, with the members that this host's shards have now.
-    package var configurationInForce: Configuration {
-        var file = state.withLock { $0.configuration }
-        for (shard, site) in sites {
-            guard let inForce = site.host?.configurationInForce, let known = try? file.ofShard(shard) else { continue }
-            // A replica knows the members that were added only by their addresses as numbers.
-            let isKnown =
-                inForce.members.map(\.id) == known.members.map(\.id)
-                && known.members.contains { HostName.isNeeded($0.address) }
-            if inForce.epoch > known.epoch || inForce.epoch == known.epoch && !isKnown {
-                file.update(shard: shard, to: inForce, model: host)
-            }
-        }
-        return file.withAbsolutePaths
-    }
-
-    /// Why some shard would not go on without a host; `nil` where all would.
-    package func refusalToStop(host other: Int) throws(TriremeError) -> String? {
-        let (file, sites) = (configurationInForce, Dictionary(uniqueKeysWithValues: sites))
-        guard file.member(other) != nil else { return "\(other) is not a host; the hosts are \(file.memberIDs)" }
-        for shard in file.shards {
-            guard let seat = shard.seat(of: other) else { continue }
-            guard let replica = sites[shard.id]?.host, !replica.hasEnded else {
-                // Stopping a host takes nothing from a shard that does not run there.
-                if other == host { continue }
-                return "host \(other) has shard \(shard.id), which does not run here: ask host \(other) itself"
-            }
-            guard let refusal = try replica.refusalToStop(seat.id) else { continue }
-            let hosts = shard.members.map { "member \($0.id) is host \($0.host)" }.joined(separator: ", ")
-            return "shard \(shard.id) (\(hosts)): \(refusal)"
-        }
-        return nil
+    package var shards: HostedShards {
+        HostedShards(
+            of: host, in: state.withLock { $0.configuration },
+            replicas: Dictionary(uniqueKeysWithValues: sites).compactMapValues(\.host))
     }
 
     package var status: HostStatus {

@@ -6,7 +6,6 @@ import Trireme
 import TriremeBench
 import TriremeBenchSuite
 import TriremeCLISupport
-import TriremeCommands
 import TriremeTerminal
 
 struct BenchShards: ParsableCommand {

@@ -1,10 +1,10 @@
 // `trireme bench-typed`: what a typed service costs beside a raw state machine.
 import ArgumentParser
 import CAllocations
+import Trireme
 import TriremeBench
 import TriremeBenchSuite
 import TriremeCLISupport
-import TriremeCommands
 import TriremeTerminal
 
 struct BenchTyped: ParsableCommand {

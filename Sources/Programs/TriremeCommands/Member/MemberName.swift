@@ -30,15 +30,4 @@ enum MemberName: ExpressibleByArgument {
         }
         return id
     }
-
-    /// The replica's side of ``find(at:)``. May look up a name.
-    static func member(at text: String, of host: ReplicaHost) throws -> Int? {
-        let (address, report) = (try ReplicaHost.address(text), host.board.report)
-        let ids = report.ids.filter { report.members[$0].address == address }
-        guard ids.count < 2 else {
-            throw CLIError("\(Configuration.list("member", ids)) share \(text): name one by its number")
-        }
-        if ids.isEmpty { try report.checkKnowsMembers() }
-        return ids.first
-    }
 }

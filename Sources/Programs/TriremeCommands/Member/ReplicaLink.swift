@@ -83,7 +83,7 @@ struct LocalReplica: ReplicaLink {
         try ControlSocket.ask(
             request, in: data,
             absent: failure
-                ?? "trireme serve runs no replica in \(data): name the --data of one that it runs here; an embedded replica has methods of Replica instead",
+                ?? "no replica takes commands in \(data): name the --data of one that runs here; an embedded one needs operable in its cluster file",
             rest: rest)
     }
 }

@@ -4,6 +4,7 @@ import Glibc
 import Trireme
 import TriremeAccess
 import TriremeAdmin
+import TriremeClient
 import TriremeEncryption
 import TriremeTerminal
 
@@ -51,7 +52,7 @@ struct RemoteCredentials: ParsableArguments {
 
     var isEmpty: Bool { [user, secretFile, authority, certificate, privateKey].allSatisfy { $0 == nil } }
 
-    func check(for address: RemoteAddress) throws {
+    func check() throws {
         // Neither message quotes the value, since it may hold a secret.
         if let user, !User.isName(user) {
             throw ValidationError("--user takes a name without a secret: \(UsersFile.nameRule)")
@@ -60,6 +61,9 @@ struct RemoteCredentials: ParsableArguments {
         if (certificate == nil) != (privateKey == nil) {
             throw ValidationError("--certificate and --private-key belong together: give both")
         }
+    }
+    func check(for address: RemoteAddress) throws {
+        try check()
         guard address.isPlain, !isEmpty else { return }
         throw ValidationError("users and certificates need TLS, since no secret is sent in plaintext: use https")
     }
@@ -85,6 +89,13 @@ struct RemoteCredentials: ParsableArguments {
                 try earlier?.credentials ?? BasicCredentials(name: user, secret: Array(secret(of: user).utf8))
         }
         return RemoteReplica(client, at: address, timeoutSeconds: timeoutSeconds)
+    }
+
+    /// For the port of a service's clients.
+    func settings(for addresses: [String], usesTLS: Bool) throws -> RemoteSettings {
+        let tls = RemoteSettings.TLS(authority: authority, certificate: certificate, privateKey: privateKey)
+        return RemoteSettings(
+            addresses: addresses, user: user, secret: try user.map(secret), tls: usesTLS || !isEmpty ? tls : nil)
     }
 
     static func secret(in path: String) throws -> String {

@@ -1,5 +1,4 @@
 // A host with shards in `trireme serve`: it gives each shard a page and a thread, and takes the operator's requests to the supervisor.
-import Dispatch
 import Glibc
 import Logging
 import Synchronization
@@ -15,7 +14,7 @@ final class ServedHost: HostRunner {
 
     let id: Int
     let site: HostSite
-    let links: ServedLinks
+    let sharding: ServedLinks
     /// Its lines are on the host's page.
     let logger: Logger
     private let path: String
@@ -27,10 +26,8 @@ final class ServedHost: HostRunner {
     private let readFile: @Sendable () throws -> Configuration
     private let keysByShard: Mutex<[Int: KeyReload]> = Mutex([:])
     private let ending: Atomic<Bool> = Atomic(false)
-    private let recordedRevision: Atomic<Int> = Atomic(0)
     /// The shards that have left this host, until their replicas have ended.
     private let dismissed: Mutex<Set<Int>> = Mutex([])
-    private let recording: DispatchQueue = DispatchQueue(label: "trireme-ranges")
 
     /// - Parameters:
     ///   - present: the member's file, with the directory's hosts and shards.
@@ -52,15 +49,15 @@ final class ServedHost: HostRunner {
         ) {
             listening.warning("\($0)")
         }
-        links = try ServedLinks(base, user: user, logger: listening)
+        sharding = try ServedLinks(base, user: user, logger: listening)
         site = HostSite(
             present, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") },
-            owners: { [atlas = links.atlas] in atlas.presentShards },
-            directory: { [steward = links.steward] in steward.status?.summary })
+            owners: { [atlas = sharding.atlas] in atlas.presentShards },
+            directory: { [steward = sharding.steward] in steward.status?.summary })
     }
 
-    var supervisor: ShardSupervisor { links.supervisor }
+    var supervisor: ShardSupervisor { sharding.supervisor }
     var shards: [ShardSupervisor.Status] { supervisor.shards }
     var isEnding: Bool { ending.load(ordering: .relaxed) }
     /// Of the shards that have not failed.
@@ -68,19 +65,12 @@ final class ServedHost: HostRunner {
         shards.filter { $0.failure == nil }.compactMap { shard in keysByShard.withLock { $0[shard.id] } }
     }
 
-    /// Keeps the shards' ranges in the directory's record, for the status of a host that does not run.
-    func recordRanges() {
-        let revision = links.atlas.revision
-        guard recordedRevision.exchange(revision, ordering: .relaxed) != revision else { return }
-        recording.async { [supervisor, atlas = links.atlas] in supervisor.noteRanges(of: atlas.presentShards) }
-    }
-
     func runs(_ shard: Int) -> Bool { !isEnding && !dismissed.withLock { $0.contains(shard) } }
 
     // MARK: What the directory asks for
 
     func adopt(_ configuration: Configuration) throws(TriremeError) {
-        try links.adopt(configuration)
+        try sharding.adopt(configuration)
         site.adopt(configuration)
     }
 
@@ -99,12 +89,12 @@ final class ServedHost: HostRunner {
 
     /// Starts the shards of the plan, and from then on follows the directory.
     func start(_ plan: HostPlan, joins: Bool, founding: Int?) throws {
-        let base = links.base
+        let base = sharding.base
         for part in plan.parts {
             let asked: ShardSupervisor.Intent = part.shard == founding ? .found : .start(format: format, joins: joins)
             try launch(part, of: base.configuration, base.intent(for: part.shard) ?? asked)
         }
-        links.steward.start(self)
+        sharding.steward.start(self)
         guard let founding, supervisor[founding] == nil else { return }
         do { _ = try reload(founding: founding) } catch {
             logger.error(
@@ -130,9 +120,9 @@ final class ServedHost: HostRunner {
             ServedReplica(
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
                 mode: mode, placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(incarnation: incarnation, redis: links.redis, signals: links.signals) {
+                shard: ServedReplica.Shard(incarnation: incarnation, redis: sharding.redis, signals: sharding.signals) {
                     [site] in
-                    site.configurationInForce
+                    site.shards.configurationInForce
                 })
         }
     }
@@ -154,14 +144,14 @@ final class ServedHost: HostRunner {
             )
         }
         try supervisor.list([part], of: file)
-        try launch(part, of: file, links.base.intent(for: shard) ?? .start(format: format, joins: joins))
+        try launch(part, of: file, sharding.base.intent(for: shard) ?? .start(format: format, joins: joins))
     }
 
     private func adoptFile(founding: Int? = nil) throws -> Configuration {
         let file = try readFile()
         do {
             if let founding { try file.checkMayFound(added: founding, at: id) }
-            let present = try blocking { [links] in try await links.steward.reload(file) }
+            let present = try blocking { [sharding] in try await sharding.steward.reload(file) }
             if let founding { try present.checkMayFound(added: founding, at: id) }
             return present
         } catch { throw CLIError("\(source): \(error)") }
@@ -175,7 +165,7 @@ final class ServedHost: HostRunner {
         let file = try adoptFile(founding: founding)
         let parts = try HostPlan(file, host: id, dataDirectory: path).parts
         if let part = parts.first(where: { $0.shard == founding }), supervisor[part.shard]?.isClaimed != true,
-            links.base.intent(for: part.shard) == nil
+            sharding.base.intent(for: part.shard) == nil
         {
             try supervisor.list([part], of: file)
             try launch(part, of: file, .found)
@@ -191,11 +181,21 @@ final class ServedHost: HostRunner {
             let left = shards.filter(\.isClaimed)
             // A shard that is stuck may still use its event loop.
             if left.isEmpty {
-                links.stop()
-                blocking { [links] in await links.redis.stop() }
+                sharding.stop()
+                blocking { [sharding] in await sharding.redis.stop() }
             }
             guard !left.isEmpty, ContinuousClock.now < deadline else { return left.map(\.id) }
             usleep(10_000)
         }
     }
+}
+
+extension ServedHost: OperatedHost {
+    var steward: Steward { sharding.steward }
+    var links: HostLinks { sharding.links }
+    var hosted: HostedShards { site.shards }
+    var status: JSON? { .object(site.status.json) }
+    var isWithoutTransactions: Bool { sharding.isWithoutTransactions }
+    var hasRanges: Bool { true }
+    func reachAll() throws(TriremeError) -> Coordinator { try sharding.reachAll() }
 }

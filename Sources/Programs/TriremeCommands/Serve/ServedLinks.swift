@@ -12,7 +12,7 @@ final class ServedLinks: Sendable {
     let base: HostBase
     let steward: Steward
     let redis: RespClusterHost
-    private let links: HostLinks
+    let links: HostLinks
     private let coordinator: Coordinator
     private let hasUser: Bool
     private let logger: Logger

@@ -81,7 +81,7 @@ struct ServedReplica: Sendable {
         // The site gets the replica after its port is open, so a replica that waits for its port is not ready.
         site?.attach(host)
         let control = ReplicaControl(
-            host, configuration, directory: directory, logger: logger, fileInForce: shard?.fileInForce)
+            host, directory: directory, logger: logger, lead: shard.map { HostLead(file: $0.fileInForce) })
         site?.control.attach(control)
         supervisor.serves(at: server.map { "\(address):\($0.port)" })
         var watch = AccessWatch(host, access, directory: directory)
@@ -93,7 +93,7 @@ struct ServedReplica: Sendable {
             control.serve(milliseconds: 100)
             guard let failure = host.failure else { continue }
             supervisor.ends(failure: failure)
-            control.finish()
+            control.finish(serves: true)
             throw TriremeError(.stopped, failure)
         }
         supervisor.ends(failure: nil)

@@ -1,5 +1,6 @@
 // Keeps a cluster free of unfinished transactions while `trireme backup` has its shards take snapshots.
 import Dispatch
+import TriremeShards
 import TriremeTerminal
 
 final class BackupPause: @unchecked Sendable {

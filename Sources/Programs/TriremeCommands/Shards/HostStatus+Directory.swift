@@ -24,5 +24,8 @@ extension HostStatus {
             }
         }
         self.init(host: record.host, cluster: record.cluster, shards: shards)
+        // An embedded host tells only this.
+        let summary = (try? ControlSocket.ask("directory", in: directory, timeoutSeconds: 2)) ?? ""
+        if !summary.isEmpty { self.directory = summary.split(separator: "\t").map(String.init) }
     }
 }

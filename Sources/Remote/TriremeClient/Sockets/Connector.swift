@@ -33,6 +33,8 @@ final class Connector {
     private let purpose: Purpose
     /// Of a typed client.
     let schemas: SchemaCheck?
+    /// That of the replica's program, where the client has asked for it.
+    private(set) var toldSchema: ServiceSchema.Stored?
     /// The answer to the purpose `map`. The connection ends with it.
     private(set) var map: ShardMap?
     /// Why every address has refused the client. It tries again for the next request.
@@ -187,6 +189,7 @@ final class Connector {
             }
         case .members(let members) where link.cluster == nil: route.learn(hints: members)
         case .members(let members): route.learn(members)
+        case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error): throw error
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:

@@ -21,7 +21,7 @@ final class Link {
     init(to endpoint: Endpoint, at address: UInt32, tls: TLSSession?, _ settings: RemoteSettings, _ purpose: Purpose)
         throws(TriremeError)
     {
-        (self.endpoint, isTyped) = (endpoint, settings.schema != nil)
+        (self.endpoint, isTyped) = (endpoint, settings.schema != nil || settings.asksForSchema)
         stream = SocketStream(descriptor: try makeSocket(), tls: tls)
         // A secret that was read from a file may end with its line.
         var secret = settings.renewedSecret?() ?? settings.secret ?? ""

@@ -1,6 +1,4 @@
 // A host's answers to `trireme host`, `trireme shard add` and `trireme shard remove`. Requests come one at a time.
-import TriremeShards
-import TriremeTerminal
 
 struct ChangeControl: Sendable {
     /// The requests that need no administrator.
@@ -37,7 +35,7 @@ struct ChangeControl: Sendable {
 
 extension ClusterChange {
     /// Its form in a request, which the host's log shows.
-    var words: String {
+    package var words: String {
         func word(_ value: (some CustomStringConvertible)?) -> String { value?.description ?? "-" }
         return switch kind {
         case .addHost(let address, let id, let site): "add-host \(address) \(word(id)) \(word(site))"
@@ -57,13 +55,13 @@ extension ClusterChange {
         case ("add-host", _, let last?): self = .addHost(at: values[0] ?? "-", id: last.id, site: last.site)
         case ("add-shard", _, let last?):
             self = .addShard(
-                on: try values[0].map { try numbers(in: $0, option: "--hosts") }, id: last.id, site: last.site)
+                on: values[0].map { $0.split(separator: ",").map { Int($0) ?? -1 } }, id: last.id, site: last.site)
         case ("remove-shard", let id?, _): self = .removeShard(id)
         case ("keep-shard", let id?, _): self = .keepShard(id)
         case ("drain-host", let id?, _): self = .drainHost(id)
         case ("remove-host", let id?, _): self = .removeHost(id)
         case ("keep-host", let id?, _): self = .keepHost(id)
-        default: throw CLIError("this change is not understood: use the program that the host runs")
+        default: throw ControlError("this change is not understood: use the program that the host runs")
         }
     }
 }

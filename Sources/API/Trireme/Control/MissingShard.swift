@@ -1,5 +1,4 @@
 // The refusal of a command that concerns one shard, and was given none.
-import Trireme
 
 package enum MissingShard {
     /// Commands of other releases know the refusal by this ending.

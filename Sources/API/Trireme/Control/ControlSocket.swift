@@ -1,9 +1,8 @@
 // DIR/control: how another terminal asks a running local cluster, or a replica, for something. One line each way.
 import Glibc
-import TriremeTerminal
 
-/// The listening side. Nothing in it waits.
-package final class ControlSocket {
+/// The listening side. One thread at a time serves it.
+package final class ControlSocket: @unchecked Sendable {
     package struct NoAnswer: Error, CustomStringConvertible {
         let directory: String
         let seconds: Int
@@ -17,28 +16,52 @@ package final class ControlSocket {
     private static let requestBytesMaximum: Int = 16_384
     /// An answer may be a cluster file with all its shards.
     private static let answerBytesMaximum: Int = 4 << 20
-    private let descriptor: Int32
+    let descriptor: Int32
     private let path: String
+    /// Tells its file from a successor's.
+    private let inode: ino_t?
     /// Who has sent the request that is being answered.
-    private(set) var caller: String = ""
+    package private(set) var caller: String = ""
 
+    /// - Parameter holdsLock: the caller has locked the directory. So whoever listens there has ended, and only finishes its answers.
     /// - Throws: when another one listens there.
-    package init(in directory: String) throws {
-        path = directory + "/control"
-        if (try? Self.connected(path)).map({ close($0) }) != nil {
-            throw CLIError("another process runs in \(directory) already: end it first, or give another --data")
+    package init(in directory: String, holdsLock: Bool = false) throws {
+        let path = directory + "/control"
+        if !holdsLock, (try? Self.connected(path)).map({ close($0) }) != nil {
+            throw ControlError("another process runs in \(directory) already: end it first, or give another --data")
         }
         // Left behind by a cluster that was killed.
         unlink(path)
-        descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
-        let bound = try Self.withAddress(path) { bind(descriptor, $0, $1) }
-        guard descriptor >= 0, bound == 0, listen(descriptor, 8) == 0 else {
-            throw CLIError("the control socket \(path) cannot be made (\(String(cString: strerror(errno))))")
+        let descriptor = socket(
+            AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
+        do {
+            guard try Self.withAddress(path, { bind(descriptor, $0, $1) }) == 0, listen(descriptor, 8) == 0 else {
+                throw ControlError("the control socket \(path) cannot be made (\(String(cString: strerror(errno))))")
+            }
+        } catch {
+            close(descriptor)
+            throw error
         }
+        (self.path, self.descriptor, inode) = (path, descriptor, Self.inode(at: path))
     }
     deinit {
+        removeFile()
         close(descriptor)
-        unlink(path)
+    }
+    /// Nobody connects after this.
+    func removeFile() { if Self.inode(at: path) == inode { unlink(path) } }
+
+    /// For a replica or a host, which runs without it where there can be none.
+    package static func forServing(in directory: String, warn: (String) -> Void) -> ControlSocket? {
+        do { return try ControlSocket(in: directory, holdsLock: true) } catch {
+            warn("the operator's commands cannot reach this replica through its directory: \(error)")
+            return nil
+        }
+    }
+
+    private static func inode(at path: String) -> ino_t? {
+        var facts = stat()
+        return stat(path, &facts) == 0 ? facts.st_ino : nil
     }
 
     /// Answers one request, if one comes within so many milliseconds.
@@ -63,10 +86,10 @@ package final class ControlSocket {
         guard poll(&peer, 1, 0) == 0 else { return }
         caller = Self.caller(of: connection)
         do {
-            Terminal.write("\(Self.done)\(try answer(request))\n", to: connection)
+            Self.send("\(Self.done)\(try answer(request))\n", to: connection)
             follow(request, connection)
         } catch {
-            Terminal.write("\(Self.refused)\(error)\n", to: connection)
+            Self.send("\(Self.refused)\(error)\n", to: connection)
         }
     }
 
@@ -86,23 +109,44 @@ package final class ControlSocket {
     ) throws -> Value {
         guard let connection = try? connected(directory + "/control") else {
             guard errno != EACCES else {
-                throw CLIError(
+                throw ControlError(
                     "\(directory)/control belongs to another user: run this as the user who runs the replica")
             }
-            throw CLIError(
+            throw ControlError(
                 absent ?? "no cluster runs in \(directory): start one with trireme cluster --data \(directory)")
         }
         defer { close(connection) }
-        Terminal.write(request + "\n", to: connection)
+        Self.send(request + "\n", to: connection)
         var timeout = timeval(tv_sec: timeoutSeconds, tv_usec: 0)
         setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
         errno = 0
         guard let answer = line(connection, bytesMaximum: answerBytesMaximum) else {
             guard errno != EAGAIN else { throw NoAnswer(directory: directory, seconds: timeoutSeconds) }
-            throw CLIError("the process in \(directory) ended before it answered")
+            throw ControlError("the process in \(directory) ended before it answered")
         }
-        guard answer.hasPrefix(done) else { throw CLIError(String(answer.dropFirst(refused.count))) }
+        guard answer.hasPrefix(done) else { throw ControlError(String(answer.dropFirst(refused.count))) }
         return try rest(String(answer.dropFirst(done.count)), connection)
+    }
+
+    /// A reader that has gone must not end the process with SIGPIPE.
+    private static func send(_ text: String, to connection: Int32) {
+        var rest = Array(text.utf8)[...]
+        while !rest.isEmpty {
+            let sent = rest.withUnsafeBytes { Glibc.send(connection, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
+            guard sent >= 0 || errno == EINTR else { return }
+            rest = rest.dropFirst(max(0, sent))
+        }
+    }
+
+    /// Runs work that writes to a connection with `write`. It gets EPIPE, whatever the process does about SIGPIPE.
+    static func withoutSIGPIPE(_ body: () -> Void) {
+        var (blocked, former, now) = (sigset_t(), sigset_t(), timespec())
+        sigemptyset(&blocked)
+        sigaddset(&blocked, SIGPIPE)
+        pthread_sigmask(SIG_BLOCK, &blocked, &former)
+        body()
+        while sigtimedwait(&blocked, nil, &now) == SIGPIPE {}
+        pthread_sigmask(SIG_SETMASK, &former, nil)
     }
 
     private static func caller(of connection: Int32) -> String {
@@ -118,7 +162,7 @@ package final class ControlSocket {
             let cause = errno
             close(descriptor)
             defer { errno = cause }
-            throw CLIError("nobody listens at \(path)")
+            throw ControlError("nobody listens at \(path)")
         }
         return descriptor
     }
@@ -141,7 +185,7 @@ package final class ControlSocket {
         address.sun_family = sa_family_t(AF_UNIX)
         let capacity = MemoryLayout.size(ofValue: address.sun_path)
         guard path.utf8.count < capacity else {
-            throw CLIError(
+            throw ControlError(
                 "\(path) has \(path.utf8.count) bytes; the path of a socket may have \(capacity - 1): give a shorter --data"
             )
         }

@@ -2,25 +2,23 @@
 import Dispatch
 import Glibc
 import Logging
-import Trireme
-import TriremeAdmin
 import TriremeCore
 import TriremeRuntime
 import TriremeStorage
-import TriremeTerminal
 
-/// The main thread alone uses the socket, and `queue` alone the tickets.
-final class ReplicaControl: @unchecked Sendable {
-    static let replacedSnapshot: String =
+/// One thread at a time uses the socket, and `queue` alone the tickets. It does not keep the replica alive.
+package final class ReplicaControl: @unchecked Sendable {
+    package static let replacedSnapshot: String =
         "the replica replaced its snapshot before it was sent, or its disk has lost some of it: use a faster link, or ask another replica"
 
     /// `nil` where there can be none: the replica runs without it.
-    private let socket: ControlSocket?
-    private let host: ReplicaHost
+    let socket: ControlSocket?
+    /// Of a shard.
+    package let lead: HostLead?
+    private weak var replica: ReplicaHost?
     private let configuration: Configuration
     private let directory: String
     private let logger: Logger
-    private let fileInForce: (@Sendable () -> Configuration)?
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
     private var changes = Tickets<MemberErrand>()
     /// Whether a command waits to hear how its change has ended.
@@ -31,24 +29,18 @@ final class ReplicaControl: @unchecked Sendable {
     private var barriers = Tickets<BarrierErrand>()
     private var images = Tickets<ImageErrand>()
 
-    /// - Parameter fileInForce: of a shard: the whole cluster file.
-    init(
-        _ host: ReplicaHost, _ configuration: Configuration, directory: String, logger: Logger,
-        fileInForce: (@Sendable () -> Configuration)?
-    ) {
-        self.fileInForce = fileInForce
-        self.host = host
-        self.directory = directory
-        self.logger = logger
-        self.configuration = configuration
-        socket = ControlSocket.forServing(in: directory)
+    package init(_ host: ReplicaHost, directory: String, logger: Logger, lead: HostLead?) {
+        (replica, configuration, self.directory, self.logger, self.lead) = (
+            host, host.configuration, directory, logger, lead
+        )
+        socket = ControlSocket.forServing(in: directory, warn: host.warn)
     }
 
     /// Answers a request that comes within so long.
-    func serve(milliseconds: Int32) {
+    package func serve(milliseconds: Int32) {
         queue.sync {
             images.dropOld()
-            logEndedChanges()
+            if !unlogged.isEmpty, let replica { logEndedChanges(at: replica) }
         }
         guard let socket else {
             usleep(UInt32(milliseconds) * 1_000)
@@ -61,17 +53,19 @@ final class ReplicaControl: @unchecked Sendable {
             let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
             // On another thread, since the reader sets the pace. The reader notices a backup that ends early.
             DispatchQueue.global().async {
-                _ = stream(kept)
+                ControlSocket.withoutSIGPIPE { _ = stream(kept) }
                 close(kept)
             }
         }
     }
 
     /// For a replica that has ended: it may have been asked to remove itself, and that command waits for the answer.
-    func finish() {
+    ///
+    /// - Parameter serves: no other thread serves the socket.
+    package func finish(serves: Bool) {
         let deadline = ContinuousClock.now + .seconds(3)
         while queue.sync(execute: { isAwaited }), ContinuousClock.now < deadline {
-            serve(milliseconds: 100)
+            if serves { serve(milliseconds: 100) }
             // An answer to another host is sent from another thread.
             usleep(100_000)
         }
@@ -80,7 +74,7 @@ final class ReplicaControl: @unchecked Sendable {
     private static func words(_ request: String) -> [String] { request.split(separator: " ").map(String.init) }
 
     /// The backup that follows the answer to a request.
-    private func stream(after words: [String]) -> AdminAnswer.Stream? {
+    private func stream(after words: [String]) -> ControlAnswer.Stream? {
         let image = words.count == 2 && words[0] == "image-bytes" ? images.remove(words[1])?.image : nil
         guard image != nil || words == ["snapshot-bytes"] else { return nil }
         return { [directory] descriptor in
@@ -98,13 +92,13 @@ final class ReplicaControl: @unchecked Sendable {
         }
     }
 
-    private func answer(_ words: [String]) throws -> String {
+    private func answer(_ words: [String], at host: ReplicaHost) throws -> String {
         let report = host.board.report
         func yes(_ holds: Bool) -> String { holds ? "yes" : "no" }
         switch words.first {
         case "survival": return host.survival
         case "ok-to-stop" where words.count == 2:
-            if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw CLIError(refusal) }
+            if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw ControlError(refusal) }
             return "yes"
         case "barrier":
             try host.checkBackupSource()
@@ -113,7 +107,7 @@ final class ReplicaControl: @unchecked Sendable {
         case "snapshot":
             try host.checkBackupSource()
             return configuration.durability == .disk
-                ? askForSnapshot() : "image " + images.add(try host.beginImage())
+                ? askForSnapshot(at: host) : "image " + images.add(try host.beginImage())
         case "snapshot-taken" where words.count == 2:
             return yes(try host.hasSnapshot(snapshotRequest(words[1])) && !report.isCopyingFeeds)
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
@@ -144,10 +138,10 @@ final class ReplicaControl: @unchecked Sendable {
             var before = Resync.Counts()
             (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
             return try host.hasResynced(since: before) ? "yes" : "no"
-        case "file": return ClusterFileText.json(fileInForce?() ?? host.configurationInForce).line
+        case "file": return ClusterFileText.json(lead?.file ?? host.configurationInForce).line
         case "plan", "change":
             guard let change = ChangeWords(Array(words.dropFirst())) else { break }
-            return try words[0] == "plan" ? plan(change) : begin(change)
+            return try words[0] == "plan" ? plan(change, at: host) : begin(change, at: host)
         case "changed" where words.count == 2, "withdraw" where words.count == 2:
             let errand = try changes.find(words[1])
             if words[0] == "withdraw" { errand.withdraw() }
@@ -159,26 +153,26 @@ final class ReplicaControl: @unchecked Sendable {
                 return "\(error.code == .outcomeUnknown ? "unknown" : "failed") \(error)"
             }
         case "number" where words.count == 2:
-            return try MemberName.member(at: words[1], of: host).map(String.init) ?? "-"
+            return try Self.member(at: words[1], of: host).map(String.init) ?? "-"
         case "changes": return report.ids.map { place(of: $0, report) }.joined(separator: "\t")
-        case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, report))"
+        case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, at: host))"
         default: break
         }
-        throw CLIError("\"\(words.joined(separator: " "))\" is not understood by this program")
+        throw ControlError("\"\(words.joined(separator: " "))\" is not understood by this program")
     }
 
-    private func askForSnapshot() -> String {
+    private func askForSnapshot(at host: ReplicaHost) -> String {
         lastSnapshotRequest = host.askForSnapshot()
         return "\(lastSnapshotRequest)"
     }
     private func snapshotRequest(_ word: String) throws -> UInt64 {
         guard let request = UInt64(word), request <= lastSnapshotRequest else {
-            throw CLIError("the replica has restarted since it was asked for its snapshot: try again")
+            throw ControlError("the replica has restarted since it was asked for its snapshot: try again")
         }
         return request
     }
 
-    private func plan(_ words: ChangeWords) throws -> String {
+    private func plan(_ words: ChangeWords, at host: ReplicaHost) throws -> String {
         let request = try words.request(at: host)
         do {
             let plan = try host.plan(request, force: words.force)
@@ -190,12 +184,23 @@ final class ReplicaControl: @unchecked Sendable {
         }
     }
 
-    private func begin(_ words: ChangeWords) throws -> String {
+    private func begin(_ words: ChangeWords, at host: ReplicaHost) throws -> String {
         guard let errand = try host.begin(host.plan(words.request(at: host), force: words.force)) else {
             return "holds"
         }
         isAwaited = true
         return changes.add(errand)
+    }
+
+    /// May look up a name.
+    private static func member(at text: String, of host: ReplicaHost) throws -> Int? {
+        let (address, report) = (try ReplicaHost.address(text), host.board.report)
+        let ids = report.ids.filter { report.members[$0].address == address }
+        guard ids.count < 2 else {
+            throw ControlError("\(Configuration.list("member", ids)) share \(text): name one by its number")
+        }
+        if ids.isEmpty { try report.checkKnowsMembers() }
+        return ids.first
     }
 
     private func place(of id: Int, _ report: ReplicaReport) -> String {
@@ -215,21 +220,22 @@ final class ReplicaControl: @unchecked Sendable {
                 ? "it was replaced, and its new machine has not started" : "its machine has not started with --join"
         }
         guard member.isJoining else { return nil }
-        let state = member.isHeard ? "has \(Format.grouped(member.slotsBehind)) slots left to catch up" : "is not heard"
+        let state = member.isHeard ? "has \(member.slotsBehind.grouped) slots left to catch up" : "is not heard"
         return "it joins as a \(member.nextRole), and \(state)"
     }
 
     /// Returns who was asked to take the order over.
-    private func handOver(to wanted: Int?, _ report: ReplicaReport) throws -> Int {
+    private func handOver(to wanted: Int?, at host: ReplicaHost) throws -> Int {
+        let report = host.board.report
         guard let sequencer = report.sequencer else {
-            throw CLIError("this replica hears no sequencer: ask another one, or wait for the election")
+            throw ControlError("this replica hears no sequencer: ask another one, or wait for the election")
         }
         guard wanted != sequencer else { return sequencer }
         let others = report.ids.filter {
             $0 != sequencer && report.members[$0].isHeard && report.members[$0].isAcceptor
         }
         if let wanted, !others.contains(wanted) {
-            throw CLIError(
+            throw ControlError(
                 report.ids.contains(wanted)
                     ? "replica \(wanted) is \(report.members[wanted].isAcceptor ? "not heard" : "a learner"), so it cannot order"
                     : "\(wanted) is not one of the other members, which are \(others.map(String.init).joined(separator: ", "))"
@@ -242,51 +248,51 @@ final class ReplicaControl: @unchecked Sendable {
             )
         }
         guard let chosen = wanted ?? others.min(by: { rank($0) < rank($1) })
-        else { throw CLIError("no other replica is heard, so nobody can take over") }
+        else { throw ControlError("no other replica is heard, so nobody can take over") }
         if sequencer == report.me { host.handOver(to: chosen) } else { host.nominate(chosen) }
         return chosen
     }
 }
 
-extension ReplicaControl: AdminControl {
+extension ReplicaControl: Control {
     /// A command asks these many times while it waits, and they change nothing.
     private static let questions: Set<String> = [
         "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-begun", "snapshot-taken",
     ]
     /// These need no administrator.
-    static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number"]
+    package static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number"]
     private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
 
-    func onlyReads(_ request: String) -> Bool {
+    package func onlyReads(_ request: String) -> Bool {
         Self.reads.contains(request.split(separator: " ").first ?? "")
     }
 
-    func answer(_ request: String, from caller: String) async -> AdminAnswer {
-        await withCheckedContinuation { continuation in
-            queue.async { continuation.resume(returning: self.answerNow(request, from: caller)) }
-        }
-    }
-
-    private func answerNow(_ request: String, from caller: String) -> AdminAnswer {
-        do {
-            let line = try answerAndLog(request, from: caller)
-            return stream(after: Self.words(request)).map(AdminAnswer.stream) ?? .text(line + "\n")
-        } catch {
-            return .text("\(error)\n", status: 409)
+    package func answer(_ request: String, from caller: String) async throws -> ControlAnswer {
+        try await withCheckedThrowingContinuation { continuation in
+            queue.async { [self] in
+                continuation.resume(
+                    with: Result {
+                        let line = try answerAndLog(request, from: caller)
+                        return stream(after: Self.words(request)).map(ControlAnswer.stream) ?? .line(line)
+                    })
+            }
         }
     }
 
     private func answerAndLog(_ request: String, from caller: String) throws -> String {
+        guard let host = replica else { throw ControlError("the replica has ended: ask another one") }
         let words = Self.words(request)
-        guard !onlyReads(request), !Self.questions.contains(words.first ?? "") else { return try answer(words) }
+        guard !onlyReads(request), !Self.questions.contains(words.first ?? "") else {
+            return try answer(words, at: host)
+        }
         let what = Self.stepsOfBackup.contains(words.first ?? "") ? "backup (\(request))" : request
         let log = ChangeLog(logger: logger, caller: caller, request: what)
-        let line = try log.answer { try answer(words) }
+        let line = try log.answer { try answer(words, at: host) }
         if words.first == "change", let errand = try? changes.find(line) { unlogged.append((errand, log)) }
         return line
     }
 
-    private func logEndedChanges() {
+    private func logEndedChanges(at host: ReplicaHost) {
         unlogged.removeAll { errand, log in
             do {
                 guard try host.isDone(errand) else { return false }

@@ -1,24 +1,22 @@
 // A change of the members as one line of the control protocol: VERB MEMBER VALUE FORCE [MORE], with "-" for what is absent.
 import CTrireme
-import Trireme
-import TriremeTerminal
 
-struct ChangeWords: CustomStringConvertible {
+package struct ChangeWords: CustomStringConvertible {
     /// A member that was heard this recently may only be pausing.
     private static let healthyNanoseconds: UInt64 = 2_000_000_000
 
-    let verb: String
-    var member: Int?
+    package let verb: String
+    package var member: Int?
     /// An address, or for "role" the role.
-    let value: String?
+    package let value: String?
     /// The quorums as JSON, or for "add" the role.
     private let more: String?
-    var force: Bool = false
+    package var force: Bool = false
 
     /// Earlier releases know these two. Their requests have no last word, and their plans no member.
-    var isOfSeat: Bool { verb == "replace" || verb == "move" }
+    package var isOfSeat: Bool { verb == "replace" || verb == "move" }
 
-    init(_ verb: String, _ member: Int?, _ value: String?, more: String? = nil) {
+    package init(_ verb: String, _ member: Int?, _ value: String?, more: String? = nil) {
         self.verb = verb
         self.member = member
         self.value = value
@@ -32,7 +30,7 @@ struct ChangeWords: CustomStringConvertible {
         force = words[3] == "force"
     }
 
-    var description: String {
+    package var description: String {
         let words = [verb, member.map(String.init), value, force ? "force" : nil] + (isOfSeat ? [] : [more])
         return words.map { $0 ?? "-" }.joined(separator: " ")
     }
@@ -54,7 +52,7 @@ struct ChangeWords: CustomStringConvertible {
             if let quorums = try quorums(at: host) { return .quorums(quorums) }
         default: break
         }
-        throw CLIError("\"\(self)\" is not understood by this program")
+        throw ControlError("\"\(self)\" is not understood by this program")
     }
 
     /// A script that removes a member and adds another one may be run twice. The new machine has the number by then.
@@ -65,20 +63,21 @@ struct ChangeWords: CustomStringConvertible {
         let place = IPv4.description(member.address)
         if let value {
             guard try ReplicaHost.address(value) != member.address else { return }
-            throw CLIError("member \(id) is at \(place) by now, and not at \(value), so nothing was changed: try again")
+            throw ControlError(
+                "member \(id) is at \(place) by now, and not at \(value), so nothing was changed: try again")
         }
         guard !force, member.silentNanoseconds < Self.healthyNanoseconds, member.nextRole != .vacant,
             member.seat.arrival.isReused(near: host.agreedTime ?? trm_realtime_nanoseconds() / 1_000)
         else { return }
         let isShared = report.ids.count { report.members[$0].address == member.address } > 1
-        throw CLIError(
+        throw ControlError(
             "member \(id) runs at \(place), and got a removed member's number within the last day, so nothing was changed: if you mean that "
                 + "machine, \(isShared ? "" : "run trireme member remove \(place), or ")add --force")
     }
 
     private func role(_ word: String?) throws -> MemberRole {
         guard let role = MemberRole(rawValue: word ?? "") else {
-            throw CLIError("the role is \"\(word ?? "")\"; it must be voter, learner or witness")
+            throw ControlError("the role is \"\(word ?? "")\"; it must be voter, learner or witness")
         }
         return role
     }

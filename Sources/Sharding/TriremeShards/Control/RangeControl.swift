@@ -1,13 +1,11 @@
 // A host's answers to `trireme shard`, and to the pause of `trireme backup`. Requests come one at a time.
 import Synchronization
-import TriremeShards
-import TriremeTerminal
 
-final class RangeControl: Sendable {
+package final class RangeControl: Sendable {
     /// The requests that need no administrator.
     static let questions: [Substring] = ["ranges", "knows-all", "disputed", "moving", "move-obstacle", "sizes"]
     /// A pause ends so long after its backup has died.
-    static let pauseLimit: Duration = .seconds(15)
+    package static let pauseLimit: Duration = .seconds(15)
     /// The command that asks gives up after 20 s.
     private static let stepTimeout: Duration = .seconds(4)
     /// The result of a move is dropped when its command has not asked for so long. The move itself goes on.
@@ -19,24 +17,26 @@ final class RangeControl: Sendable {
         var progress: MoveProgress = MoveProgress()
         var result: Result<Void, TriremeError>?
     }
-    private let links: ServedLinks
+    private let host: any OperatedHost
     private let jobs: Mutex<[UInt64: Job]> = Mutex([:])
 
-    init(_ links: ServedLinks) { self.links = links }
+    init(_ host: any OperatedHost) { self.host = host }
 
     /// `nil` for a request that is not one of these.
     func answer(_ words: [Substring], _ log: ChangeLog) throws -> String? {
         let number = words.count > 1 ? UInt64(words[1]) : nil
         switch (words.first, words.count, number) {
         case ("ranges", 1, _): return try ranges()
+        case ("sizes", 2, _) where !host.hasRanges: return ""
+        case ("disputed", 1, _) where !host.hasRanges: return "\(KeyRanges([]))"
         case ("sizes", 2, let shard?): return try sizes(of: Int(clamping: shard))
         // The backup command of an earlier release asks this. Its pause finds a shard that this host lacks.
         case ("knows-all", 1, _): break
         case ("disputed", 1, _):
-            let rounds = try links.reachAll().rounds
+            let rounds = try reachRanges().rounds
             return try blocking { "\(try await rounds.disputedRanges(timeout: Self.stepTimeout))" }
         case ("settle", 3, let target?):
-            let (rounds, ranges) = (try links.reachAll().rounds, try KeyRanges(words: words[2]))
+            let (rounds, ranges) = (try reachRanges().rounds, try KeyRanges(words: words[2]))
             return try blocking {
                 "\(try await rounds.settle(ranges, at: Int(clamping: target), timeout: Self.stepTimeout))"
             }
@@ -45,7 +45,7 @@ final class RangeControl: Sendable {
         case ("move-obstacle", 2, let ticket?): return jobs.withLock { $0[ticket]?.progress.obstacle } ?? ""
         case ("move-stop", 2, let ticket?): jobs.withLock { $0[ticket]?.task }?.cancel()
         case ("pause", 2, let id?):
-            guard !links.isWithoutTransactions else { return "none" }
+            guard !host.isWithoutTransactions else { return "none" }
             do { try withPause(id) { try await $0.begin(Self.pauseLimit) } } catch let error as TriremeError
                 where error.code == .unsupportedVersion
             {
@@ -58,21 +58,30 @@ final class RangeControl: Sendable {
         return "yes"
     }
 
+    private func reachRanges() throws -> Coordinator {
+        guard host.hasRanges else {
+            throw ControlError("this service's ranges stay where they are: only those of a MovableService can move")
+        }
+        return try host.reachAll()
+    }
+
     private func withPause(_ id: UInt64, _ body: @escaping @Sendable (TransactionPause) async throws -> Void) throws {
-        let pause = TransactionPause(try links.reachAll().rounds, id: UInt128(id), stepTimeout: Self.stepTimeout)
+        let pause = TransactionPause(try host.reachAll().rounds, id: UInt128(id), stepTimeout: Self.stepTimeout)
         try blocking { try await body(pause) }
     }
 
     /// The ranges of each shard, by rising shard.
     private func ranges() throws -> String {
-        let rounds = try links.reachAll().rounds
-        try blocking { try await rounds.learnAllRanges(timeout: Self.stepTimeout) }
-        return links.atlas.map.shards.map { "\(KeyRanges(spans: $0.ranges))" }.joined(separator: " ")
+        if host.hasRanges {
+            let rounds = try reachRanges().rounds
+            try blocking { try await rounds.learnAllRanges(timeout: Self.stepTimeout) }
+        }
+        return host.links.router.atlas.map.shards.map { "\(KeyRanges(spans: $0.ranges))" }.joined(separator: " ")
     }
 
     /// A shard's keys and bytes, and then the number, keys and bytes of each of its largest ranges. Empty where it cannot tell.
     private func sizes(of shard: Int) throws -> String {
-        let rounds = try links.reachAll().rounds
+        let rounds = try reachRanges().rounds
         guard let all = try blocking({ try await rounds.sizes(of: shard) })?.ranges else { return "" }
         let largest = all.sorted { ($1.bytes, $0.range) < ($0.bytes, $1.range) }.prefix(3)
         let numbers =
@@ -82,7 +91,7 @@ final class RangeControl: Sendable {
     }
 
     private func begin(_ ranges: KeyRanges, to target: Int, _ log: ChangeLog) throws -> String {
-        let (coordinator, ticket) = (try links.reachAll(), UInt64.random(in: 0 ... .max))
+        let (coordinator, ticket) = (try reachRanges(), UInt64.random(in: 0 ... .max))
         jobs.withLock { $0[ticket] = Job() }
         let task = Task {
             let result = await run(ranges, to: target, by: coordinator, ticket)
@@ -108,7 +117,7 @@ final class RangeControl: Sendable {
         -> Result<Void, TriremeError>
     {
         do {
-            _ = try await links.steward.move(ranges, to: target, by: coordinator) { progress in
+            _ = try await host.steward.move(ranges, to: target, by: coordinator) { progress in
                 self.jobs.withLock { $0[ticket]?.progress = progress }
             }
         } catch { return .failure(error) }
@@ -122,12 +131,12 @@ final class RangeControl: Sendable {
             return jobs[ticket]
         }
         guard let job = found else {
-            throw CLIError(
+            throw ControlError(
                 "the host has restarted, or has not heard from this command for \(Self.silenceTimeout): run it again to go on"
             )
         }
         if case .failure(let error) = job.result, error.code != .commandTooLarge || job.progress.stuck.isEmpty {
-            throw CLIError(error.message)
+            throw ControlError(error.message)
         }
         let progress = job.progress
         return

@@ -1,6 +1,5 @@
 // Numbers for what a command has begun through the control socket and asks about later.
 import CTrireme
-import TriremeTerminal
 
 struct Tickets<Value> {
     /// A command that waits asks far more often.
@@ -15,7 +14,7 @@ struct Tickets<Value> {
         return ticket
     }
     mutating func find(_ ticket: String) throws -> Value {
-        guard let value = open[ticket]?.value else { throw CLIError("the replica no longer knows of this request") }
+        guard let value = open[ticket]?.value else { throw ControlError("the replica no longer knows of this request") }
         open[ticket]?.askedAt = trm_monotonic_nanoseconds()
         return value
     }

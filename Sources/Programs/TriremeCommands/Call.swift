@@ -1,0 +1,105 @@
+// `trireme call`: commands and queries for a typed service, as JSON.
+import ArgumentParser
+import Glibc
+import Trireme
+import TriremeCLISupport
+import TriremeClient
+import TriremeTerminal
+
+struct Call: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        abstract: "Send a typed service a command or a query as JSON, and print its reply.",
+        discussion: """
+            The cluster's schema says how the JSON becomes bytes. Without a request, this prints that schema. With -, it sends each \
+            line of the standard input in turn, and stops at the first error.
+
+            The exit code is 1 where a request had no effect, and 3 where a command may have been executed.
+
+              trireme call 10.0.0.1:7500 '{"deposit": {"account": 7, "cents": 300}}'
+              trireme call 10.0.0.1:7500 --query '{"balance": {"account": 7}}'
+            """)
+    /// No batch holds the command of a longer line.
+    private static let lineBytesMaximum: Int = 64 << 20
+
+    @Argument(help: ArgumentHelp("Where replicas listen for clients, with commas between.", valueName: "host:port"))
+    var addresses: String
+    @Argument(help: ArgumentHelp("The command or the query, or -. Put -- before a negative number.", valueName: "json"))
+    var request: String?
+    @Flag(help: "The request is a query, which changes nothing.")
+    var query: Bool = false
+    @Option(help: "In a cluster with shards: the key that the service gives this request.")
+    var key: String?
+    @Option(help: ArgumentHelp("How long to wait for each reply.", valueName: "seconds"))
+    var timeout: Double = 10
+    @Flag(help: "Use TLS. A user or a certificate implies it.")
+    var tls: Bool = false
+    @OptionGroup(title: "With users and TLS") var credentials: RemoteCredentials
+
+    func validate() throws {
+        guard (0.001...86_400).contains(timeout) else {
+            throw ValidationError("--timeout is \(timeout); 0.001 to 86400 seconds are needed")
+        }
+        try credentials.check()
+    }
+
+    func run() throws {
+        do {
+            var settings = try credentials.settings(for: addresses.split(separator: ",").map(String.init), usesTLS: tls)
+            settings.timeout = .seconds(timeout)
+            let coder = JSONCoder(try ServiceSchema.fetch(with: settings, timeout: .seconds(timeout)))
+            guard let request else { return Terminal.write(coder.schema.json, to: STDOUT_FILENO) }
+            let shards = try blocking { [settings] in try await RemoteShards(settings.with(coder.schema)) }
+            defer { blocking { await shards.close() } }
+            guard key != nil || shards.map.shards.count == 1 else {
+                throw CLIError("the cluster has \(shards.map.shards.count) shards: give the request's key with --key")
+            }
+            if request == "-" {
+                try sendLines(to: shards, coder)
+            } else {
+                try send(Array(request.utf8), to: shards, coder)
+            }
+        } catch {
+            let mayBeExecuted = [.outcomeUnknown, .replyDropped].contains((error as? TriremeError)?.code)
+            throw fail("call", error, code: mayBeExecuted ? 3 : 1)
+        }
+    }
+
+    private func sendLines(to shards: RemoteShards, _ coder: JSONCoder) throws {
+        var number = 0
+        while let line = try Self.readLine() {
+            number += 1
+            guard line.contains(where: { $0 > 32 }) else { continue }
+            do { try send(line, to: shards, coder) } catch {
+                throw TriremeError(error.code, "line \(number): \(error.message)")
+            }
+        }
+    }
+
+    /// Bytes that are no UTF-8 stay as they are, so that the parser refuses them.
+    private static func readLine() throws -> [UInt8]? {
+        var line: [UInt8] = []
+        while case let byte = getchar(), byte != EOF {
+            guard byte != 10 else { return line }
+            guard line.count < lineBytesMaximum else {
+                throw CLIError("a line has more than \(lineBytesMaximum.grouped) bytes: give each request its own line")
+            }
+            line.append(UInt8(byte))
+        }
+        return line.isEmpty ? nil : line
+    }
+
+    private func send(_ json: [UInt8], to shards: RemoteShards, _ coder: JSONCoder) throws(TriremeError) {
+        let (bytes, key) = (try coder.encode(json, as: query ? .query : .command), ShardKey(key ?? ""))
+        let reply = try blocking { [query] () throws(TriremeError) in
+            query ? try await shards.read(bytes, key: key) : try await shards.submit(bytes, key: key)
+        }
+        do throws(TriremeError) {
+            let value = try reply.span.bytes.withUnsafeBytes { (reply) throws(TriremeError) in
+                try coder.decode(reply, as: query ? .answer : .reply)
+            }
+            Terminal.say(value.line)
+        } catch {
+            throw query ? error : TriremeError(.replyDropped, "the command was executed, and \(error.message)")
+        }
+    }
+}
