@@ -15,7 +15,7 @@
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
 #   make bench-shards [PARTS=links,cores,idle,lag,transactions]   throughput by the number of shards (links: root), an idle shard, a merged feed
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
-#   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift
+#   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift, C++ and Rust
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
 #   make bench-remote [ARGS="…"]    CPU time and latency of a client over TCP beside one in a thread
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
@@ -87,7 +87,7 @@ bench-shards: build
 bench-typed: build
 	$(BINARY) bench-typed $(ARGS)
 
-bench-c: setup
+bench-c: test-setup
 	Benchmarks/c/run $(ARGS)
 
 bench-exchange: setup

@@ -2,7 +2,7 @@
 # Puts Trireme's files where a host looks for them, and takes them away again. Called by `make install` and `make uninstall`.
 #   Tuning/install.sh check            whether the folder can be written, before anything is built
 #   Tuning/install.sh install BINARY   with the trireme-simulator and libtrireme.so beside it
-#   Tuning/install.sh library LIBRARY  only the C library, its header and its pkg-config file
+#   Tuning/install.sh library LIBRARY  only the C library, with what C, C++ and Rust need to build with it
 #   Tuning/install.sh uninstall        removes what install has put there, and nothing else
 # Variables:
 #   PREFIX    the folder on the host (/usr/local)
@@ -24,6 +24,13 @@ die() {
 }
 # Files of Tuning that go to share/trireme under the same names.
 shared() { (cd "$TUNING" && find irq.md limits.d profiles prometheus sysctl.d systemd tmpfiles.d tuned -type f ! -name '*.service'); }
+# What programs are built with, one line for each file: its place below PREFIX, and its source.
+development() {
+    local file root=$TUNING/..
+    for file in "$root"/Sources/Bindings/CTriremeAPI/include/*.h "$root"/Clients/Cpp/*.hpp; do echo "include/${file##*/} $file"; done
+    for file in "$root"/Clients/Cpp/*.cmake; do echo "lib/cmake/Trireme/${file##*/} $file"; done
+    for file in "$root"/Clients/Rust/{Cargo.toml,build.rs,src/*.rs}; do echo "share/trireme/rust/${file#"$root"/Clients/Rust/} $file"; done
+}
 
 check() {
     # The unit names the binary, and systemd reads blanks, quotes and % there in its own way.
@@ -31,7 +38,7 @@ check() {
         || die "PREFIX is \"$PREFIX\"; a path from / on is needed, of letters, digits and . _ + - only, such as /opt/trireme"
     local part folder how="run \`sudo make uninstall\`"
     [ "$1" = uninstall ] || how="run \`make static\` and then \`sudo make install\`, or choose a PREFIX of your own"
-    for part in bin include lib lib/pkgconfig lib/systemd/system lib/sysusers.d share/trireme; do
+    for part in bin include lib lib/cmake/Trireme lib/pkgconfig lib/systemd/system lib/sysusers.d share/trireme; do
         folder=$TO/$part
         until [ -e "$folder" ]; do folder=$(dirname "$folder"); done
         [ -d "$folder" ] || die "$folder is a file where a folder is needed: choose another PREFIX or DESTDIR"
@@ -43,11 +50,12 @@ check() {
 refresh_loader() { [ -n "$DESTDIR" ] || [[ ! ${PREFIX%/} =~ ^/usr(/local)?$ ]] || [ "$(id -u)" != 0 ] || ldconfig; }
 
 install_library() {
-    local version
+    local version file source
     version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/API/TriremeConfiguration/TriremeVersion.swift")
     install -D -m 644 "$1" "$TO/lib/$SONAME"
     ln -sfn $SONAME "$TO/lib/libtrireme.so"
-    install -D -m 644 "$TUNING/../Sources/Bindings/CTriremeAPI/include/trireme.h" "$TO/include/trireme.h"
+    while read -r file source; do install -D -m 644 "$source" "$TO/$file"; done < <(development)
+    sed -i "s/@VERSION@/$version/" "$TO/lib/cmake/Trireme/TriremeConfigVersion.cmake"
     install -D -m 644 /dev/stdin "$TO/lib/pkgconfig/trireme.pc" <<END
 prefix=${PREFIX%/}
 libdir=\${prefix}/lib
@@ -84,7 +92,9 @@ install_files() {
 uninstall_files() {
     local file
     rm -f "$TO/bin/trireme" "$TO/bin/trireme-simulator" "$TO/lib/sysusers.d/trireme.conf"
-    rm -f "$TO/lib/$SONAME" "$TO/lib/libtrireme.so" "$TO/include/trireme.h" "$TO/lib/pkgconfig/trireme.pc"
+    rm -f "$TO/lib/$SONAME" "$TO/lib/libtrireme.so" "$TO/lib/pkgconfig/trireme.pc"
+    while read -r file _; do rm -f "$TO/$file"; done < <(development)
+    [ ! -d "$TO/lib/cmake/Trireme" ] || rmdir --ignore-fail-on-non-empty "$TO/lib/cmake/Trireme"
     refresh_loader
     for file in "${UNITS[@]}"; do rm -f "$TO/lib/systemd/system/$file"; done
     while read -r file; do rm -f "$SHARE/$file"; done < <(shared)

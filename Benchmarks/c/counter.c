@@ -1,18 +1,19 @@
-// A counter in C beside the same one in Swift (Tools/TriremeCAPIBench), in interleaved runs.
-// Each run has three replicas in memory in this process, and the same client with commands of 64 bytes.
-//   counter DIRECTORY ROUNDS SECONDS
+// A counter in C beside the same one in Swift (Tools/TriremeCAPIBench), C++ and Rust, in interleaved runs.
+// Each run is a process with three replicas in memory, and a client with commands of 64 bytes. Swift has the client in C.
+//   counter DIRECTORY ROUNDS SECONDS     DIRECTORY has the programs counter-cpp and counter-rust
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <trireme.h>
 #include <unistd.h>
 
 int trireme_open_swift_counter(const trireme_options *options, trireme_replica **replica, trireme_error *error);
 
-enum { SWIFT, BY_INDEX, PACKED, VARIANTS };
+enum { SWIFT, BY_INDEX, PACKED, CPP, RUST, VARIANTS };
 enum { MEMBERS = 3, AT_ONCE = 512, MOST_ROUNDS = 1000 };
-static const char *const names[VARIANTS] = {"Swift", "C, trireme_reply", "C, trireme_reply_packed"};
+static const char *const names[VARIANTS] = {"Swift", "C, trireme_reply", "C, trireme_reply_packed", "C++", "Rust"};
 static trireme_error error = {.size = sizeof error};
 
 static void check(int result) {
@@ -98,18 +99,13 @@ static uint64_t load(trireme_client *client, double seconds) {
 
 typedef struct { double rate, cpu_ns; } figures;
 
-static figures measure(int variant, const char *parent, double seconds) {
-    static unsigned run;
-    char json[512], directory[4096];
-    snprintf(json, sizeof json,
-             "{\"clusterID\": \"%016x%016x\", \"interface\": \"lo\", \"group\": {\"address\": \"239.77.5.9\", \"port\": 24590},"
-             "\"durability\": \"memory\", \"encryption\": \"off\", \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\"},"
-             "{\"id\": 1, \"address\": \"127.0.0.1\"}, {\"id\": 2, \"address\": \"127.0.0.1\"}]}", (unsigned)getpid(), ++run);
+static figures run_in_c(int variant, const char *json, const char *prefix, double seconds) {
+    char directory[4200];
     trireme_machine machine = {.size = sizeof machine, .create = create, .destroy = free, .snapshot = snapshot, .restore = restore,
                                .digest = digest, .apply = variant == PACKED ? apply_packed : apply_by_index};
     trireme_replica *replicas[MEMBERS];
     for (uint32_t id = 0; id < MEMBERS; id++) {
-        snprintf(directory, sizeof directory, "%s/%u-%u", parent, run, id);
+        snprintf(directory, sizeof directory, "%s%u", prefix, id);
         trireme_options options = {.size = sizeof options, .id = id, .cluster_json = json, .directory = directory,
                                    .machine = &machine, .flags = TRIREME_FORMAT, .log = log_line};
         check((variant == SWIFT ? trireme_open_swift_counter : trireme_open)(&options, &replicas[id], &error));
@@ -124,6 +120,37 @@ static figures measure(int variant, const char *parent, double seconds) {
     figures result = {count / (seconds_of(CLOCK_MONOTONIC) - wall), (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu) * 1e9 / count};
     trireme_client_free(client);
     for (int id = 0; id < MEMBERS; id++) trireme_replica_free(replicas[id]);
+    return result;
+}
+
+// This process has no thread, and starts each run as a child.
+static figures measure(int variant, const char *parent, double seconds) {
+    static unsigned run;
+    char json[512], prefix[4096], program[4096], duration[32];
+    snprintf(json, sizeof json,
+             "{\"clusterID\": \"%016x%016x\", \"interface\": \"lo\", \"group\": {\"address\": \"239.77.5.9\", \"port\": 24590},"
+             "\"durability\": \"memory\", \"encryption\": \"off\", \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\"},"
+             "{\"id\": 1, \"address\": \"127.0.0.1\"}, {\"id\": 2, \"address\": \"127.0.0.1\"}]}", (unsigned)getpid(), ++run);
+    snprintf(prefix, sizeof prefix, "%s/%u-", parent, run);
+    snprintf(program, sizeof program, "%s/counter-%s", parent, variant == CPP ? "cpp" : "rust");
+    snprintf(duration, sizeof duration, "%f", seconds);
+    int ends[2], status;
+    if (pipe(ends)) exit(2);
+    pid_t child = fork();
+    if (child == 0) {
+        dup2(ends[1], STDOUT_FILENO);
+        if (variant >= CPP) exit(execl(program, program, json, prefix, duration, (char *)NULL));
+        figures own = run_in_c(variant, json, prefix, seconds);
+        exit(printf("%f %f\n", own.rate, own.cpu_ns) < 0);
+    }
+    close(ends[1]);
+    char line[128] = "";
+    figures result;
+    if (waitpid(child, &status, 0) < 0 || status || read(ends[0], line, sizeof line - 1) < 0 || sscanf(line, "%lf %lf", &result.rate, &result.cpu_ns) != 2) {
+        fprintf(stderr, "bench-c: the run of %s has failed\n", names[variant]);
+        exit(2);
+    }
+    close(ends[0]);
     return result;
 }
 
@@ -150,13 +177,13 @@ int main(int argc, char **argv) {
             rates[variant][round] = result.rate;
             cpus[variant][round] = result.cpu_ns;
         }
-        for (int variant = 0; variant < VARIANTS; variant++) ratios[variant][round] = rates[variant][round] / rates[SWIFT][round];
+        for (int variant = 0; variant < VARIANTS; variant++) ratios[variant][round] = rates[variant][round] / rates[variant >= CPP ? BY_INDEX : SWIFT][round];
     }
-    printf("%-24s %12s %18s   %s\n", "state machine", "commands/s", "CPU ns a command", "times Swift (least to most)");
+    printf("%-24s %12s %18s   %s\n", "state machine", "commands/s", "CPU ns a command", "ratio (least to most)");
     for (int variant = 0; variant < VARIANTS; variant++) {
         double ratio = median(ratios[variant], rounds);
-        printf("%-24s %12.0f %18.1f   %.3f (%.2f to %.2f)\n", names[variant], median(rates[variant], rounds), median(cpus[variant], rounds), ratio,
-               ratios[variant][0], ratios[variant][rounds - 1]);
+        printf("%-24s %12.0f %18.1f   %.3f (%.2f to %.2f) of %s\n", names[variant], median(rates[variant], rounds), median(cpus[variant], rounds), ratio,
+               ratios[variant][0], ratios[variant][rounds - 1], names[variant >= CPP ? BY_INDEX : SWIFT]);
     }
     return 0;
 }

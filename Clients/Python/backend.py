@@ -3,6 +3,7 @@ import base64
 import hashlib
 import io
 import pathlib
+import platform
 import re
 import tarfile
 import zipfile
@@ -25,16 +26,24 @@ def _record(name: str, data: bytes) -> str:
     return f"{name},sha256={digest},{len(data)}\n"
 
 
-def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
-    files, info = _files("trireme/*.py", "trireme/py.typed"), f"{NAME}.dist-info"
+def write_wheel(directory: str, native: dict[str, bytes]) -> str:
+    """`native` has libraries and their notices by name. With any, the wheel suits only machines like this one."""
+    files, info, tag = _files("trireme/*.py", "trireme/py.typed"), f"{NAME}.dist-info", "py3-none-any"
+    if native:
+        files.update({f"trireme/{name}": data for name, data in native.items()})
+        tag = f"py3-none-linux_{platform.machine()}"
     files[f"{info}/METADATA"] = METADATA
-    files[f"{info}/WHEEL"] = b"Wheel-Version: 1.0\nGenerator: trireme\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+    files[f"{info}/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: trireme\nRoot-Is-Purelib: {str(not native).lower()}\nTag: {tag}\n".encode()
     files[f"{info}/RECORD"] = ("".join(_record(*file) for file in files.items()) + f"{info}/RECORD,,\n").encode()
-    path = pathlib.Path(wheel_directory, f"{NAME}-py3-none-any.whl")
+    path = pathlib.Path(directory, f"{NAME}-{tag}.whl")
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as wheel:
         for name, data in files.items():
             wheel.writestr(name, data)
     return path.name
+
+
+def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
+    return write_wheel(wheel_directory, {})
 
 
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:

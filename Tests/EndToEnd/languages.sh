@@ -1,18 +1,20 @@
 #!/usr/bin/env bash
-# Services in C and Rust, and clients in Python, all built outside the checkout against the installed library.
-#   Tests/EndToEnd/languages.sh [PART]...   c, rust, sanitizer, clients, access, switched-off; by default all
+# Services in C, C++ and Rust, and clients in Python, all built outside the checkout against the installed library.
+#   Tests/EndToEnd/languages.sh [PART]...   c, cpp, rust, header, crate, sanitizer, clients, access, switched-off; by default all
 # INSTALLED=PREFIX tests the library there, instead of installing one. NO_NAMESPACES=1 switches a host off with SIGSTOP, as without root.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 HERE=$(cd "$(dirname "$0")" && pwd)
-[ $# != 0 ] || set -- c rust sanitizer clients access switched-off
+[ $# != 0 ] || set -- c cpp rust header crate sanitizer clients access switched-off
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
 cd "$WORK"
 
 LIBRARY=${INSTALLED:-$WORK/prefix}
 [ -n "${INSTALLED:-}" ] || make -C "$ROOT" --old-file=library install-library PREFIX="$LIBRARY" >install.log 2>&1 || die "languages: the library was not installed"
 export PKG_CONFIG_PATH=$LIBRARY/lib/pkgconfig LD_LIBRARY_PATH=$LIBRARY/lib PYTHONDONTWRITEBYTECODE=1
-cp -r "$ROOT/Examples/C" "$ROOT/Examples/Rust" .
+cp -r "$ROOT/Examples/C" "$ROOT/Examples/Cpp" "$ROOT/Examples/Rust" .
+sed -i "s|/usr/share/|$LIBRARY/share/|" Rust/Cargo.toml
+for example in Cpp/counter.cpp Rust/src/main.rs; do [ "$(wc -l <$example)" -lt 60 ] || die "languages: $example has 60 lines or more"; done
 read -ra FLAGS < <(pkg-config --cflags --libs trireme)
 # A pip of the environment's own would take seconds to install.
 {
@@ -23,7 +25,8 @@ CHILDREN+=($!)
 {
     cc -O2 -Wall -Wextra -Werror C/counter.c "${FLAGS[@]}" -o c \
         && cc -g -fsanitize=address,undefined -fno-sanitize-recover=all C/counter.c "${FLAGS[@]}" -o sanitizer \
-        && (cd Rust && cargo build --quiet --offline --locked --target-dir target) && cp Rust/target/debug/counter rust
+        && cmake -S Cpp -B Cpp/build -DCMAKE_PREFIX_PATH="$LIBRARY" && cmake --build Cpp/build && cp Cpp/build/counter cpp \
+        && (cd Rust && cargo build --quiet --offline --target-dir target) && cp Rust/target/debug/counter rust
 } >build.log 2>&1 || die "languages: an example does not build"
 wait "$INSTALLING" || die "languages: pip does not install the Python package"
 compgen -G 'python/lib/*/site-packages/trireme/py.typed' >/dev/null || die "languages: the installed package has no py.typed"
@@ -97,6 +100,20 @@ kill_under() {
     stop_all
 }
 
+header() {
+    local status=0
+    g++ -std=c++20 -g -Wall -Wextra -Wconversion -Wshadow -Werror -fsanitize=address,undefined -fno-sanitize-recover=all \
+        "$ROOT/Tests/Cpp/tests.cpp" "${FLAGS[@]}" -o header >header.log 2>&1 || die "languages: the tests of trireme.hpp do not build"
+    timeout 180 ./header header.data $((GROUP + 100)) >header.log 2>&1 || die "languages: a test of trireme.hpp has failed"
+    { (ulimit -c 0 && timeout 180 ./header header.data $((GROUP + 100)) throw 2>header.log) || status=$?; } 2>/dev/null
+    [ $status = 134 ] && grep -q '^trireme: apply has thrown: a poisoned command' header.log || die "languages: an exception in apply gave $status"
+}
+crate() {
+    cp -r "$LIBRARY/share/trireme/rust" crate && cp -r "$ROOT/Clients/Rust/tests" crate && mkdir crate.data
+    (cd crate && ulimit -c 0 && BASE_PORT=$((GROUP + 100)) TMPDIR=$WORK/crate.data timeout 300 cargo test --offline --lib --tests) >crate.log 2>&1 \
+        || die "languages: a test of the Rust crate has failed"
+}
+
 access() {
     local name key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
     umask 077
@@ -141,9 +158,17 @@ end_children_of() { kill -CONT "$1" 2>/dev/null || true; }
 
 for part; do
     case $part in
-        c | rust)
+        c | cpp | rust)
             kill_under "$part" blocking asyncio
             say "languages: the $part example lost a replica under each Python client, and every command executed once"
+            ;;
+        header)
+            header
+            say "languages: trireme.hpp passes its tests under the address sanitizer, and an exception in apply aborts"
+            ;;
+        crate)
+            crate
+            say "languages: the Rust crate passes its $(grep -c '^test .* ok$' crate.log) tests"
             ;;
         sanitizer)
             kill_under sanitizer blocking

@@ -34,7 +34,7 @@ REGULAR: list[Stage] = [
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network daemons faults strangers sites", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
-             "recover returning replacing shards moves comparing c-library container simulator", "processes"),
+             "recover returning replacing shards moves comparing c-library operable container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("models", f"{SUITES} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-suites",), "suites"),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),

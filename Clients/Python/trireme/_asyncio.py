@@ -11,7 +11,8 @@ from ._driver import Driver
 from ._errors import Code, Error
 from ._library import check_process
 from ._positions import CommandPosition
-from ._requests import Bytes, Deadline, Request
+from ._requests import Bytes, Deadline, Key, Request, one
+from ._schema import Schema
 from ._settings import Settings, seconds
 from ._streams import BUFFER_BYTES, Beginning, Stream
 from ._values import Entry, Feed, Reply, Strength
@@ -20,9 +21,9 @@ from ._values import Entry, Feed, Reply, Strength
 class _Pump:
     """The event loop's callbacks. They do not refer to their `AsyncClient`, so a client that nobody uses is collected."""
 
-    def __init__(self, settings: str | Settings) -> None:
+    def __init__(self, settings: str | Settings, schema: Schema | None) -> None:
         self.loop = asyncio.get_running_loop()
-        self.driver = Driver(settings)
+        self.driver = Driver(settings, schema.pointer if schema else None)
         self.has_ended = False
         # None once a replica has accepted the client.
         self.why_unconnected = self.driver.handle.why_unconnected(0)
@@ -96,15 +97,16 @@ class AsyncClient:
     A cancelled call sends nothing more. A command that it has sent may still be executed.
     """
 
-    def __init__(self, settings: str | Settings) -> None:
+    def __init__(self, settings: str | Settings, *, _schema: Schema | None = None) -> None:
         self._settings = settings
+        self._schema = _schema
         self._pump: _Pump | None = None
 
     async def connect(self) -> AsyncClient:
         """Waits until a replica has accepted the client, and returns the client."""
         if self._pump:
             raise Error(Code.INVALID_ARGUMENT, "the client has connected before: make a new one")
-        self._pump = pump = _Pump(self._settings)
+        self._pump = pump = _Pump(self._settings, self._schema)
         weakref.finalize(self, pump.abandon)
         try:
             await pump.until(lambda: not pump.is_connecting, pump.driver.handle.connect_timeout)
@@ -116,19 +118,22 @@ class AsyncClient:
             raise
         return self
 
-    async def submit(self, command: Bytes, *, deadline: Deadline = None, timeout: float | None = None) -> Reply:
+    async def submit(self, command: Bytes, *, key: Key | None = None, deadline: Deadline = None, timeout: float | None = None) -> Reply:
         """Executes a command once. It is not executed after `deadline`. `timeout` only ends the waiting."""
-        return (await self._wait(Request.of_commands([command], deadline, timeout))).reply()
+        return (await self._wait(Request.of_commands([command], one(key), deadline, timeout))).reply()
 
-    async def submit_many(self, commands: Iterable[Bytes], *, deadline: Deadline = None, timeout: float | None = None) -> list[Reply]:
+    async def submit_many(
+        self, commands: Iterable[Bytes], *, keys: Iterable[Key] | None = None, deadline: Deadline = None, timeout: float | None = None
+    ) -> list[Reply]:
         """Executes each command once, and returns the replies in the commands' order. Raises `BatchError` if one has no reply."""
-        return (await self._wait(Request.of_commands(commands, deadline, timeout))).replies()
+        return (await self._wait(Request.of_commands(commands, keys, deadline, timeout))).replies()
 
     async def read(
-        self, query: Bytes = b"", strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, timeout: float | None = None
+        self, query: Bytes = b"", strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
+        timeout: float | None = None
     ) -> Reply:
         """Asks a replica's state machine. A read writes nothing to the log."""
-        return (await self._wait(Request.of_read(query, strength, timeout))).reply()
+        return (await self._wait(Request.of_read(query, key, strength, timeout))).reply()
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> AsyncSubscription:
         """Follows a feed, without gaps or duplicates. At most `buffer_bytes` and one entry wait for the consumer."""

@@ -13,7 +13,8 @@ from ._driver import Driver, closed
 from ._errors import Code, Error
 from ._library import check_process
 from ._positions import CommandPosition
-from ._requests import Bytes, Deadline, Request
+from ._requests import Bytes, Deadline, Key, Request, one
+from ._schema import Schema
 from ._settings import Settings, seconds
 from ._streams import BUFFER_BYTES, Beginning, Stream
 from ._values import Entry, Feed, Reply, Strength
@@ -27,8 +28,8 @@ _FAREWELL_SECONDS = 0.5
 class _Worker:
     """The thread. It does not refer to its `Client`, so a client that nobody uses is collected."""
 
-    def __init__(self, settings: str | Settings) -> None:
-        self.driver = Driver(settings)
+    def __init__(self, settings: str | Settings, schema: Schema | None) -> None:
+        self.driver = Driver(settings, schema.pointer if schema else None)
         self.process = os.getpid()
         self.connected: queue.SimpleQueue[Error | None] = queue.SimpleQueue()
         self._close_by = math.inf
@@ -81,8 +82,8 @@ class Client:
     Making one waits until a replica has accepted it. It retries in a session of its own, so each command executes once.
     """
 
-    def __init__(self, settings: str | Settings) -> None:
-        self._worker = _Worker(settings)
+    def __init__(self, settings: str | Settings, *, _schema: Schema | None = None) -> None:
+        self._worker = _Worker(settings, _schema)
         # This also runs when the interpreter exits, while the thread is still alive.
         weakref.finalize(self, self._worker.close, 0)
         try:
@@ -92,17 +93,22 @@ class Client:
             self._worker.close(0)
             raise
 
-    def submit(self, command: Bytes, *, deadline: Deadline = None, timeout: float | None = None) -> Reply:
+    def submit(self, command: Bytes, *, key: Key | None = None, deadline: Deadline = None, timeout: float | None = None) -> Reply:
         """Executes a command once. It is not executed after `deadline`. `timeout` only ends the waiting."""
-        return self._wait(Request.of_commands([command], deadline, timeout)).reply()
+        return self._wait(Request.of_commands([command], one(key), deadline, timeout)).reply()
 
-    def submit_many(self, commands: Iterable[Bytes], *, deadline: Deadline = None, timeout: float | None = None) -> list[Reply]:
+    def submit_many(
+        self, commands: Iterable[Bytes], *, keys: Iterable[Key] | None = None, deadline: Deadline = None, timeout: float | None = None
+    ) -> list[Reply]:
         """Executes each command once, and returns the replies in the commands' order. Raises `BatchError` if one has no reply."""
-        return self._wait(Request.of_commands(commands, deadline, timeout)).replies()
+        return self._wait(Request.of_commands(commands, keys, deadline, timeout)).replies()
 
-    def read(self, query: Bytes = b"", strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, timeout: float | None = None) -> Reply:
+    def read(
+        self, query: Bytes = b"", strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
+        timeout: float | None = None
+    ) -> Reply:
         """Asks a replica's state machine. A read writes nothing to the log."""
-        return self._wait(Request.of_read(query, strength, timeout)).reply()
+        return self._wait(Request.of_read(query, key, strength, timeout)).reply()
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> Subscription:
         """Follows a feed, without gaps or duplicates. At most `buffer_bytes` and one entry wait for the consumer."""

@@ -11,12 +11,13 @@ import time
 from collections.abc import Callable
 
 from . import _library
+from ._cursors import add_cursors
 from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed, in_python_words
 from ._handle import POLL_CAPACITY, Handle
 from ._library import COMMAND, QUERY
 from ._positions import NO_POSITION, feed_position
 from ._requests import Request
-from ._settings import Settings
+from ._settings import Settings, checked
 from ._streams import Stream
 from ._values import Entry, Reply
 
@@ -30,12 +31,10 @@ def closed() -> Refused:
 
 
 class Driver:
-    def __init__(self, settings: str | Settings) -> None:
-        if isinstance(settings, str):
-            settings = Settings(settings)
-        elif not isinstance(settings, Settings):
-            raise TypeError(f'the settings are a {type(settings).__name__}; pass "host:port", or trireme.Settings(addresses)')
-        self.handle = Handle(settings)
+    def __init__(self, settings: str | Settings, schema: ctypes.c_void_p | None = None) -> None:
+        settings = checked(settings)
+        self.by_key = settings.by_key
+        self.handle = Handle(settings, schema)
         self.inbox: collections.deque[Callable[[], object]] = collections.deque()
         self._room = settings.outstanding
         # Requests that have unsent payloads, in the order of the calls.
@@ -142,7 +141,7 @@ class Driver:
                 request.refuse_unsent(Refused(Code.EXPIRED, "the deadline passed before the command was sent, so it was not executed"))
             if request.unsent == len(request.payloads):
                 continue
-            if room <= 0 or room_bytes <= 0 or (batch and bool(request.read) != bool(batch[0][0].read)):
+            if room <= 0 or room_bytes <= 0 or (batch and request.kind != batch[0][0].kind):
                 break
             end, last = request.unsent, min(len(request.payloads), request.unsent + room)
             while end < last and room_bytes > 0:
@@ -159,8 +158,9 @@ class Driver:
         refusal = None
         if batch:
             data = b"".join([payload for request, end in batch for payload in request.payloads[request.unsent:end]])
+            keys = [key for request, end in batch for key in request.keys[request.unsent:end]]
             self._passing = batch
-            taken, refusal = self.handle.send(self._structs(batch, data, now), are_reads=bool(batch[0][0].read))
+            taken, refusal = self.handle.send(self._structs(batch, data, now), bool(batch[0][0].read), keys)
             self._room -= taken
             for request, end in batch:
                 count = min(taken, end - request.unsent)
@@ -182,7 +182,7 @@ class Driver:
     def _structs(self, batch: list[tuple[Request, int]], data: bytes, now: float) -> list[bytes]:
         """A trireme_command or a trireme_query for each payload. They point into `data`."""
         structs: list[bytes] = []
-        address = ctypes.c_size_t.from_buffer(ctypes.c_char_p(data)).value
+        address = _library.address_of(data)
         pack, size = COMMAND.pack, COMMAND.size
         for request, end in batch:
             if self._requests.get(request.number) is not request:
@@ -199,6 +199,9 @@ class Driver:
 
     def _receive(self, timeout_ms: int) -> int:
         count, completions = self.handle.poll(timeout_ms)
+        # By tag: a subscription's entries, and how it has ended.
+        news: dict[int, list[Entry]] = {}
+        endings: dict[int, Error] = {}
         for kind, tag, address, length, position, code, version, time_us, session in completions:
             value = ctypes.string_at(address, length)
             number = tag >> 32
@@ -209,17 +212,28 @@ class Driver:
                     del self._requests[number], self._tags_out[number]
                 if request.missing:
                     request.settle(tag & _HALF, Reply(value, position) if kind == _library.REPLY else _error(kind, code, value, position))
-            elif stream := self._subscribed.get(tag):
-                if kind != _library.ENTRY:
-                    del self._subscribed[tag]
-                if stream.tag != tag:
-                    continue  # It was in flight when the buffer filled up. An entry comes again under the next tag.
-                if kind != _library.ENTRY:
-                    stream.tag = None
-                    stream.fail(closed() if kind == _library.REPLY else _error(kind, code, value, position))
-                elif stream.add(Entry(value, position, time_us, session or None, version), position):
-                    self._unsubscribe(stream)
+            elif tag in self._subscribed:
+                entries = news.setdefault(tag, [])
+                if kind == _library.ENTRY:
+                    entries.append(Entry(value, position, time_us, session or None, version))
+                else:
+                    endings[tag] = closed() if kind == _library.REPLY else _error(kind, code, value, position)
+        for tag, entries in news.items():
+            self._deliver(tag, entries, endings.get(tag))
         return count
+
+    def _deliver(self, tag: int, entries: list[Entry], ending: Error | None) -> None:
+        stream = self._subscribed.pop(tag) if ending else self._subscribed[tag]
+        if stream.tag != tag:
+            return  # They were in flight when the buffer filled up. They come again under the next tag.
+        if self.by_key and entries:
+            add_cursors(entries, self.handle.cursor(tag))
+        for entry in entries:
+            if stream.add(entry):
+                return self._unsubscribe(stream)
+        if ending:
+            stream.tag = None
+            stream.fail(ending)
 
 
 def _error(kind: int, code: int, sentence: bytes, position: bytes) -> Error:

@@ -41,6 +41,7 @@ class Code(enum.IntEnum):
     INTERNAL = 26
     UNAUTHENTICATED = 27
     NOT_PERMITTED = 28
+    CONFLICT = 29
 
     @classmethod
     def _missing_(cls, value: object) -> Code:
@@ -84,10 +85,26 @@ class BatchError(Error):
         self.args = (code, message, outcomes)
         self.outcomes = outcomes
 
+    @classmethod
+    def of(cls, outcomes: list[Reply | Error]) -> BatchError:
+        errors = [outcome for outcome in outcomes if isinstance(outcome, Error)]
+        return cls(errors[0].code, f"{len(errors)} of {len(outcomes)} commands have no reply; the first: {errors[0]}", outcomes)
+
     def __repr__(self) -> str:
         return f"BatchError({self.code!r}, {self.message!r})"
 
 
+_PHRASES = {
+    "TRIREME_ONE_SESSION is set": "renews_session is False",
+    "silence_timeout_ms": "silence_timeout",
+    "use RemoteShards in Swift, or TRIREME_BY_KEY in C": "set by_key in trireme.Settings",
+    "connect with the flag TRIREME_BY_KEY, or call trireme_attach_host": "set by_key in trireme.Settings",
+    "call trireme_submit_by_key or trireme_read_by_key": "pass key=",
+}
+
+
 def in_python_words(message: str) -> str:
     """The library's sentences name its C settings."""
-    return message.replace("TRIREME_ONE_SESSION is set", "renews_session is False").replace("silence_timeout_ms", "silence_timeout")
+    for in_c, in_python in _PHRASES.items():
+        message = message.replace(in_c, in_python)
+    return message

@@ -1,4 +1,4 @@
-"""One trireme_client. Only this file calls the library. One thread at a time uses it; `wake` may come from any."""
+"""One trireme_client. One thread at a time uses it; `wake` may come from any."""
 from __future__ import annotations
 
 import contextlib
@@ -37,7 +37,7 @@ def _milliseconds(name: str, value: float | None) -> int:
     return math.ceil(value * 1000)
 
 
-def _options(settings: Settings) -> ConnectOptions:
+def options_of(settings: Settings) -> ConnectOptions:
     addresses = [settings.addresses] if isinstance(settings.addresses, str) else list(settings.addresses)
     if not all(isinstance(address, str) for address in addresses):
         raise TypeError(f'the addresses are {settings.addresses!r}; each must be a str like "host:7500"')
@@ -55,7 +55,8 @@ def _options(settings: Settings) -> ConnectOptions:
         tls_authority=_text("authority", tls.authority),
         tls_certificate=_text("certificate", tls.certificate),
         tls_private_key=_text("private_key", tls.private_key),
-        flags=(_library.TLS if settings.tls else 0) | (0 if settings.renews_session else _library.ONE_SESSION),
+        flags=(_library.TLS if settings.tls else 0) | (0 if settings.renews_session else _library.ONE_SESSION)
+        | (_library.BY_KEY if settings.by_key else 0),
         session_idle_ms=_milliseconds("session_idle", settings.session_idle),
         silence_timeout_ms=_milliseconds("silence_timeout", settings.silence_timeout),
         timeout_ms=_milliseconds("progress_timeout", settings.progress_timeout))
@@ -64,8 +65,9 @@ def _options(settings: Settings) -> ConnectOptions:
 class Handle:
     """Making one does not wait for a replica."""
 
-    def __init__(self, settings: Settings) -> None:
-        options = _options(settings)
+    def __init__(self, settings: Settings, schema: ctypes.c_void_p | None = None) -> None:
+        options = options_of(settings)
+        options.schema = schema
         self.connect_timeout = seconds("connect_timeout", settings.connect_timeout)
         self._c = _library.load()
         self._error = CError(size=ctypes.sizeof(CError))
@@ -100,12 +102,18 @@ class Handle:
         self._check(self._c.trireme_descriptor(self._client, ctypes.byref(descriptor), self._error_pointer))
         return descriptor.value
 
-    def send(self, structs: list[bytes], are_reads: bool) -> tuple[int, Refused | None]:
+    def send(self, structs: list[bytes], are_reads: bool, keys: list[bytes]) -> tuple[int, Refused | None]:
         """Returns how many commands or queries the library has taken, and why it has not taken the next one."""
-        call = self._c.trireme_read if are_reads else self._c.trireme_submit
+        call, arrays = self._c.trireme_read if are_reads else self._c.trireme_submit, [b"".join(structs)]
+        if keys:
+            call = self._c.trireme_read_by_key if are_reads else self._c.trireme_submit_by_key
+            arrays.append(b"".join([_library.BYTES.pack(_library.address_of(key), len(key)) for key in keys]))
         self._count.value = 0
-        code = call(self._client, b"".join(structs), len(structs), ctypes.byref(self._count), self._error_pointer)
+        code = call(self._client, *arrays, len(structs), ctypes.byref(self._count), self._error_pointer)
         return self._count.value, self._refusal(code)
+
+    def cursor(self, tag: int) -> str:
+        return _library.filled(self._c.trireme_get_cursor, self._client, tag).decode()
 
     def subscribe(self, subscription: bytes) -> Refused | None:
         return self._refusal(self._c.trireme_subscribe(self._client, subscription, self._error_pointer))

@@ -1,17 +1,21 @@
 """Finds libtrireme.so, and declares the client's part of trireme.h. The first client loads it, so a process may import and then fork."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
 import os
 import struct
 import sys
+from collections.abc import Callable
 from ctypes import c_char_p, c_int32, c_size_t, c_uint32, c_uint64, c_void_p
 
-from ._errors import Code, Error
+from ._errors import Code, Error, in_python_words
 
 NAME = "libtrireme.so.1"
-TLS, ONE_SESSION = 1, 2
+_NUMA = "libnuma.so.1"
+TLS, ONE_SESSION, BY_KEY = 1, 2, 4
+TAGGED = 1
 DEADLINE_IS_TIME = 1
 AT_LEAST = 1
 FROM_AFTER = 1
@@ -22,8 +26,10 @@ REPLY, REFUSED, UNKNOWN, ENTRY = range(4)
 COMMAND = struct.Struct("=IIQQQQ40x")
 # trireme_query: size, strength, data, length, tag, position.
 QUERY = struct.Struct("=IIQQQ32s")
-# trireme_subscription: size, feed, from, tag, position.
-SUBSCRIPTION = struct.Struct("=III4xQ32s")
+# trireme_subscription: size, feed, from, tag, position, cursor.
+SUBSCRIPTION = struct.Struct("=III4xQ32sQ")
+# trireme_bytes.
+BYTES = struct.Struct("=QQ")
 # trireme_completion: kind, tag, data, length, position, code, version, time_us, session.
 COMPLETION = struct.Struct("=4xIQQQ32siIQQ")
 
@@ -36,7 +42,8 @@ class ConnectOptions(ctypes.Structure):
     _fields_ = [
         ("size", c_uint32), ("outstanding", c_uint32), ("addresses", c_char_p), ("user", c_char_p), ("secret", c_char_p),
         ("tls_authority", c_char_p), ("tls_certificate", c_char_p), ("tls_private_key", c_char_p),
-        ("flags", c_uint32), ("session_idle_ms", c_uint32), ("silence_timeout_ms", c_uint32), ("timeout_ms", c_uint32)]
+        ("flags", c_uint32), ("session_idle_ms", c_uint32), ("silence_timeout_ms", c_uint32), ("timeout_ms", c_uint32),
+        ("schema", c_void_p)]
 
 
 # Each of these returns a code, and takes a trireme_error last.
@@ -46,6 +53,13 @@ _ARGUMENTS: dict[str, list[type]] = {
     "trireme_close": [c_void_p, c_int32],
     "trireme_submit": [c_void_p, c_char_p, c_size_t, c_void_p],
     "trireme_read": [c_void_p, c_char_p, c_size_t, c_void_p],
+    "trireme_submit_by_key": [c_void_p, c_char_p, c_char_p, c_size_t, c_void_p],
+    "trireme_read_by_key": [c_void_p, c_char_p, c_char_p, c_size_t, c_void_p],
+    "trireme_get_cursor": [c_void_p, c_uint64, c_void_p, c_size_t, c_void_p],
+    "trireme_fetch_schema": [c_void_p, c_int32, c_void_p],
+    "trireme_get_schema": [c_void_p, c_void_p, c_size_t, c_void_p],
+    "trireme_encode": [c_void_p, c_uint32, c_uint32, c_char_p, c_void_p, c_size_t, c_void_p],
+    "trireme_decode": [c_void_p, c_uint32, c_uint32, c_char_p, c_void_p, c_size_t, c_void_p],
     "trireme_subscribe": [c_void_p, c_char_p],
     "trireme_unsubscribe": [c_void_p, c_uint64],
     "trireme_poll": [c_void_p, c_void_p, c_size_t, c_int32, c_void_p],
@@ -54,17 +68,29 @@ _ARGUMENTS: dict[str, list[type]] = {
 }
 
 
+def _open_numa() -> None:
+    """The library needs it, and many machines lack it. Where both fail, opening the library says so."""
+    for path in (_NUMA, os.path.join(os.path.dirname(__file__), _NUMA)):
+        with contextlib.suppress(OSError):
+            ctypes.CDLL(path)
+            return
+
+
 def _open() -> ctypes.CDLL:
     chosen = os.environ.get("TRIREME_LIBRARY")
     first_failure: OSError | None = None
-    for path in [chosen] if chosen else [NAME, f"{sys.prefix}/lib/{NAME}", f"/usr/local/lib/{NAME}"]:
+    # A wheel of `make packages` has its own.
+    own = os.path.join(os.path.dirname(__file__), NAME)
+    if not chosen and os.path.exists(own):
+        _open_numa()
+    for path in [chosen] if chosen else [own] if os.path.exists(own) else [NAME, f"{sys.prefix}/lib/{NAME}", f"/usr/local/lib/{NAME}"]:
         try:
             return ctypes.CDLL(path)
         except OSError as failure:
             first_failure = first_failure or failure
     raise Error(
         Code.UNSUPPORTED_MACHINE,
-        f"Trireme's library cannot be loaded ({first_failure}): install it with make install, or set TRIREME_LIBRARY to the path of {NAME}")
+        f"Trireme's library cannot be loaded ({first_failure}): install libtrireme1 or run make install, or set TRIREME_LIBRARY to the path of {NAME}")
 
 
 @functools.cache
@@ -73,8 +99,8 @@ def _load() -> tuple[ctypes.CDLL, int]:
     try:
         for name, arguments in _ARGUMENTS.items():
             getattr(library, name).argtypes = [*arguments, c_void_p]
-        library.trireme_client_free.argtypes = [c_void_p]
-        library.trireme_client_free.restype = None
+        for free in (library.trireme_client_free, library.trireme_schema_free):
+            free.argtypes, free.restype = [c_void_p], None
     except AttributeError as failure:
         raise Error(
             Code.UNSUPPORTED_VERSION,
@@ -96,3 +122,27 @@ def check_process(owner: int) -> None:
             Code.INVALID_ARGUMENT,
             f"this process was forked from process {owner}, which had made a Trireme client, so it can use none: "
             'fork before the first client, or start the process with multiprocessing\'s method "spawn"')
+
+
+def address_of(data: bytes) -> int:
+    """It is valid for as long as `data` lives."""
+    return c_size_t.from_buffer(c_char_p(data)).value
+
+
+def check(call: Callable[..., int], *arguments: object) -> None:
+    error = CError(size=ctypes.sizeof(CError))
+    if code := call(*arguments, ctypes.byref(error)):
+        raise Error(Code(code), in_python_words(error.message.decode(errors="replace")))
+
+
+def filled(call: Callable[..., int], *arguments: object, capacity: int = 1024) -> bytes:
+    """Runs a call that fills a buffer, and tells the length that it needs."""
+    while True:
+        buffer, length = ctypes.create_string_buffer(capacity), c_size_t()
+        try:
+            check(call, *arguments, buffer, capacity, ctypes.byref(length))
+            return ctypes.string_at(buffer, length.value)
+        except Error:
+            if length.value < capacity:
+                raise
+            capacity = length.value + 1

@@ -110,3 +110,11 @@ def command_position(packed: bytes) -> CommandPosition:
 def feed_position(packed: bytes) -> FeedPosition:
     high, low, slot, index, number = _LAYOUT.unpack(packed)
     return FeedPosition(f"{high:016x}{low:016x}", slot, index, number)
+
+
+def just_before(packed: bytes) -> bytes:
+    """The position after which this entry comes first."""
+    high, low, slot, index, number = _LAYOUT.unpack(packed)
+    if number:
+        return _LAYOUT.pack(high, low, slot, index, number - 1)
+    return _LAYOUT.pack(high, low, slot if index else max(slot, 1) - 1, (index - 1) & _LAST, _LAST)

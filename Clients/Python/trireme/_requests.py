@@ -13,6 +13,7 @@ from ._settings import seconds
 from ._values import Reply, Strength
 
 Bytes = bytes | bytearray | memoryview
+Key = str | int | Bytes
 Deadline = float | datetime.datetime | None
 _EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 
@@ -24,9 +25,28 @@ def _frozen(value: Bytes) -> bytes:
     raise TypeError(f"a command or query is a {type(value).__name__}; it must be bytes: encode it first")
 
 
+def _key(key: Key) -> bytes:
+    """As Swift's ShardKey: a number stands for its decimal digits."""
+    if isinstance(key, (bytes, bytearray, memoryview)):
+        return bytes(key)
+    if isinstance(key, bool) or not isinstance(key, (str, int)):
+        raise TypeError(f"a key is a {type(key).__name__}; it must be a str, an int or bytes")
+    return key.encode() if isinstance(key, str) else b"%d" % key
+
+
+def one(key: Key | None) -> list[Key] | None:
+    return None if key is None else [key]
+
+
 class Request:
-    def __init__(self, payloads: list[bytes], timeout: float | None) -> None:
+    def __init__(self, payloads: list[bytes], keys: Iterable[Key] | None, timeout: float | None) -> None:
         self.payloads = payloads
+        if isinstance(keys, (str, bytes, bytearray, memoryview)):
+            raise TypeError(f"the keys are one {type(keys).__name__}; pass a list with a key for each command")
+        # Empty, or one for each payload.
+        self.keys = [] if keys is None else [_key(key) for key in keys]
+        if keys is not None and len(self.keys) != len(payloads):
+            raise ValueError(f"there are {len(self.keys)} keys for {len(payloads)} commands; each command needs one")
         self.timeout = None if timeout is None else seconds("timeout", timeout)
         self.outcomes: list[Reply | Error | None] = [None] * len(payloads)
         self.missing = len(payloads)
@@ -45,10 +65,10 @@ class Request:
         self.read: tuple[int, bytes] | None = None
 
     @classmethod
-    def of_commands(cls, commands: Iterable[Bytes], deadline: Deadline, timeout: float | None) -> Request:
+    def of_commands(cls, commands: Iterable[Bytes], keys: Iterable[Key] | None, deadline: Deadline, timeout: float | None) -> Request:
         if isinstance(commands, (str, bytes, bytearray, memoryview)):
             raise TypeError(f"the commands are one {type(commands).__name__}; pass a list of bytes, or call submit")
-        request = cls([command if type(command) is bytes else _frozen(command) for command in commands], timeout)
+        request = cls([command if type(command) is bytes else _frozen(command) for command in commands], keys, timeout)
         if isinstance(deadline, datetime.datetime):
             if deadline.utcoffset() is None:
                 raise ValueError(f"the deadline {deadline} has no time zone; give it one, or pass a number of seconds")
@@ -58,8 +78,8 @@ class Request:
         return request
 
     @classmethod
-    def of_read(cls, query: Bytes, strength: Strength | CommandPosition, timeout: float | None) -> Request:
-        request = cls([_frozen(query)], timeout)
+    def of_read(cls, query: Bytes, key: Key | None, strength: Strength | CommandPosition, timeout: float | None) -> Request:
+        request = cls([_frozen(query)], one(key), timeout)
         if isinstance(strength, CommandPosition):
             request.read = (_library.AT_LEAST, pack(strength))
         elif isinstance(strength, Strength):
@@ -67,6 +87,11 @@ class Request:
         else:
             raise TypeError(f"the strength is a {type(strength).__name__}; it must be a trireme.Strength or a trireme.CommandPosition")
         return request
+
+    @property
+    def kind(self) -> tuple[bool, bool]:
+        """One call of the library takes requests that agree in this."""
+        return bool(self.read), bool(self.keys)
 
     def settle(self, index: int, outcome: Reply | Error) -> None:
         self.outcomes[index] = outcome
@@ -101,6 +126,4 @@ class Request:
     def replies(self) -> list[Reply]:
         if not self.has_failed:
             return cast(list[Reply], self.outcomes)
-        errors = [outcome for outcome in self.outcomes if isinstance(outcome, Error)]
-        message = f"{len(errors)} of {len(self.outcomes)} commands have no reply; the first: {errors[0]}"
-        raise BatchError(errors[0].code, message, cast(list[Reply | Error], self.outcomes))
+        raise BatchError.of(cast(list[Reply | Error], self.outcomes))

@@ -21,6 +21,8 @@ class Settings:
 
     addresses: str | Sequence[str]
     _: dataclasses.KW_ONLY
+    # Needed for a cluster with shards: each request has a key, and subscriptions merge the shards.
+    by_key: bool = False
     user: str | None = None
     secret: str | None = dataclasses.field(default=None, repr=False)
     tls: TLS | None = None
@@ -45,3 +47,11 @@ def seconds(name: str, value: float) -> float:
     if not value >= 0:
         raise ValueError(f"{name} is {value}; it must be 0 seconds or more")
     return min(value, 10 * 365 * 86_400)
+
+
+def checked(settings: str | Settings) -> Settings:
+    if isinstance(settings, str):
+        return Settings(settings)
+    if not isinstance(settings, Settings):
+        raise TypeError(f'the settings are a {type(settings).__name__}; pass "host:port", or trireme.Settings(addresses)')
+    return settings

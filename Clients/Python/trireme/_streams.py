@@ -9,6 +9,7 @@ import collections
 from collections.abc import Callable
 
 from . import _library
+from ._cursors import Cursor
 from ._errors import Error
 from ._positions import NO_POSITION, CommandPosition, FeedPosition, pack
 from ._values import Entry, Feed, Start
@@ -16,18 +17,23 @@ from ._values import Entry, Feed, Start
 BUFFER_BYTES = 4 << 20
 # About what Python needs for an entry, beside its value.
 _ENTRY_BYTES = 320
-Beginning = Start | FeedPosition | CommandPosition
+Beginning = Start | FeedPosition | CommandPosition | Cursor
 
 
 class Stream:
     def __init__(self, start: Beginning, feed: Feed, buffer_bytes: int, notify: Callable[[], object]) -> None:
-        if isinstance(start, Start):
+        self._cursor = start if isinstance(start, Cursor) else None
+        # The library reads it within the call that gets `packed`.
+        self._cursor_text = b""
+        if isinstance(start, Cursor):
+            self._start, self._position = Start.FIRST.value, NO_POSITION
+        elif isinstance(start, Start):
             self._start, self._position = start.value, NO_POSITION
         elif isinstance(start, (FeedPosition, CommandPosition)):
             after = start if isinstance(start, FeedPosition) else FeedPosition.after(start)
             self._start, self._position = _library.FROM_AFTER, pack(after)
         else:
-            raise TypeError(f"the start is a {type(start).__name__}; it must be a trireme.Start or a position: FeedPosition.parse reads text")
+            raise TypeError(f"the start is a {type(start).__name__}; it must be a trireme.Start, a position or a cursor: FeedPosition.parse and Cursor.parse read text")
         if not isinstance(feed, Feed):
             raise TypeError(f"the feed is a {type(feed).__name__}; it must be a trireme.Feed")
         if not buffer_bytes > 0:
@@ -48,11 +54,17 @@ class Stream:
 
     def packed(self, tag: int) -> bytes:
         """The trireme_subscription that goes on after the last buffered entry."""
-        return _library.SUBSCRIPTION.pack(_library.SUBSCRIPTION.size, self._feed.value, self._start, tag, self._position)
+        self._cursor_text = str(self._cursor).encode() if self._cursor else b""
+        cursor = _library.address_of(self._cursor_text) if self._cursor else 0
+        return _library.SUBSCRIPTION.pack(_library.SUBSCRIPTION.size, self._feed.value, self._start, tag, self._position, cursor)
 
-    def add(self, entry: Entry, position: bytes) -> bool:
+    def add(self, entry: Entry) -> bool:
         """Returns whether the buffer is full now."""
-        self._start, self._position = _library.FROM_AFTER, position
+        if entry.cursor:
+            self._cursor = entry.cursor
+            self._added += 8 * len(entry.cursor)
+        else:
+            self._start, self._position = _library.FROM_AFTER, entry._position
         self._added += len(entry.value) + _ENTRY_BYTES
         self._entries.append((entry, self._added))
         if len(self._entries) == 1:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import enum
 
+from ._cursors import Cursor
 from ._positions import CommandPosition, FeedPosition, command_position, feed_position
 
 
@@ -50,10 +51,10 @@ class Entry:
     """An event or an executed command. All of it is the same at every replica.
 
     `time_us` is the agreed time, in microseconds since 1970. `session` is the number of the command's session, if it has one.
-    `version` is the state machine's.
+    `version` is the state machine's. With `by_key`, `shard` is the entry's, and `cursor` is the place after it in the merged feed.
     """
 
-    __slots__ = ("value", "_position", "time_us", "session", "version")
+    __slots__ = ("value", "_position", "time_us", "session", "version", "shard", "cursor")
 
     def __init__(self, value: bytes, position: bytes, time_us: int, session: int | None, version: int) -> None:
         self.value = value
@@ -61,6 +62,8 @@ class Entry:
         self.time_us = time_us
         self.session = session
         self.version = version
+        self.shard: int | None = None
+        self.cursor: Cursor | None = None
 
     @property
     def position(self) -> FeedPosition:

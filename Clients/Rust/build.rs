@@ -7,7 +7,7 @@ fn main() {
     let output = output.expect("pkg-config cannot be run: install it");
     assert!(
         output.status.success(),
-        "pkg-config does not find trireme: run make install, or set PKG_CONFIG_PATH to the folder of trireme.pc"
+        "pkg-config does not find trireme: install libtrireme-dev, or set PKG_CONFIG_PATH to the folder of trireme.pc"
     );
     for flag in String::from_utf8_lossy(&output.stdout).split_whitespace() {
         if let Some(folder) = flag.strip_prefix("-L") {

@@ -1,0 +1,47 @@
+//! Places in the agreed order.
+use crate::error::{checked, text, Error, Strings};
+use crate::sys::{self, trireme_position};
+use std::{fmt, str::FromStr};
+
+/// The place of a reply or an entry. It is valid at every replica. Store it as text.
+#[derive(Clone, Copy, Debug)]
+pub struct Position(pub(crate) trireme_position);
+
+impl Position {
+    /// The slot of the log.
+    pub fn slot(&self) -> u64 {
+        self.0.slot
+    }
+}
+
+impl PartialEq for Position {
+    fn eq(&self, other: &Self) -> bool {
+        let parts = |p: trireme_position| (p.cluster.high, p.cluster.low, p.slot, p.index, p.number);
+        parts(self.0) == parts(other.0)
+    }
+}
+impl Eq for Position {}
+
+impl fmt::Display for Position {
+    fn fmt(&self, formatter: &mut fmt::Formatter) -> fmt::Result {
+        // SAFETY: the buffer has the capacity, and ends with a NUL.
+        let formatted = text(|buffer, capacity, length, error| unsafe {
+            let code = sys::trireme_position_format(&self.0, buffer, capacity, error);
+            *length = std::ffi::CStr::from_ptr(buffer).to_bytes().len();
+            code
+        });
+        formatter.write_str(&formatted.map_err(|_| fmt::Error)?)
+    }
+}
+
+impl FromStr for Position {
+    type Err = Error;
+
+    fn from_str(stored: &str) -> Result<Self, Error> {
+        let (mut strings, mut raw) = (Strings::default(), trireme_position::default());
+        let stored = strings.add(stored)?;
+        // SAFETY: both pointers outlive the call.
+        checked(|error| unsafe { sys::trireme_position_parse(stored, &mut raw, error) })?;
+        Ok(Self(raw))
+    }
+}

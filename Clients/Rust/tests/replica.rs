@@ -1,0 +1,238 @@
+//! The crate against replicas in this process. They take UDP ports from BASE_PORT on, and directories in TMPDIR.
+use std::future::Future;
+use std::io::Write;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{mpsc, Arc, Mutex};
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
+use std::{env, process, thread};
+use trireme::*;
+
+/// A text that commands append to. A text with "!" has no snapshot.
+#[derive(Default)]
+struct Journal {
+    text: Vec<u8>,
+    alarm: Option<u64>,
+    unsaved: std::ops::Range<usize>,
+}
+
+impl StateMachine for Journal {
+    const NEWEST_VERSION: u32 = 2;
+
+    fn apply(&mut self, data: &[u8], command: &mut Command) {
+        match data {
+            b"panic" => panic!("a poisoned command"),
+            b"silent" => {}
+            b"alarm" => self.alarm = Some(command.time_us() + 1000),
+            b"session" => command.reply(&[command.session().is_some().into()]),
+            _ => {
+                self.text.extend(data);
+                command.reply(&(self.text.len() as u64).to_le_bytes());
+                command.emit(data);
+            }
+        }
+    }
+    fn answer(&self, data: &[u8], query: &mut Query) {
+        assert!(data != b"panic");
+        query.reply(&self.text);
+    }
+    fn next_timer(&self) -> Option<u64> {
+        self.alarm
+    }
+    fn fire(&mut self, moment: &mut Moment) {
+        self.alarm = None;
+        moment.emit(b"rang");
+    }
+    fn session_ended(&mut self, _: u64, has_expired: bool, moment: &mut Moment) {
+        moment.emit(if has_expired { b"expired" } else { b"closed" });
+    }
+    fn digest(&self) -> u64 {
+        self.text.len() as u64
+    }
+
+    fn snapshot(&self, _: &mut SnapshotWriter) -> Result<(), Failure> {
+        unreachable!("it writes pieces")
+    }
+    fn begin_snapshot(&mut self, _: &mut SnapshotWriter) -> Result<Progress, Failure> {
+        assert!(!self.text.contains(&b'!'));
+        self.unsaved = 0..self.text.len();
+        Ok(Progress::More)
+    }
+    fn continue_snapshot(&mut self, _: usize, writer: &mut SnapshotWriter) -> Result<Progress, Failure> {
+        match self.unsaved.next() {
+            Some(place) => writer.write_all(&self.text[place..=place]).map(|()| Progress::More).map_err(Into::into),
+            None => Ok(Progress::Done),
+        }
+    }
+    fn restore(&mut self, data: &[u8], _: u32) -> Result<(), Failure> {
+        self.text = data.into();
+        Ok(())
+    }
+}
+
+fn place(name: &str) -> PathBuf {
+    env::temp_dir().join(format!("trireme-rust-{}-{name}", process::id()))
+}
+
+fn alone(name: &str, more: &str) -> Options {
+    static USED: AtomicU16 = AtomicU16::new(0);
+    let port = env::var("BASE_PORT").map_or(20_000, |port| port.parse().unwrap()) + USED.fetch_add(40, Ordering::Relaxed);
+    let json = format!(
+        r#"{{"clusterID": "0123456789abcdef0123456789abcdef", "interface": "lo", "group": {{"port": {port}}}, "allowSingleCopy": true, "maximumCommandBytes": 65536,
+        "refuseAfterMilliseconds": 60000, "log": {{"segmentMebibytes": 1, "segments": 8}}, "members": [{{"id": 0, "address": "127.0.0.1"}}]{more}}}"#
+    );
+    Options {
+        cluster_json: Some(json),
+        directory: place(name),
+        format: true,
+        log: Some(Arc::new(|_, _| {})),
+        ..Options::default()
+    }
+}
+
+fn ready(replica: ReplicaView) {
+    while !replica.status().unwrap().is_ready {
+        thread::sleep(Duration::from_millis(2));
+    }
+}
+
+fn served(options: Options) -> (Replica, ConnectOptions) {
+    let replica = Replica::open(options, |_| Journal::default()).unwrap();
+    ready(replica.view());
+    let address = format!("127.0.0.1:{}", replica.listen("127.0.0.1:0", None).unwrap());
+    (replica, ConnectOptions { timeout: Some(Duration::from_secs(60)), ..ConnectOptions::new(address) })
+}
+
+/// The smallest runtime: it polls only when the future has woken it.
+fn run<F: Future>(future: F) -> F::Output {
+    struct Signal(Mutex<mpsc::Sender<()>>);
+    impl Wake for Signal {
+        fn wake(self: Arc<Self>) {
+            let _ = self.0.lock().unwrap().send(());
+        }
+    }
+    let (sender, woken) = mpsc::channel();
+    let (waker, mut future) = (Waker::from(Arc::new(Signal(Mutex::new(sender)))), Box::pin(future));
+    loop {
+        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(result) => return result,
+            Poll::Pending => woken.recv().unwrap(),
+        }
+    }
+}
+
+fn follow(feed: &mut Feed, length: usize) -> (Vec<u8>, Option<String>) {
+    let (mut text, mut cursor) = (Vec::new(), None);
+    while text.len() < length {
+        let entries = run(feed.receive()).unwrap();
+        text.extend(entries.all.into_iter().flat_map(|entry| entry.value));
+        cursor = entries.cursor;
+    }
+    (text, cursor)
+}
+
+#[test]
+fn futures_give_replies_reads_and_events() {
+    let (replica, options) = served(alone("futures", ""));
+    let (client, local) = (Client::connect(&options).unwrap(), Client::new(replica.view().attach().unwrap()).unwrap());
+    let mut feed = Feed::events(Connection::open(&options).unwrap(), &Start::First).unwrap();
+    run(async {
+        let written = client.submit("a").await.unwrap();
+        assert!(client.submit("silent").await.unwrap().value.is_empty());
+        assert_eq!(
+            (client.submit("session").await.unwrap().value, local.submit("session").await.unwrap().value),
+            (vec![1], vec![0])
+        );
+        let stored: Position = written.position.to_string().parse().unwrap();
+        assert_eq!(local.send(Request::query(Vec::new(), Strength::AtLeast(stored))).await.unwrap().value, b"a");
+        let (too_large, next) = (client.submit(vec![0; 1 << 20]), client.submit("b"));
+        let error = too_large.await.unwrap_err();
+        assert!(error.code() == Code::CommandTooLarge && !error.may_have_executed());
+        assert_eq!(next.await.unwrap().value, 2u64.to_le_bytes());
+        client.submit("alarm").await.unwrap();
+    });
+    assert_eq!(follow(&mut feed, 6).0, b"abrang");
+    client.close();
+    assert_eq!(client.submit("c").wait().unwrap_err().code(), Code::Stopped);
+    assert_eq!(follow(&mut feed, 6).0, b"closed");
+    assert!(replica.view().metrics().unwrap().contains("\ntrireme_ready 1\n"));
+    drop(replica);
+    assert_eq!(local.submit("c").wait().unwrap_err().code(), Code::Stopped);
+}
+
+#[test]
+fn more_requests_than_the_window_keep_their_order() {
+    let (_replica, options) = served(alone("window", ""));
+    let client = Client::connect(&ConnectOptions { outstanding: 64, ..options }).unwrap();
+    let all: Vec<_> = (0..5_000).map(|_| client.submit("x")).collect();
+    // Those that are awaited outlive the client.
+    drop(client);
+    for (length, pending) in (1u64..).zip(all) {
+        assert_eq!(pending.wait().unwrap().value, length.to_le_bytes());
+    }
+}
+
+#[test]
+fn a_panic_that_changes_nothing_leaves_the_replica_running() {
+    let unmade = Replica::open(alone("unmade", ""), |_| -> Journal { panic!("no state") });
+    assert_eq!(unmade.err().unwrap().code(), Code::StateMachine);
+    let (replica, options) = served(Options { log: Some(Arc::new(|_, _| panic!("no log"))), ..alone("panics", "") });
+    let client = Client::connect(&options).unwrap();
+    client.submit("!").wait().unwrap();
+    let (refused, answered) = (client.read("panic"), client.read(""));
+    assert_eq!((refused.wait().unwrap_err().code(), answered.wait().unwrap().value), (Code::InvalidArgument, b"!".to_vec()));
+    assert_eq!(replica.view().backup(&BackupFile::new(place("none")), None).unwrap_err().code(), Code::StateMachine);
+    client.submit("?").wait().unwrap();
+}
+
+#[test]
+fn a_panic_in_apply_aborts_the_process() {
+    let options = alone("poisoned", "");
+    if let Ok(json) = env::var("POISONED") {
+        let (_replica, options) = served(Options { cluster_json: Some(json), ..options });
+        return drop(Client::connect(&options).unwrap().submit("panic").wait());
+    }
+    let mut child = process::Command::new(env::current_exe().unwrap());
+    let output = child.args(["--nocapture", "a_panic_in_apply"]).env("POISONED", options.cluster_json.unwrap()).output().unwrap();
+    assert_eq!(output.status.signal(), Some(6));
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(said.contains("a poisoned command") && !said.contains("cannot unwind"), "{said}");
+}
+
+#[test]
+fn a_backup_begins_a_new_cluster() {
+    let (old, file) = (alone("old", ""), BackupFile::new(place("backup")));
+    let (replica, options) = served(old.clone());
+    Client::connect(&options).unwrap().submit("kept").wait().unwrap();
+    let summary = replica.view().backup(&file, None).unwrap();
+    assert_eq!(verify_backup(&file).unwrap().slot, summary.slot);
+    drop(replica);
+    assert!(recover(old, |_| Journal::default(), place("recovered"), None, |found| found.slot > 0).unwrap().slot >= summary.slot);
+
+    let mut new = Options { format: false, ..alone("new", "") };
+    new.cluster_json = new.cluster_json.map(|json| json.replace("0123456789abcdef0123456789abcdef", &summary.new_cluster_id));
+    restore(new.clone(), &file).unwrap();
+    let (_replica, options) = served(new);
+    assert_eq!(Client::connect(&options).unwrap().read("").wait().unwrap().value, b"kept");
+}
+
+#[test]
+fn a_host_routes_by_key_and_merges_its_feeds() {
+    let shards =
+        r#", "shards": [{"id": 0, "members": [0], "ranges": [0, 9999]}, {"id": 1, "members": [0], "ranges": [10000, 16383]}]"#;
+    let host = Host::open(alone("host", shards), |place| Journal { text: vec![b'0' + place.shard as u8], ..Journal::default() })
+        .unwrap();
+    [0, 1].into_iter().for_each(|shard| ready(host.shard(shard).unwrap()));
+    let attach = || host.attach(&ConnectOptions::default()).unwrap();
+    let client = Client::new(attach()).unwrap();
+    // The key "a" is in range 15495, and "b" in 3300.
+    let append = |key: &str, text: &str| client.send(Request::command(text.into()).key(key.into())).wait().unwrap();
+    append("a", "x");
+    assert_eq!(client.send(Request::query(Vec::new(), Strength::Local).key("a".into())).wait().unwrap().value, b"1x");
+    let (text, cursor) = follow(&mut Feed::events(attach(), &Start::First).unwrap(), 1);
+    append("b", "y");
+    let (rest, _) = follow(&mut Feed::events(attach(), &Start::Cursor(cursor.unwrap())).unwrap(), 1);
+    assert_eq!((text, rest), (b"x".to_vec(), b"y".to_vec()));
+}

@@ -1,0 +1,6 @@
+cmake_minimum_required(VERSION 3.16)
+project(counter CXX)
+
+find_package(Trireme 0.2 REQUIRED)
+add_executable(counter counter.cpp)
+target_link_libraries(counter PRIVATE Trireme::Trireme)
