@@ -2,7 +2,7 @@
 #   make bench [ARGS="…"]   three replica processes on this machine, measured
 #   make test, test-long    the regular checks, and the slow ones; ARGS=--list names their stages
 #   make example            three replicas of a service that embeds Trireme (Examples/Ledger)
-#   make install [PREFIX=…] the command for hosts without a Swift toolchain (docs/operating/install.md)
+#   make packages, install  for hosts without a Swift toolchain (docs/operating/install.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BINARY := .build/release/trireme
@@ -13,7 +13,7 @@ TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/com
 TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
 TYPED_PYTHON += Tests/links-in-docs.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py large_moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
-TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py)
+TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Packaging/*.py)
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -175,6 +175,8 @@ lint: test-setup
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/lint-rust
+	clang++ -std=c++20 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I Sources/Bindings/CTriremeAPI/include -I Clients/Cpp \
+	  Examples/Cpp/*.cpp Tests/Cpp/*.cpp Benchmarks/c/*.cpp
 	Tests/core-view.py
 	python3 -B Tools/Reference/comments.py
 	shellcheck --severity=warning $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')

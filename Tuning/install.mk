@@ -3,7 +3,8 @@
 #   make static                                      builds the binaries and the library only; then `sudo make install` needs no toolchain
 #   make install-library [PREFIX=…] [BUILD=debug]    installs only the C library, from the build in .build that the tests use too
 #   make uninstall [PREFIX=…] [DESTDIR=…]            removes what was installed
-#   make install-test                                installs on an empty Debian host, up to three replicas that serve (root, mmdebstrap)
+#   make packages [PACKAGES=DIR] [REVISION=N]        builds Debian packages, a tarball and a Python wheel, by default in .build/packages
+#   make install-test                                installs those on empty Debian hosts, uses, upgrades and removes them (root, mmdebstrap)
 
 PREFIX ?= /usr/local
 # A build of its own: other flags would build everything in .build anew.
@@ -12,8 +13,9 @@ STATIC_BINARY := $(STATIC_BUILD)/trireme
 STATIC_OPTIONS := -c release --static-swift-stdlib --scratch-path $(STATIC_BUILD) -Xlinker -L$(CURDIR)/$(STATIC_BUILD)/lib
 INSTALL := PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' Tuning/install.sh
 BUILD ?= release
+PACKAGES ?= .build/packages
 
-.PHONY: install library install-library static uninstall install-check install-test
+.PHONY: install library install-library static packages uninstall install-check install-test
 install: install-check $(STATIC_BINARY)
 	@$(INSTALL) install $(STATIC_BINARY)
 
@@ -25,6 +27,10 @@ install-library: install-check library
 	@$(INSTALL) library .build/$(BUILD)/libtrireme.so
 
 static: $(STATIC_BINARY)
+
+packages: $(STATIC_BINARY)
+	@./run install packages
+	@REVISION='$(REVISION)' Packaging/build $(STATIC_BUILD) '$(PACKAGES)'
 
 uninstall:
 	@$(INSTALL) uninstall
