@@ -17,8 +17,8 @@ private final class Story {
     var text: Comment { "\((replay.lines + [replay.finding ?? ""]).joined(separator: "\n"))" }
 
     func take(_ words: String...) throws {
-        for word in words where holds {
-            try replay.follow(word)
+        for word in words.flatMap({ $0.split(whereSeparator: \.isWhitespace) }) where holds {
+            try replay.follow(String(word))
             messages += lastLine.split(separator: "; sends #").dropFirst().map { $0.drop { $0 != "{" } }
         }
     }
@@ -113,8 +113,8 @@ private final class Story {
         #expect(story.holds && story.lastLine.hasSuffix("ends, since it was replaced"), story.text)
     }
 
-    /// Its successor is readmitted and becomes the only voter. The thawed process learns of that from entries, which name no incarnation.
-    @Test func aThawedProcessDoesNotBecomeTheOnlyVoter() throws {
+    /// The voters are 1 and 2. Replica 1 freezes, and its successor is readmitted. The path ends before replica 2 hears of that.
+    private func storyOfAFrozenVoter(hearsOfTheLoss: Bool) throws -> Story {
         let story = Story(
             try Bounds(
                 quorums: quorums(3, 2, 2), candidacies: 15, crashes: 0, batches: 6, rounds: .fast, announced: 2,
@@ -125,14 +125,30 @@ private final class Story {
             durable@1 17>2 19>1 20>2 durable@2 durable@2 durable@2 heartbeat@1 18>2 durable@2 24>2 25>1 26>2
             durable@2 28>1 durable@1 30>2 durable@2 31>1 durable@1 32>2 durable@2 33>1 durable@1 34>1 durable@1
             durable@1 35>2 durable@2 durable@2 durable@2 42>1 durable@1 43>2 addVoter3@2 freeze@1 durable@1
-            durable@2 48>2 50>1 51>1 heartbeat@2 52>2 54>1 durable@1 durable@1 durable@1 durable@1 56>2 55>2
-            durable@2 57>1 58>2 59>1 durable@1 durable@1 durable@1 durable@1 53>1 durable@1 62>2 durable@2 63>1
-            remove2@1 durable@1 67>2 durable@2 68>1 durable@1 70>2 69>2 durable@2 74>1 75>2 76>1old
+            durable@2 48>2 50>1 51>1 heartbeat@2 52>2 54>1 durable@1 durable@1 durable@1 durable@1
+            \(hearsOfTheLoss ? "56>2" : "") 55>2 durable@2 57>1 58>2 59>1 durable@1 durable@1 durable@1 durable@1
+            53>1 durable@1 62>2 durable@2
             """
-        for word in path.split(whereSeparator: \.isWhitespace) { try story.take(String(word)) }
+        try story.take(path)
+        return story
+    }
+
+    /// The thawed process learns of the epoch from entries, which name no incarnation.
+    @Test(arguments: ["remove2", "quorums2"]) func aThawedProcessDoesNotBecomeAQuorumByItself(change: String) throws {
+        let story = try storyOfAFrozenVoter(hearsOfTheLoss: true)
+        try story.take("63>1 \(change)@1 durable@1 67>2 durable@2 68>1 durable@1 70>2 69>2 durable@2")
+        try story.give(story.last(": status: no votes, decided to 3"), to: 1)
+        try story.give(story.last(": entryRequest"), to: 2)
+        try story.take("\(story.last(": entries"))>1old")
         #expect(
-            story.lastLine.contains("voters {1},") && story.lastLine.contains("ends, since it was replaced"),
+            story.lastLine.contains("quorums (1, ") && story.lastLine.contains("ends, since it was replaced"),
             story.text)
+    }
+
+    @Test func aStatusOfAFrozenProcessMakesNobodyTheOnlyVoter() throws {
+        let story = try storyOfAFrozenVoter(hearsOfTheLoss: false)
+        try story.take("remove2@2 durable@2 durable@2 64>1 durable@1 65>2")
+        #expect(story.lastLine.contains("is sequencer") && !story.lastLine.contains("propose"), story.text)
     }
 
     @Test func aForgottenVoteDoesNotCountThroughAPromise() throws {

@@ -108,10 +108,8 @@ extension ReplicaCore {
         if change.address != 0 { next.seats[change.member.index].address = change.address }
         // No incarnation that the seat has had speaks for it any more ◆.
         if shape.members != former.members { next.seats[change.member.index].since = nextMachine(of: change.member) }
-        // A member that elects and decides by itself needs no status, so only the entry can end its thawed predecessor ◆.
-        for member in shape.acceptors {
-            let alone = MemberSet(bits: 1 << member.rawValue)
-            guard quorums.isPhase1(alone), quorums.isClassic(alone) else { continue }
+        // A member that is a quorum by itself waits for no status, so only the entry can end its thawed predecessor ◆.
+        for member in shape.acceptors where quorums.isAnyQuorum(alone: member) {
             let readmitted = member == me ? readmittedAs : peers[member.index].readmittedAs
             next.seats[member.index].since = max(next.seats[member.index].since, readmitted)
         }
@@ -122,13 +120,15 @@ extension ReplicaCore {
     private func isFit(_ member: ReplicaID) -> Bool {
         let status = status(of: member)
         guard isNear(member), !status.pointee.flags.contains(.stranded) else { return false }
+        // The status of an earlier incarnation does not tell which one was readmitted last ◆.
+        guard peers[member.index].isStatusCurrent else { return false }
         guard !membership.acceptors.contains(member) else { return voters.contains(member) }
         // A learner of an earlier release echoes nothing.
         let echoes = status.echo(of: me).counter > 0
         guard
             echoes ? isHeard(by: member, within: timeouts.absence) : status.pointee.knows.level < Versions.learnerLevel
         else { return false }
-        return isPresent(member) && peers[member.index].isStatusCurrent && recalling.answered.contains(member)
+        return isPresent(member) && recalling.answered.contains(member)
             && status.pointee.executedSlot >= epochs.current.slot && status.pointee.epoch == epoch
             && !status.pointee.flags.contains(.hasForgotten)
     }

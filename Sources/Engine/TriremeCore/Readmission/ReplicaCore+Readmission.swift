@@ -27,12 +27,7 @@ extension ReplicaCore {
     }
 
     /// Where this replica alone is a quorum, nobody else need know of what it has decided or promised.
-    public var bindsAlone: Bool {
-        var alone = MemberSet()
-        alone.insert(me)
-        let quorums = membership.quorums
-        return quorums.isPhase1(alone) || quorums.isClassic(alone) || quorums.isFast(alone)
-    }
+    public var bindsAlone: Bool { membership.quorums.isAnyQuorum(alone: me) }
 
     private mutating func askForReadmission(into effects: inout Effects) {
         let step = readmission.step

@@ -118,6 +118,10 @@ public struct Quorums: Hashable, Sendable {
     @inlinable public func isPhase1(_ set: MemberSet) -> Bool { holds(set, least: phase1, table: 0) }
     @inlinable public func isClassic(_ set: MemberSet) -> Bool { holds(set, least: classic, table: 1) }
     @inlinable public func isFast(_ set: MemberSet) -> Bool { holds(set, least: fast, table: 2) }
+    package func isAnyQuorum(alone member: ReplicaID) -> Bool {
+        let alone = MemberSet(bits: 1 << member.rawValue)
+        return isPhase1(alone) || isClassic(alone) || isFast(alone)
+    }
 
     @inlinable func holds(_ set: MemberSet, least: Int, table: Int) -> Bool {
         guard set.intersection(seats).count >= least else { return false }
