@@ -151,6 +151,23 @@ private final class Story {
         #expect(story.lastLine.contains("is sequencer") && !story.lastLine.contains("propose"), story.text)
     }
 
+    /// Replica 4 is asked to move a member that only the next epoch has. It hears of that epoch before it hears of a higher ballot.
+    @Test func aSequencerThatKnowsOfTheNextEpochProposesNoMembers() throws {
+        let story = Story(
+            try Bounds(
+                quorums: quorums(5, 3, 3), candidacies: 15, crashes: 0, batches: 4, rounds: .due, losses: 3,
+                replacements: 3, snapshots: 3, freezes: 2, isGathered: true, isLate: true, hasChanges: true))
+        try story.take(
+            """
+            candidacy@1 durable@1 0>4 durable@4 0>2 durable@2 0>0 durable@0 replacement@4 durable@4 4>0 durable@0
+            4>2 durable@2 4>3 durable@3 6>4 5>4 4>1 durable@1 candidacy@2 durable@2 9>3 durable@3 9>1 durable@1 11>2
+            10>2 9>0 batch@4 addWitness5@2 durable@0 durable@2 13>1 durable@1 13>3 durable@3 13>2 durable@2 17>1
+            durable@1 17>0 durable@0 19>2 18>2 durable@2 durable@2 20>3 durable@3 21>3 durable@3 20>1 21>1 23>1 25>1
+            durable@1 durable@1 34>4 28>4
+            """)
+        #expect(story.lastLine.contains("4 receives members") && !story.lastLine.contains("propose"), story.text)
+    }
+
     @Test func aForgottenVoteDoesNotCountThroughAPromise() throws {
         let story = Story(try Bounds(quorums: quorums(4, 3, 2), candidacies: 2, crashes: 1, batches: 1, losses: 1))
         try story.elect(0, by: 1, 3)

@@ -52,6 +52,8 @@ extension ReplicaCore {
         epochs.proposes = false
         guard epochs.wish != nil || membership.hasPendingChange || hasForgetfulMember, mayChangeMembers, epoch < .max
         else { return }
+        // The next members are decided already, and a wish may name a seat that only they have.
+        guard membership.isLatest else { return }
         var next = epochs.current
         (next.epoch, next.slot) = (epoch + 1, 0)
         if versions.level >= Versions.shapeLevel, reshape(&next) {
