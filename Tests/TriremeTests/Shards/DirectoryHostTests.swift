@@ -1,5 +1,6 @@
 // Real hosts change their own hosts and shards.
 import Foundation
+import Synchronization
 import Testing
 import TriremeShards
 
@@ -89,6 +90,64 @@ extension ShardHostTests {
             // No replica has kept its commands.
             var commands = host.commands(after: nil).makeAsyncIterator()
             #expect(await thrown { try await commands.next() }?.message.contains("shard 1 was removed") == true)
+        }
+
+        /// The first replica that executes a command comes to another state than all later ones.
+        struct FirstComer: ShardedService {
+            static let lastCommand = Atomic(0)
+            var wasFirst = false
+            static func key(of command: Int) -> ShardKey { ShardKey(command) }
+            static func key(ofQuery query: Int) -> ShardKey { ShardKey(query) }
+            mutating func execute(_ command: Int, in context: inout Context) -> Bool {
+                wasFirst = Self.lastCommand.exchange(command, ordering: .relaxed) != command
+                return wasFirst
+            }
+            func answer(_ query: Int) -> Bool { wasFirst }
+        }
+
+        /// Adds a host, and drains another one until it gives this reason for waiting.
+        private func stalledDrain(of id: Int, in cluster: Hosts, reason: String) async throws -> Task<Void, any Error> {
+            let (host, new) = (try #require(cluster.running[id]), cluster.running.count)
+            #expect(try await host.change(.addHost(at: "127.0.0.1")) == new)
+            cluster.running[new] = try await ServiceHost(
+                host.configurationInForce, id: new, dataDirectory: "\(cluster.directory)/\(new)", joins: true
+            ) { _ in FirstComer() }.raw
+            try await cluster.settle()
+            let (notes, sink) = AsyncStream<String>.makeStream()
+            let drain = Task {
+                defer { sink.finish() }
+                _ = try await host.change(.drainHost(id)) { sink.yield($0) }
+            }
+            try #require(await notes.contains { $0.contains(reason) })
+            #expect(cluster.hasData(of: 0, at: id))
+            return drain
+        }
+
+        @Test(.timeLimit(.minutes(2))) func aReplicaWithAnotherStateDoesNotTakeOver() async throws {
+            let cluster = try Hosts(1, shards: [[0]], durability: .disk)
+            let host = try await cluster.found(FirstComer())[0]
+            #expect(try await host.submit(1, timeout: long))
+            let drain = try await stalledDrain(of: 0, in: cluster, reason: "has a state that differs")
+            try await #require(cluster.running[1]?.replicas[0]).resync(from: 0)
+            try await drain.value
+            #expect(try await host.query(1, timeout: long))
+        }
+
+        @Test(.timeLimit(.minutes(2))) func anOutvotedSequencerRemovesNoRightReplica() async throws {
+            let cluster = try Hosts(3, shards: [[0, 1, 2]], durability: .disk)
+            let hosts = try await cluster.found(FirstComer())
+            try await hosts[0].submit(2, timeout: long)
+            let replicas = hosts.compactMap { $0.raw.replicas[0] }
+            try await eventually { replicas.contains { $0.status.divergence != nil } }
+            let wrong = try #require(replicas.firstIndex { $0.status.divergence != nil })
+            try await eventually {
+                for replica in replicas where replica !== replicas[wrong] { replica.handOver(to: wrong) }
+                return replicas[wrong].status.sequencer == wrong
+            }
+            let drain = try await stalledDrain(of: (wrong + 1) % 3, in: cluster, reason: "outvoted one")
+            try await replicas[wrong].resync()
+            try await drain.value
+            #expect(try await !hosts[wrong].query(2, timeout: long))
         }
 
         @Test func aNewHostWithoutAClientPortTakesOverFromTheFounder() async throws {

@@ -69,6 +69,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let newest = core.epochs.newest
         report.shape = newest.shape(founders: settings.core.members)
         report.newestEpoch = newest.epoch < settings.core.listed.epoch ? 0 : newest.epoch
+        report.newestEpochSlot = newest.slot
         report.quorums = core.membership.quorums
         while report.members.count < core.membership.width { report.members.append(ReplicaReport.Member()) }
         for seat in MemberSet.first(core.membership.width).subtracting(core.membership.all) {

@@ -154,6 +154,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var shape: Shape
     /// The epoch of ``shape``; 0 while the cluster file lists a later one.
     public var newestEpoch: UInt32 = 1
+    /// The slot that decided those members.
+    package var newestEpochSlot: UInt64 = 0
     /// Those of ``epoch``; `nil` until the engine has reported.
     public var quorums: Quorums?
     /// One for each seat that was ever used, in the order of their numbers; this replica, too. ``shape`` tells which are vacant.
