@@ -15,7 +15,7 @@ Item = dict[str, Any]
 
 def escaped(text: str) -> str:
     """A line that begins with a point or an apostrophe would be a request to the formatter."""
-    text = text.replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq")
+    text = text.replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq").replace("…", "...")
     text = "".join(letter if letter.isascii() else f"\\[u{ord(letter):04X}]" for letter in text)
     return "\\&" + text if text.startswith(".") else text
 
