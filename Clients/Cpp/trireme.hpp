@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -31,16 +32,24 @@ using position = trireme_position;
 using timeout = std::chrono::milliseconds;
 inline constexpr timeout forever{-1};
 
-// A value without pointers and padding, so that its bytes are the same at every replica.
+// A value without padding, so that its bytes are the same at every replica. It must hold no pointer, which only you can know.
 template <class T>
-concept plain = std::has_unique_object_representations_v<T> && !std::is_pointer_v<T> && !std::is_convertible_v<T, bytes> &&
-                !std::is_convertible_v<T, std::string_view>;
+concept plain = std::has_unique_object_representations_v<T> && !std::is_pointer_v<T> && !std::ranges::range<T>;
+// Such as an array, a vector or a span. Its elements count, and never its address.
+template <class R>
+concept plain_list = std::ranges::contiguous_range<const R> && !std::is_convertible_v<const R &, std::string_view> &&
+                     std::has_unique_object_representations_v<std::ranges::range_value_t<R>> &&
+                     !std::is_pointer_v<std::ranges::range_value_t<R>> && !std::ranges::view<std::ranges::range_value_t<R>>;
+template <class T>
+concept has_bytes = (plain<T> || plain_list<T> || std::is_convertible_v<const T &, std::string_view>) && !std::same_as<T, bytes>;
 
 template <plain T> bytes bytes_of(const T &value) { return std::as_bytes(std::span(&value, 1)); }
+template <plain_list R> bytes bytes_of(const R &list) { return std::as_bytes(std::span(std::ranges::data(list), std::ranges::size(list))); }
 inline bytes bytes_of(std::string_view text) { return std::as_bytes(std::span(text)); }
 inline std::string_view text_of(bytes data) { return {reinterpret_cast<const char *>(data.data()), data.size()}; }
 // Empty unless the bytes have the value's size.
-template <plain T> std::optional<T> value_of(bytes data) {
+template <class T> requires plain<T> || (plain_list<T> && std::is_aggregate_v<T>)
+std::optional<T> value_of(bytes data) {
     if (data.size() != sizeof(T)) return std::nullopt;
     T value;
     std::memcpy(&value, data.data(), sizeof value);
@@ -155,6 +164,7 @@ public:
         has_replied_ = true;
     }
     template <plain T> void reply(T value) { reply(bytes_of(value)); }
+    template <has_bytes T> requires(!plain<T>) void reply(const T &value) { reply(bytes_of(value)); }
 
     uint64_t slot() const { return batch_->slot; }
     uint64_t time_us() const { return batch_->time_us; }
@@ -176,7 +186,7 @@ protected:
 class command : public request {
 public:
     void emit(bytes event) { detail::check(trireme_emit, effects_, index_, static_cast<const void *>(event.data()), event.size()); }
-    template <plain T> void emit(const T &event) { emit(bytes_of(event)); }
+    template <has_bytes T> void emit(const T &event) { emit(bytes_of(event)); }
     // 0 for a command without a session.
     uint64_t session() const { return batch_->sessions ? batch_->sessions[index_] : 0; }
     uint32_t index_in_slot() const { return batch_->indexes ? batch_->indexes[index_] : batch_->first_index + index_; }
@@ -199,7 +209,7 @@ class moment : public trireme_moment {
 public:
     moment(const trireme_moment &place, trireme_effects *effects) : trireme_moment(place), effects_(effects) {}
     void emit(bytes event) { detail::check(trireme_emit, effects_, 0u, static_cast<const void *>(event.data()), event.size()); }
-    template <plain T> void emit(const T &event) { emit(bytes_of(event)); }
+    template <has_bytes T> void emit(const T &event) { emit(bytes_of(event)); }
 
 private:
     trireme_effects *effects_;
@@ -209,13 +219,30 @@ class snapshot_writer {
 public:
     snapshot_writer(trireme_writer *writer, uint32_t version) : writer_(writer), version_(version) {}
     void write(bytes data) { detail::check(trireme_write, writer_, static_cast<const void *>(data.data()), data.size()); }
-    template <plain T> void write(const T &value) { write(bytes_of(value)); }
+    template <has_bytes T> void write(const T &value) { write(bytes_of(value)); }
     uint32_t version() const { return version_; }
 
 private:
     trireme_writer *writer_;
     uint32_t version_;
 };
+
+namespace detail {
+template <class T> T &any();
+// The name finds a member with another signature, which then does not compile. The call finds templates and overloads.
+#define TRIREME_OPTIONAL(name, ...) \
+    template <class M> concept has_##name = requires { &M::name; } || requires(M state) { state.name(__VA_ARGS__); }
+TRIREME_OPTIONAL(snapshot_piece, size_t{}, any<snapshot_writer>());
+TRIREME_OPTIONAL(snapshot_end, );
+TRIREME_OPTIONAL(snapshot_backlog, );
+TRIREME_OPTIONAL(restore_piece, any<const trireme_piece>());
+TRIREME_OPTIONAL(next_timer, );
+TRIREME_OPTIONAL(fire, any<moment>());
+TRIREME_OPTIONAL(session_ended, uint64_t{}, true, any<moment>());
+TRIREME_OPTIONAL(answer, bytes{}, any<query>());
+TRIREME_OPTIONAL(route, bytes{}, true);
+#undef TRIREME_OPTIONAL
+}  // namespace detail
 
 // The state, the replies and the events may depend only on the state and the arguments. A machine may also have:
 //   static constexpr uint32_t newest_version
@@ -231,7 +258,7 @@ concept state_machine = requires(M state, const M constant, bytes data, command 
     state.apply(data, context);
     state.snapshot(writer);
     { constant.digest() } -> std::convertible_to<uint64_t>;
-} && (requires(M state, bytes data) { state.restore(data, uint32_t{}); } || requires { &M::restore_piece; });
+} && (requires(M state, bytes data) { state.restore(data, uint32_t{}); } || detail::has_restore_piece<M>);
 
 // Which state is to be made.
 struct place { uint32_t shard, partition; };
@@ -283,7 +310,6 @@ struct hooks {
     }
 };
 
-// It looks for optional members by name, so that one with another signature does not compile.
 template <class M> struct adapter {
     struct box {
         M state;
@@ -314,7 +340,7 @@ template <class M> struct adapter {
     }
 
     static void add_snapshots(trireme_machine &c) {
-        constexpr bool has_pieces = requires { &M::snapshot_piece; };
+        constexpr bool has_pieces = has_snapshot_piece<M>;
         c.snapshot = [](void *state, uint32_t version, trireme_writer *raw) {
             snapshot_writer writer(raw, static_cast<box *>(state)->snapshot_version = version);
             return !guarded("snapshot", [&] { of(state).snapshot(writer); }) ? 1 : has_pieces ? TRIREME_MORE : 0;
@@ -325,15 +351,15 @@ template <class M> struct adapter {
             guarded("snapshot_piece", [&] { result = of(state).snapshot_piece(budget, writer) ? 0 : TRIREME_MORE; });
             return result;
         };
-        if constexpr (requires { &M::snapshot_end; }) c.snapshot_end = [](void *state) {
+        if constexpr (has_snapshot_end<M>) c.snapshot_end = [](void *state) {
             or_abort("snapshot_end", [&] { of(state).snapshot_end(); });
         };
-        if constexpr (requires { &M::snapshot_backlog; }) c.snapshot_backlog = [](const void *state) {
+        if constexpr (has_snapshot_backlog<M>) c.snapshot_backlog = [](const void *state) {
             size_t backlog = 0;
             or_abort("snapshot_backlog", [&] { backlog = of(state).snapshot_backlog(); });
             return backlog;
         };
-        if constexpr (requires { &M::restore_piece; }) {
+        if constexpr (has_restore_piece<M>) {
             c.restore_piece = [](void *state, const trireme_piece *piece, size_t *used) {
                 return guarded("restore_piece", [&] { *used = of(state).restore_piece(*piece); }) ? 0 : 1;
             };
@@ -345,7 +371,7 @@ template <class M> struct adapter {
     }
 
     static void add_moments(trireme_machine &c) {
-        if constexpr (requires { &M::next_timer; } || requires { &M::fire; }) {
+        if constexpr (has_next_timer<M> || has_fire<M>) {
             c.next_timer = [](const void *state) {
                 std::optional<uint64_t> due;
                 or_abort("next_timer", [&] { due = of(state).next_timer(); });
@@ -356,7 +382,7 @@ template <class M> struct adapter {
                 or_abort("fire", [&] { of(state).fire(context); });
             };
         }
-        if constexpr (requires { &M::session_ended; }) {
+        if constexpr (has_session_ended<M>) {
             c.session_ended = [](void *state, uint64_t session, uint32_t reason, const trireme_moment *at, trireme_effects *effects) {
                 moment context(*at, effects);
                 or_abort("session_ended", [&] { of(state).session_ended(session, reason == TRIREME_SESSION_EXPIRED, context); });
@@ -379,8 +405,8 @@ template <class M> struct adapter {
             or_abort("digest", [&] { digest = of(state).digest(); });
             return digest;
         };
-        if constexpr (requires { &M::answer; }) c.query = answer;
-        if constexpr (requires { &M::route; }) c.route = [](void *, const trireme_bytes *all, uint32_t count, uint32_t are_queries, uint64_t *keys) {
+        if constexpr (has_answer<M>) c.query = answer;
+        if constexpr (has_route<M>) c.route = [](void *, const trireme_bytes *all, uint32_t count, uint32_t are_queries, uint64_t *keys) {
             // The highest key would mean all partitions.
             or_abort("route", [&] {
                 for (uint32_t i = 0; i < count; i++)
@@ -603,7 +629,7 @@ protected:
     trireme_replica *handle_;
 };
 
-// Its destructor ends the replica at once. Call stop() first, to hand the order over.
+// Its destructor ends the replica, and waits until the state machine has returned. Call stop() first, to hand the order over.
 class replica : public replica_view {
 public:
     // `make` gets a `place`, and returns a state machine in its initial state.
@@ -724,13 +750,22 @@ public:
         sigaddset(&signals_, SIGTERM);
         pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
     }
-    // Returns after one of the signals. Throws when the replica has ended.
+    // Returns after one of the signals. A later one ends the process, also where a state machine hangs.
+    void wait() const { wait_or([] {}); }
+    // The same, and it throws when the replica has ended.
     void wait(const replica_view &running) const {
-        for (timespec tick{0, 100'000'000}; sigtimedwait(&signals_, nullptr, &tick) < 0;)
-            if (auto status = running.status(); status.has_ended) throw error(errc::stopped, status.reason);
+        wait_or([&] { if (auto status = running.status(); status.has_ended) throw error(errc::stopped, status.reason); });
     }
 
 private:
+    void wait_or(auto check) const {
+        timespec tick{0, 100'000'000};
+        while (sigtimedwait(&signals_, nullptr, &tick) < 0) check();
+        // Wrappers such as timeout(1) send one request twice.
+        sigtimedwait(&signals_, nullptr, &tick);
+        pthread_sigmask(SIG_UNBLOCK, &signals_, nullptr);
+    }
+
     sigset_t signals_;
 };
 

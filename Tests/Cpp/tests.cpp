@@ -41,7 +41,7 @@ struct journal {
         if (text_of(data) == "throw") throw std::logic_error("a poisoned command");
         if (text_of(data) == "silent") return;
         if (text_of(data) == "alarm") return void(alarm = command.time_us() + 1000);
-        command.reply(bytes_of(text += text_of(data)));
+        command.reply(text += text_of(data));
         command.emit(data);
     }
     void answer(trireme::bytes data, trireme::query &query) const {
@@ -60,8 +60,9 @@ struct journal {
         if (snapshot_throws) throw std::runtime_error("no snapshot today");
         saved = 0, to_save = text.size();
     }
-    bool snapshot_piece(size_t, trireme::snapshot_writer &writer) {
-        if (saved < to_save) writer.write(text[saved++]), pieces++;
+    // A template, which has no address, and a span, whose own bytes are an address.
+    bool snapshot_piece(size_t, auto &writer) {
+        if (saved < to_save) writer.write(std::span(text).subspan(saved++, 1)), pieces++;
         return saved == to_save;
     }
     void restore(trireme::bytes data, uint32_t) {
@@ -171,8 +172,14 @@ int main(int argc, char **argv) {
         return 0;
     }
     CHECK(fails(errc::state_machine, [] { trireme::replica(alone("unmade"), [](trireme::place) -> journal { throw std::bad_alloc(); }); }));
+    CHECK(bytes_of(std::vector<uint64_t>(3)).size() == 24 && bytes_of(std::array<uint16_t, 3>{}).size() == 6);
+    static_assert(!trireme::has_bytes<std::vector<std::string_view>> && !trireme::has_bytes<int *>);
     requests_and_events();
     backups();
     hosts_and_partitions();
     CHECK(alive == 0);
+    // One request to stop that comes twice does not end the process.
+    trireme::termination termination;
+    raise(SIGINT), raise(SIGTERM);
+    termination.wait();
 }

@@ -4,6 +4,7 @@ import dataclasses
 import decimal
 import itertools
 import os
+import socket
 import subprocess
 import unittest
 import uuid
@@ -65,6 +66,11 @@ class Values(unittest.TestCase):
         with mock.patch.object(Schema, "decode", stale), self.assertRaisesRegex(trireme.OutcomeUnknown, "was executed"):
             self.service.submit("nothing", **routed(""))
 
+    def test_connecting_can_be_cancelled(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as mute, self.assertRaises(asyncio.TimeoutError):
+            settings = Settings(f"127.0.0.1:{mute.getsockname()[1]}", connect_timeout=3600)
+            asyncio.run(asyncio.wait_for(trireme.AsyncService(settings).connect(), 0.1))
+
     def test_asyncio_has_the_same_calls(self) -> None:
         async def run() -> None:
             async with trireme.AsyncService(SETTINGS) as service, service.subscribe(Start.FIRST) as events:
@@ -86,6 +92,16 @@ class Shards(unittest.TestCase):
         with trireme.Service(SETTINGS) as service, self.assertRaisesRegex(trireme.Refused, "pass key="):
             service.submit("nothing")
 
+    def test_a_wrong_key_is_refused_and_its_neighbours_go_on(self) -> None:
+        with trireme.Service(SETTINGS) as service:
+            with self.assertRaises(trireme.BatchError) as caught:
+                service.submit_many([{"add": Add("right", 1)}] * 5, keys=["right", "a", "right", "b", "right"])
+            outcomes: list[Any] = caught.exception.outcomes
+            self.assertEqual([outcome.value for outcome in outcomes[::2]], [{"total": 1}, {"total": 2}, {"total": 3}])
+            self.assertEqual([(type(outcome), outcome.code) for outcome in outcomes[1::2]], [(trireme.Refused, Code.INVALID_ARGUMENT)] * 2)
+            with self.assertRaisesRegex(trireme.Refused, "not this request's own"):
+                service.query("right", key="a")
+
     def test_commands_follow_their_keys_and_each_entry_has_a_cursor_to_go_on_from(self) -> None:
         keys = [f"k{number}" for number in range(200)]
         with trireme.Service(SETTINGS) as service:
@@ -102,7 +118,7 @@ class Shards(unittest.TestCase):
 
             entries = ours(Start.FIRST, 600)
             self.assertEqual(sorted((entry.value["key"], entry.value["total"]) for entry in entries), sorted(itertools.product(keys, (1, 2, 3))))
-            self.assertEqual({entry.raw.shard for entry in entries}, {0, 1})
+            self.assertEqual({entry.shard for entry in entries}, {0, 1})
             for place in (0, 1, 77, 199, 200, 598):
                 rest = ours(Cursor.parse(str(entries[place].cursor)), 599 - place)
                 self.assertEqual([entry.position for entry in rest], [entry.position for entry in entries[place + 1:]])

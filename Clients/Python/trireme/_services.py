@@ -13,7 +13,7 @@ from ._requests import Deadline, Key
 from ._schema import Role, Schema
 from ._settings import Settings, checked
 from ._streams import BUFFER_BYTES, Beginning
-from ._typed import Decoder, TypedEntry, TypedReply, all_of, has_undecoded, only
+from ._typed import Decoder, TypedEntry, TypedReply, all_of, has_undecoded, in_background, only
 from ._values import Entry, Feed, Reply, Strength
 
 _ROLES = {Feed.EVENTS: Role.EVENT, Feed.COMMANDS: Role.COMMAND}
@@ -29,7 +29,7 @@ class Service:
     """As `Client`, with values in the place of bytes. A value that does not fit the schema raises ValueError, and nothing is sent."""
 
     def __init__(self, settings: str | Settings) -> None:
-        self._decoder = Decoder(checked(settings))
+        self._decoder = in_background(lambda: Decoder(checked(settings))).result()
         self.raw = Client(settings, _schema=self._decoder.schema)
 
     @property
@@ -74,7 +74,7 @@ class Service:
         outcomes = self._decoder.outcomes(role, raw)
         if not has_undecoded(raw, outcomes):
             return outcomes
-        self._decoder.refresh()
+        in_background(self._decoder.refresh).result()
         return self._decoder.outcomes(role, raw)
 
 
@@ -92,7 +92,7 @@ class TypedSubscription:
         try:
             entry = self._decoder.entry(self._role, self._taken)
         except Error:
-            self._decoder.refresh()
+            in_background(self._decoder.refresh).result()
             entry = self._decoder.entry(self._role, self._taken)
         self._taken = None
         return entry
@@ -116,7 +116,7 @@ class TypedSubscription:
 
 
 class AsyncService:
-    """As `AsyncClient`, with values in the place of bytes. It fetches the schema on a thread of the loop's executor."""
+    """As `AsyncClient`, with values in the place of bytes. It fetches the schema on a thread of its own."""
 
     def __init__(self, settings: str | Settings) -> None:
         self._settings = checked(settings)
@@ -125,7 +125,7 @@ class AsyncService:
     async def connect(self) -> AsyncService:
         if self._connection:
             raise Error(Code.INVALID_ARGUMENT, "the client has connected before: make a new one")
-        decoder = await asyncio.to_thread(Decoder, self._settings)
+        decoder = await asyncio.wrap_future(in_background(lambda: Decoder(self._settings)))
         self._connection = (await AsyncClient(self._settings, _schema=decoder.schema).connect(), decoder)
         return self
 
@@ -182,7 +182,7 @@ class AsyncService:
         outcomes = decoder.outcomes(role, raw)
         if not has_undecoded(raw, outcomes):
             return outcomes
-        await asyncio.to_thread(decoder.refresh)
+        await asyncio.wrap_future(in_background(decoder.refresh))
         return decoder.outcomes(role, raw)
 
 
@@ -205,7 +205,7 @@ class AsyncTypedSubscription:
         try:
             entry = self._decoder.entry(self._role, taken)
         except Error:
-            await asyncio.to_thread(self._decoder.refresh)
+            await asyncio.wrap_future(in_background(self._decoder.refresh))
             entry = self._decoder.entry(self._role, taken)
         self._taken = None
         return entry

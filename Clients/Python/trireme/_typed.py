@@ -1,8 +1,10 @@
 """What both typed clients share: replies and entries with values in the place of bytes."""
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+import concurrent.futures
+import threading
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
 
 from ._cursors import Cursor
 from ._errors import BatchError, Code, Error, OutcomeUnknown, Refused
@@ -10,6 +12,8 @@ from ._positions import CommandPosition, FeedPosition
 from ._schema import Role, Schema
 from ._settings import Settings
 from ._values import Entry, Reply
+
+_Result = TypeVar("_Result")
 
 
 class TypedReply:
@@ -43,11 +47,30 @@ class TypedEntry:
         return self.raw.position
 
     @property
+    def shard(self) -> int | None:
+        return self.raw.shard
+
+    @property
     def cursor(self) -> Cursor | None:
         return self.raw.cursor
 
     def __repr__(self) -> str:
         return f"<TypedEntry {self.value!r} at {self.position}>"
+
+
+def in_background(work: Callable[[], _Result]) -> concurrent.futures.Future[_Result]:
+    """Ctrl-C and a cancellation cannot end a call of the library. They can end the wait for this thread, and exit does not wait for it."""
+    future: concurrent.futures.Future[_Result] = concurrent.futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(work())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="trireme-schema", daemon=True).start()
+    return future
 
 
 class Decoder:

@@ -88,11 +88,13 @@ fn follow(mut connection: Connection, asked: Receiver<Promise<Entries>>) {
                 None => return,
             }
         }
-        // The consumer has one wish at a time, so this only finds the next one, or the end.
-        match asked.try_recv() {
-            Ok(promise) => wish = Some(promise),
-            Err(TryRecvError::Disconnected) => return,
-            Err(TryRecvError::Empty) => {}
+        // The consumer has one wish at a time. The end may wait behind it, and interrupts only once.
+        loop {
+            match asked.try_recv() {
+                Ok(promise) => wish = Some(promise),
+                Err(TryRecvError::Disconnected) => return,
+                Err(TryRecvError::Empty) => break,
+            }
         }
     }
     for mut promise in wish.into_iter().chain(asked) {

@@ -89,7 +89,8 @@ fn open<T>(hooks: Hooks, call: Open<T>) -> Result<(*mut T, Arc<Hooks>), Error> {
     checked(|error| unsafe { call(&options, &mut handle, error) }).map(|()| (handle, hooks))
 }
 
-/// One replica, on threads of its own. Dropping it ends it at once, so call [`stop`](Self::stop) first.
+/// One replica, on threads of its own. Dropping it ends it, and waits until the state machine has returned.
+/// Call [`stop`](Self::stop) first, to hand the order over.
 pub struct Replica {
     handle: *mut trireme_replica,
     _hooks: Arc<Hooks>,
@@ -138,7 +139,8 @@ impl Drop for Replica {
     }
 }
 
-/// One host of a cluster with shards. Dropping it ends it at once, so call [`stop`](Self::stop) first.
+/// One host of a cluster with shards. Dropping it ends it, and waits until the state machine has returned.
+/// Call [`stop`](Self::stop) first, to hand the order over.
 pub struct Host {
     handle: *mut trireme_host,
     _hooks: Arc<Hooks>,

@@ -10,6 +10,7 @@ type Signals = [u64; 16];
 const SIGINT: u32 = 2;
 const SIGTERM: u32 = 15;
 const SIG_BLOCK: c_int = 0;
+const SIG_UNBLOCK: c_int = 1;
 
 extern "C" {
     fn pthread_sigmask(how: c_int, set: *const Signals, former: *mut Signals) -> c_int;
@@ -29,15 +30,31 @@ impl Termination {
         Self(signals, PhantomData)
     }
 
-    /// Returns after one of the signals, or with an error when the replica has ended.
+    /// Returns after one of the signals. A later one ends the process, also where a state machine hangs.
+    pub fn wait_for_signal(&self) {
+        while !self.takes_signal() {}
+    }
+    /// The same, and it returns an error when the replica has ended.
     pub fn wait(&self, replica: &Replica) -> Result<(), Error> {
-        // SAFETY: a `timespec` is two longs.
-        while unsafe { sigtimedwait(&self.0, ptr::null_mut(), &[0, 100_000_000]) } < 0 {
+        while !self.takes_signal() {
             let status = replica.view().status()?;
             if status.has_ended {
                 return Err(Error::new(Code::Stopped, status.reason));
             }
         }
         Ok(())
+    }
+
+    /// Without a signal it returns after 100 ms.
+    fn takes_signal(&self) -> bool {
+        // SAFETY: a `timespec` is two longs.
+        let take = || unsafe { sigtimedwait(&self.0, ptr::null_mut(), &[0, 100_000_000]) } > 0;
+        let has_come = take();
+        if has_come {
+            // Wrappers such as timeout(1) send one request twice.
+            take();
+            unsafe { pthread_sigmask(SIG_UNBLOCK, &self.0, ptr::null_mut()) };
+        }
+        has_come
     }
 }

@@ -163,6 +163,22 @@ fn futures_give_replies_reads_and_events() {
 }
 
 #[test]
+fn a_feed_that_is_dropped_while_it_waits_gives_its_client_back() {
+    struct Nobody;
+    impl Wake for Nobody {
+        fn wake(self: Arc<Self>) {}
+    }
+    let (replica, _) = served(alone("dropped", ""));
+    // A replica has 64 clients.
+    for _ in 0..100 {
+        let connection =
+            (0..6_000).find_map(|_| replica.view().attach().map_err(|_| thread::sleep(Duration::from_millis(10))).ok());
+        let mut feed = Feed::events(connection.unwrap(), &Start::Newest).unwrap();
+        assert!(Box::pin(feed.receive()).as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::new(Nobody)))).is_pending());
+    }
+}
+
+#[test]
 fn more_requests_than_the_window_keep_their_order() {
     let (_replica, options) = served(alone("window", ""));
     let client = Client::connect(&ConnectOptions { outstanding: 64, ..options }).unwrap();
@@ -235,4 +251,14 @@ fn a_host_routes_by_key_and_merges_its_feeds() {
     append("b", "y");
     let (rest, _) = follow(&mut Feed::events(attach(), &Start::Cursor(cursor.unwrap())).unwrap(), 1);
     assert_eq!((text, rest), (b"x".to_vec(), b"y".to_vec()));
+}
+
+#[test]
+fn a_request_to_stop_that_comes_twice_does_not_end_the_process() {
+    extern "C" {
+        fn raise(signal: i32) -> i32;
+    }
+    let termination = Termination::block_signals();
+    assert_eq!(unsafe { (raise(2), raise(15)) }, (0, 0));
+    termination.wait_for_signal();
 }
