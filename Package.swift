@@ -151,6 +151,7 @@ let programs = layer(
         arguments),
     module(
         "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeClient",
+        "TriremeClientProtocol",
         "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeReports",
         "TriremeRuntime",
         "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),

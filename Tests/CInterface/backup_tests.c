@@ -1,5 +1,6 @@
 // A cluster is lost, wholly or in part, and its state comes back.
 #include <pthread.h>
+#include <sys/wait.h>
 
 #include "tests.h"
 
@@ -109,6 +110,11 @@ void test_recover(void) {
     execute(client, ADD, 0, 7);
     uint64_t poison = ask(client, command_of(&(operation){ADD, 0, 100}, 1)).position.slot;
     trireme_client_free(client);
+    // A child's exit may free its parent's replica.
+    int status;
+    pid_t child = fork();
+    if (child == 0) trireme_replica_free(c.replicas[1]), _exit(0);
+    CHECK(waitpid(child, &status, 0) == child && status == 0);
 
     char path[600];
     snprintf(path, sizeof path, "%s.backup", c.directory);
@@ -140,6 +146,9 @@ void test_resync(void) {
     CHECK(execute(wrong, ADD, 0, 5) == 6);
     c.observers[2].miscounts = false;
     EVENTUALLY(execute(right, ADD, 0, 0) == 5 && status_of(c.replicas[2]).has_diverged);
+    trireme_backup_file file = {.size = sizeof file, .path = "outvoted"};
+    EVENTUALLY(trireme_backup(c.replicas[2], &file, -1, NULL, &error) == TRIREME_UNAVAILABLE || (unlink(file.path), false));
+    CHECK(strstr(error.message, "differs from the majority"));
     WRONG(trireme_resync(c.replicas[2], 9, -1, &error), "not one of the other members");
     OK(trireme_resync(c.replicas[2], -1, -1, &error));
     EVENTUALLY(status_of(c.replicas[2]).is_ready);

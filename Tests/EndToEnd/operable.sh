@@ -77,8 +77,14 @@ in_c() {
     ! wait "${PIDS[2]}" || die "operable: a removed member ends as if all were well"
     [ ! -e c-2/control ] || die "operable: a replica has left its socket behind"
     says 'Member 2' "$TRIREME" member add --address 127.0.0.1 --at "$(at 0)" "${ALICE[@]}" --force
+    grep -q 'Start your service' said.log && ! grep -q 'trireme serve' said.log || die "operable: member add says $(cat said.log)"
     "$TRIREME" member file --data c-0 >grown.json
-    start ./counter grown 2 --join
+    refuses 'runs an embedded service' "$TRIREME" serve --config grown.json --replica 2 --data wrong --join --resp-port $((BASE_PORT + 99))
+    # Nobody reads this replica's log.
+    launch 2 grown-2.log python3 -c 'import os, signal, sys
+reader, writer = os.pipe()
+os.close(reader), os.dup2(writer, 2), signal.signal(signal.SIGPIPE, signal.SIG_DFL), os.execv(sys.argv[1], sys.argv[1:])' \
+        ./counter grown.json 2 grown-2 "$(port 2)" --join
     await grown-2
     soon 'Any one replica may fail' "$TRIREME" member list --data grown-2
 
@@ -109,6 +115,10 @@ typed() {
     says 'slot' "$TRIREME" backup typed.backup --data typed-2
     says 'orders' "$TRIREME" member hand-over --to 2 --data typed-0
     refuses 'set tls and usersFile' "$TRIREME" member list --at "http://$(at 0)"
+    refuses 'cannot be written' bash -c '"$@" >/dev/full' - "$TRIREME" call "$(port 0)" --query '"ada"'
+    # This service's process outlives its replica.
+    soon 'was removed' "$TRIREME" member remove 2 --data typed-0 --force
+    soon 'the replica has ended' bash -c '! timeout 20 "$@"' - "$TRIREME" backup late --data typed-2 --allow-stale
     kill_all typed
     say "operable: a typed service took JSON from a shell, and values from Python"
 }
@@ -119,6 +129,9 @@ with_shards() {
     start_all "$TYPED" hosts --format
     refuses 'give the request.s key with --key' call '"nothing"'
     soon '^{"total": 7}$' call --key ada '{"add": {"key": "ada", "amount": 7}}'
+    says '^7$' call --query --hex --key 616461 '"ada"'
+    refuses 'not hexadecimal' call --query --hex --key ada '"ada"'
+    refuses "not this request's own" call --key bob '{"add": {"key": "ada", "amount": 7}}'
     soon '^host 2 at 127.0.0.1 runs' "$TRIREME" host list --data hosts-0
     MOVE="$TRIREME shard move --ranges 0-4000 --to 1 --data $WORK/hosts-0" python_tests
     says '0-4000' "$TRIREME" shard list --data hosts-1

@@ -35,6 +35,9 @@ let exampleClientMessages = written { buffer, items in
         .hello(user: [], secret: [], statusMilliseconds: 0, .map),
         .hello(user: [], secret: [], statusMilliseconds: 0, wantsSchema: true),
         .hello(user: [], secret: [], statusMilliseconds: 0, .cluster(position.cluster)),
+        .hello(
+            user: [], secret: [], statusMilliseconds: 0, .cluster(position.cluster), wantsSchema: true,
+            claimsRanges: true),
     ]
     for message in messages { message.write(to: buffer) }
 }

@@ -76,9 +76,12 @@ extension ReplicaHost {
     }
 
     /// A state that a majority has outvoted must not become the beginning of a new cluster.
-    package func checkBackupSource() throws(TriremeError) {
+    ///
+    /// - Parameter refusesOutvoted: also where the configuration only warns.
+    package func checkBackupSource(refusesOutvoted: Bool = false) throws(TriremeError) {
         try checkHasState()
-        guard board.report.isRefusing else { return }
+        let report = board.report
+        guard report.isRefusing || refusesOutvoted && report.members[report.me].isOutvoted else { return }
         throw TriremeError(.unavailable, "this replica's state differs from the majority's: back up another member")
     }
 }

@@ -293,7 +293,7 @@ public struct Configuration: Sendable, Equatable {
     /// The operator's word that a replica with ``Durability/disk`` may keep its data on a file system that lies in memory, such as tmpfs.
     public var allowMemoryFileSystem: Bool = false
     /// Lets `trireme member`, `trireme backup` and the other commands reach an embedded replica or host, as they reach `trireme serve`.
-    /// They use a socket in the data directory, or the admin server with a user who may administer.
+    /// They use a socket in the data directory, or the admin server with a user who may administer. `trireme serve` does not join such a cluster.
     public var isOperable: Bool = false
     /// Bytes of a batch, its header of 128 included: whole pages of 4,096. Smaller batches cost throughput
     /// (`trireme bench --batch-bytes 32768`).

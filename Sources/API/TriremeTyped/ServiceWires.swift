@@ -33,9 +33,11 @@ import TriremeWire
     }
 
     var types: ServiceTypes {
-        ServiceTypes(
+        var range: @Sendable (UnsafeRawBufferPointer, Bool) -> Int? = { _, _ in nil }
+        if let sharded = Service.self as? any ShardedService.Type { range = sharded.rangeReader() }
+        return ServiceTypes(
             schema: schema, notice: { [reply, answer] in $1 ? answer.notice(in: $0) : reply.notice(in: $0) },
-            bytes: { [reply, answer] in $1 ? answer.encode(notice: $0) : reply.encode(notice: $0) })
+            bytes: { [reply, answer] in $1 ? answer.encode(notice: $0) : reply.encode(notice: $0) }, range: range)
     }
 
     package var steps: TransactionCoding.Encoder { .init(commands: command, queries: query) }

@@ -1,5 +1,6 @@
 // A typed service whose keys are spread over shards.
 import TriremeConfiguration
+import TriremeWire
 
 /// A service that says which key each command and query concerns. Each shard has one value of this type, with the keys of its ranges.
 ///
@@ -14,4 +15,16 @@ public protocol ShardedService: ReplicatedService {
 extension ShardedService where Query == Never {
     /// There is no query to route.
     public static func key(ofQuery query: Never) -> ShardKey {}
+}
+
+extension ShardedService {
+    /// See ``ServiceTypes/range``.
+    static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int? {
+        let (commands, queries) = (try? Wire<Command>(), try? Wire<Query>())
+        return { bytes, isQuery in
+            isQuery
+                ? queries?.value(from: bytes).map { key(ofQuery: $0).range }
+                : commands?.value(from: bytes).map { key(of: $0).range }
+        }
+    }
 }

@@ -4,6 +4,7 @@ import Glibc
 import Trireme
 import TriremeCLISupport
 import TriremeClient
+import TriremeClientProtocol
 import TriremeTerminal
 
 struct Call: ParsableCommand {
@@ -27,8 +28,10 @@ struct Call: ParsableCommand {
     var request: String?
     @Flag(help: "The request is a query, which changes nothing.")
     var query: Bool = false
-    @Option(help: "In a cluster with shards: the key that the service gives this request.")
+    @Option(help: "In a cluster with shards: the key that the service gives this request. Another one is refused.")
     var key: String?
+    @Flag(help: "The key is bytes, as pairs of hexadecimal digits.")
+    var hex: Bool = false
     @Option(help: ArgumentHelp("How long to wait for each reply.", valueName: "seconds"))
     var timeout: Double = 10
     @Flag(help: "Use TLS. A user or a certificate implies it.")
@@ -39,7 +42,17 @@ struct Call: ParsableCommand {
         guard (0.001...86_400).contains(timeout) else {
             throw ValidationError("--timeout is \(timeout); 0.001 to 86400 seconds are needed")
         }
+        guard key == nil || shardKey != nil else {
+            throw ValidationError("--key is not hexadecimal: give two digits for each byte, or leave out --hex")
+        }
         try credentials.check()
+    }
+
+    private var shardKey: ShardKey? {
+        guard hex, let key else { return key.map { ShardKey($0) } }
+        let digits = key.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
+        guard digits.count == key.count, digits.count % 2 == 0 else { return nil }
+        return ShardKey(stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) })
     }
 
     func run() throws {
@@ -47,7 +60,8 @@ struct Call: ParsableCommand {
             var settings = try credentials.settings(for: addresses.split(separator: ",").map(String.init), usesTLS: tls)
             settings.timeout = .seconds(timeout)
             let coder = JSONCoder(try ServiceSchema.fetch(with: settings, timeout: .seconds(timeout)))
-            guard let request else { return Terminal.write(coder.schema.json, to: STDOUT_FILENO) }
+            guard let request else { return try Self.show(coder.schema.json) }
+            settings.claimsRanges = true
             let shards = try blocking { [settings] in try await RemoteShards(settings.with(coder.schema)) }
             defer { blocking { await shards.close() } }
             guard key != nil || shards.map.shards.count == 1 else {
@@ -88,8 +102,15 @@ struct Call: ParsableCommand {
         return line.isEmpty ? nil : line
     }
 
+    private static func show(_ text: String) throws(TriremeError) {
+        guard Terminal.write(text, to: STDOUT_FILENO) else {
+            throw TriremeError(.storage, "the output cannot be written (\(String(cString: strerror(errno))))")
+        }
+    }
+
     private func send(_ json: [UInt8], to shards: RemoteShards, _ coder: JSONCoder) throws(TriremeError) {
-        let (bytes, key) = (try coder.encode(json, as: query ? .query : .command), ShardKey(key ?? ""))
+        let request = try coder.encode(json, as: query ? .query : .command)
+        let (bytes, key) = (ClaimedRange.append(shardKey?.range, to: request), shardKey ?? "")
         let reply = try blocking { [query] () throws(TriremeError) in
             query ? try await shards.read(bytes, key: key) : try await shards.submit(bytes, key: key)
         }
@@ -97,7 +118,7 @@ struct Call: ParsableCommand {
             let value = try reply.span.bytes.withUnsafeBytes { (reply) throws(TriremeError) in
                 try coder.decode(reply, as: query ? .answer : .reply)
             }
-            Terminal.say(value.line)
+            try Self.show(value.line + "\n")
         } catch {
             throw query ? error : TriremeError(.replyDropped, "the command was executed, and \(error.message)")
         }

@@ -76,6 +76,11 @@ struct Serve: ParsableCommand {
             let (member, joins) = try chosenMember()
             let hasShards = !member.configuration.shards.isEmpty
             subject = ": \(hasShards ? "host" : "replica") \(member.id)"
+            guard !member.configuration.isOperable || !hasShards && member.entry.role == .witness else {
+                throw CLIError(
+                    "\(member.source) has operable, so its cluster runs an embedded service, and not the key-value store: start that service "
+                        + "here, or take the setting out of a key-value cluster's file")
+            }
             if format { try member.configuration.checkFounds(host: member.id) }
             try host.check(member)
             if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }

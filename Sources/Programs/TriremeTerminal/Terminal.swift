@@ -7,16 +7,17 @@ package enum Terminal {
     /// One line on standard error.
     package static func complain(_ line: String) { write(line + "\n", to: STDERR_FILENO) }
 
-    package static func write(_ text: String, to descriptor: Int32) {
+    @discardableResult package static func write(_ text: String, to descriptor: Int32) -> Bool {
         var text = text
-        text.withUTF8 { bytes in
+        return text.withUTF8 { bytes in
             var offset = 0
             while offset < bytes.count {
                 let written = Glibc.write(descriptor, bytes.baseAddress! + offset, bytes.count - offset)
                 // Nobody reads any more, or the disk is full: there is no one to tell.
-                if written < 0 && errno != EINTR && errno != EAGAIN { return }
+                if written < 0 && errno != EINTR && errno != EAGAIN { return false }
                 offset += max(0, written)
             }
+            return true
         }
     }
 }

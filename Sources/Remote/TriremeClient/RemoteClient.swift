@@ -128,7 +128,7 @@ public final class RemoteClient: @unchecked Sendable {
         }
     }
     /// Of a typed client.
-    var commandCheck: CommandCheck? { connector.schemas?.commands }
+    var commandCheck: CommandCheck? { connector.commandCheck }
 
     @inline(__always)
     private func add(

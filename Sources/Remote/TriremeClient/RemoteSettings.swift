@@ -53,6 +53,8 @@ public struct RemoteSettings: Sendable {
     package var schema: ServiceSchema?
     /// Of a client without types, which asks for the service's.
     var asksForSchema: Bool = false
+    /// Of a client of shards that has only the schema. Its caller ends each request with a `ClaimedRange`.
+    package var claimsRanges: Bool = false
 
     /// The defaults, with the addresses to begin with.
     public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {

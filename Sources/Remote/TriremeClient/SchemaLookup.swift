@@ -12,7 +12,7 @@ extension ServiceSchema {
             throw TriremeError(.internal, "the client has connected, and has no shard map")
         }
         var asking = settings.with(nil).guided(by: map)
-        asking.asksForSchema = true
+        (asking.asksForSchema, asking.claimsRanges) = (true, false)
         var (clients, shards) = ([RemoteClient](), map.shards[...])
         while true {
             // Most often the first shard answers before the second is asked.

@@ -27,7 +27,8 @@ package enum Purpose: Equatable, Sendable {
 
 package enum ClientMessage {
     case hello(
-        user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, Purpose = .anyCluster, wantsSchema: Bool = false)
+        user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, Purpose = .anyCluster, wantsSchema: Bool = false,
+        claimsRanges: Bool = false)
     case commands(CommandHeader, Items)
     case reads(ReadStrength, Items)
     case openSession(idleMicroseconds: UInt64)
@@ -41,12 +42,12 @@ package enum ClientMessage {
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
         var fields = FieldReader(body)
         switch kind {
-        case 1, 9, 10, 12, 13:
+        case 1, 9, 10, 12, 13, 14:
             self = .hello(
                 user: Array(try fields.sized()), secret: Array(try fields.sized()),
                 statusMilliseconds: try fields.u32(),
                 kind == 1 || kind == 12 ? .anyCluster : kind == 10 ? .map : .cluster(try fields.cluster()),
-                wantsSchema: kind >= 12)
+                wantsSchema: kind >= 12, claimsRanges: kind == 14)
         case 2:
             let header = CommandHeader(
                 session: try fields.u64(), number: try fields.u64(), oldestUnanswered: try fields.u64(),
@@ -62,7 +63,7 @@ package enum ClientMessage {
                 FeedStart(try fields.choice(of: FeedStart.Kind.allCases, "the start"), position: try fields.position()))
         case 8: self = .unsubscribe(id: try fields.u64())
         case 11: self = .awaitTime(id: try fields.u64(), time: try fields.u64())
-        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 13")
+        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 14")
         }
         try fields.finish()
     }
@@ -79,9 +80,14 @@ package enum ClientMessage {
 
     package func write(to out: StreamBuffer) {
         switch self {
-        case .hello(let user, let secret, let status, let purpose, let wantsSchema):
-            out.message(purpose == .map ? 10 : purpose == .anyCluster ? (wantsSchema ? 12 : 1) : (wantsSchema ? 13 : 9))
-            {
+        case .hello(let user, let secret, let status, let purpose, let wantsSchema, let claimsRanges):
+            let kind: UInt32 =
+                switch purpose {
+                case .map: 10
+                case .anyCluster: wantsSchema ? 12 : 1
+                case .cluster: claimsRanges ? 14 : wantsSchema ? 13 : 9
+                }
+            out.message(kind) {
                 for field in [user, secret] { field.withUnsafeBytes { out.append(sized: $0) } }
                 out.append(status)
                 if case .cluster(let cluster) = purpose { out.append(cluster) }

@@ -29,6 +29,8 @@ final class Connection {
     var purpose: Purpose = .anyCluster
     var version: UInt8 = ClientProtocol.version
     var wantsSchema: Bool = false
+    /// Each request ends with a ``ClaimedRange``.
+    @exclusivity(unchecked) var claimsRanges: Bool = false
     /// Set where a typed service has a client of an older version.
     @exclusivity(unchecked) var older: OlderClients?
     /// Set while it counts among the clients without a schema.

@@ -56,15 +56,16 @@ struct Reception {
         }
         guard let body = frame.body else { return nil }
         guard
-            case .hello(let user, let secret, let status, let purpose, let wantsSchema) = try ClientMessage(
-                kind: frame.kind, body: body)
+            case .hello(let user, let secret, let status, let purpose, let wantsSchema, let claimsRanges) =
+                try ClientMessage(
+                    kind: frame.kind, body: body)
         else {
             throw Malformed("the first message is no hello")
         }
         input.removeFirst(frame.totalBytes)
         let range = ClientProtocol.statusMilliseconds
         connection.statusTicks = max(1, min(status, range.upperBound) / range.lowerBound)
-        (connection.purpose, connection.wantsSchema) = (purpose, wantsSchema)
+        (connection.purpose, connection.wantsSchema, connection.claimsRanges) = (purpose, wantsSchema, claimsRanges)
         connection.enter(.checking)
         if let verdict = gate.hosts?.verdict(on: connection) { return verdict }
         return gate.check(user: user, secret: secret) { [mailbox, id = connection.id] verdict in

@@ -41,8 +41,10 @@ final class Requests {
                 let id = CommandID(
                     session: SessionID(cluster: cluster, number: header.session), number: header.number &+ UInt64(done),
                     oldestUnanswered: header.oldestUnanswered)
-                guard items.each > 0 else {
-                    try client.submit(items.first, id: header.session == 0 ? nil : id, deadline: deadline, tag: 0)
+                guard items.each > 0, !connection.claimsRanges else {
+                    try client.submit(
+                        first(of: items, from: connection, isQuery: false), id: header.session == 0 ? nil : id,
+                        deadline: deadline, tag: 0)
                     return 1
                 }
                 return try client.submit(
@@ -51,7 +53,7 @@ final class Requests {
         case .reads(let strength, let items):
             return submit(items, to: RequestQueue(strength), from: connection) {
                 (client, items, _) throws(TriremeError) in
-                try client.submitRead(items.first, strength, tag: 0)
+                try client.submitRead(first(of: items, from: connection, isQuery: true), strength, tag: 0)
                 return 1
             }
         case .openSession(let idle):
@@ -84,6 +86,14 @@ final class Requests {
         case .awaitTime(let id, let time): connection.feeds?.ask(id: id, beyond: time)
         }
         return true
+    }
+
+    @inline(__always)
+    private func first(of items: Items, from connection: Connection, isQuery: Bool) throws(TriremeError)
+        -> UnsafeRawBufferPointer
+    {
+        guard connection.claimsRanges else { return items.first }
+        return try ClaimedRange.check(items.first) { replica.host.schemas?.types.range($0, isQuery) }
     }
 
     private func control(

@@ -8,7 +8,13 @@ private struct Shop: ReplicatedService {
         var count: UInt8, memo: String?
         static var edits: [TypeEdit] { [.added("memo")] }
     }
+    /// Not Foundation's.
+    enum Own {
+        struct Decimal: Equatable { var digits: Int64, scale: Int8, isExact: Bool }
+    }
     enum Command: Equatable {
+        case own(Own.Decimal)
+        case limits([Int: Int])
         case close
         case number(UInt64)
         case wide(Int128, UInt128)
@@ -36,6 +42,7 @@ private struct Shop: ReplicatedService {
         let lines = [Shop.Line(count: 1, memo: nil), Shop.Line(count: 255, memo: "é\n")]
         let samples: [(String, Shop.Command)] = [
             (#""close""#, .close), (#"{"close": null}"#, .close),
+            (#"{"own": [-5, 2, false]}"#, .own(.init(digits: -5, scale: 2, isExact: false))),
             // A Double would round these.
             (#"{"number": 18446744073709551615}"#, .number(.max)),
             (#"{"number": 1798765432109876543}"#, .number(1_798_765_432_109_876_543)),
@@ -68,6 +75,9 @@ private struct Shop: ReplicatedService {
         (#"{"number": -1}"#, "Command.number is -1; a whole number from 0 to 18446744073709551615"),
         (#"{"number": 18446744073709551616}"#, "a whole number"), (#"{"number": 1.5}"#, "is 1.5; a whole number"),
         (#"{"measure": [1e39, 0]}"#, "Command.measure.0 is 1e39; a number that a Float holds"),
+        (#""limits""#, "an object with this case's payload"),
+        (#"{"limits": [[1, 2], [1, 3]]}"#, "Command.limits.key repeats 1"),
+        (#"{"measure": [0, "0x10"]}"#, "a number that a Double holds"),
         (#"{"price": "1e-200"}"#, "a decimal number"), (#"{"price": "1e200"}"#, "a decimal number"),
         (#"{"label": ["xy", "", ""]}"#, "a text of one character"), (#"{"label": ["x", "abc", ""]}"#, "hexadecimal"),
         (#"{"order": {"lines": []}}"#, "Command.order lacks the field byShelf"),

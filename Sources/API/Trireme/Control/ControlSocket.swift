@@ -138,17 +138,6 @@ package final class ControlSocket: @unchecked Sendable {
         }
     }
 
-    /// Runs work that writes to a connection with `write`. It gets EPIPE, whatever the process does about SIGPIPE.
-    static func withoutSIGPIPE(_ body: () -> Void) {
-        var (blocked, former, now) = (sigset_t(), sigset_t(), timespec())
-        sigemptyset(&blocked)
-        sigaddset(&blocked, SIGPIPE)
-        pthread_sigmask(SIG_BLOCK, &blocked, &former)
-        body()
-        while sigtimedwait(&blocked, nil, &now) == SIGPIPE {}
-        pthread_sigmask(SIG_SETMASK, &former, nil)
-    }
-
     private static func caller(of connection: Int32) -> String {
         var peer: (process: pid_t, user: uid_t, group: gid_t) = (0, .max, 0)
         var bytes = socklen_t(MemoryLayout.size(ofValue: peer))

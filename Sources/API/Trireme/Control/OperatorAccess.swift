@@ -3,7 +3,7 @@ import Logging
 import Synchronization
 
 package final class OperatorAccess: Sendable {
-    private let state: Mutex<(control: ReplicaControl, server: ControlServer?)?> = Mutex(nil)
+    private let state: Mutex<(control: ReplicaControl, server: ControlServer)?> = Mutex(nil)
 
     /// `nil` unless it is open.
     package var control: ReplicaControl? { state.withLock { $0?.control } }
@@ -12,7 +12,7 @@ package final class OperatorAccess: Sendable {
     package func open(to host: ReplicaHost, directory: String, logger: Logger, lead: HostLead? = nil) {
         guard host.configuration.isOperable else { return }
         let control = ReplicaControl(host, directory: directory, logger: logger, lead: lead)
-        let server = control.socket.map { ControlServer($0) { control.serve(milliseconds: 0) } }
+        let server = ControlServer(control.socket) { control.serve(milliseconds: 0) }
         state.withLock { $0 = (control, server) }
     }
 

@@ -21,12 +21,12 @@ package final class ReplicaControl: @unchecked Sendable {
     private let logger: Logger
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-control")
     private var changes = Tickets<MemberErrand>()
-    /// Whether a command waits to hear how its change has ended.
-    private var isAwaited: Bool = false
+    /// When a command last asked how its change has ended, while it has not heard that.
+    private var awaitedAt: ContinuousClock.Instant?
     /// Their commands may be gone before they end.
     private var unlogged: [(errand: MemberErrand, log: ChangeLog)] = []
     private var lastSnapshotRequest: UInt64 = 0
-    private var barriers = Tickets<BarrierErrand>()
+    private var barriers = Tickets<(errand: BarrierErrand, since: ContinuousClock.Instant)>()
     private var images = Tickets<ImageErrand>()
 
     package init(_ host: ReplicaHost, directory: String, logger: Logger, lead: HostLead?) {
@@ -53,7 +53,7 @@ package final class ReplicaControl: @unchecked Sendable {
             let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
             // On another thread, since the reader sets the pace. The reader notices a backup that ends early.
             DispatchQueue.global().async {
-                ControlSocket.withoutSIGPIPE { _ = stream(kept) }
+                withoutSIGPIPE { _ = stream(kept) }
                 close(kept)
             }
         }
@@ -64,7 +64,8 @@ package final class ReplicaControl: @unchecked Sendable {
     /// - Parameter serves: no other thread serves the socket.
     package func finish(serves: Bool) {
         let deadline = ContinuousClock.now + .seconds(3)
-        while queue.sync(execute: { isAwaited }), ContinuousClock.now < deadline {
+        while queue.sync(execute: { awaitedAt.map { .now < $0 + .seconds(1) } == true }), ContinuousClock.now < deadline
+        {
             if serves { serve(milliseconds: 100) }
             // An answer to another host is sent from another thread.
             usleep(100_000)
@@ -94,6 +95,10 @@ package final class ReplicaControl: @unchecked Sendable {
 
     private func answer(_ words: [String], at host: ReplicaHost) throws -> String {
         let report = host.board.report
+        // An embedded replica answers until its service stops it. A backup that waits for it would keep transactions paused.
+        guard !host.hasEnded || ["changed", "withdraw"].contains(words.first) else {
+            throw ControlError("the replica has ended\(host.failure.map { " (\($0))" } ?? ""): ask another one")
+        }
         func yes(_ holds: Bool) -> String { holds ? "yes" : "no" }
         switch words.first {
         case "survival": return host.survival
@@ -101,11 +106,16 @@ package final class ReplicaControl: @unchecked Sendable {
             if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw ControlError(refusal) }
             return "yes"
         case "barrier":
-            try host.checkBackupSource()
-            return barriers.add(host.beginBarrier())
-        case "barrier-passed" where words.count == 2: return yes(try host.hasPassed(barriers.find(words[1])))
+            try host.checkBackupSource(refusesOutvoted: true)
+            return barriers.add((host.beginBarrier(), .now))
+        case "barrier-passed" where words.count == 2:
+            let (errand, since) = try barriers.find(words[1])
+            guard try !host.hasPassed(errand) else { return "yes" }
+            // The barrier's own timeout runs on the thread that is stuck.
+            guard report.isUnresponsive, .now > since + .seconds(5) else { return "no" }
+            throw ControlError("this replica is not ready, since \(report.reason); back up another member")
         case "snapshot":
-            try host.checkBackupSource()
+            try host.checkBackupSource(refusesOutvoted: true)
             return configuration.durability == .disk
                 ? askForSnapshot(at: host) : "image " + images.add(try host.beginImage())
         case "snapshot-taken" where words.count == 2:
@@ -115,7 +125,7 @@ package final class ReplicaControl: @unchecked Sendable {
             return try host.begunSnapshot(snapshotRequest(words[1])).map(String.init) ?? "no"
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:
-            try host.checkBackupSource()
+            try host.checkBackupSource(refusesOutvoted: true)
             return "yes"
         case "readmit":
             guard report.members[report.me].isAcceptor else {
@@ -123,10 +133,7 @@ package final class ReplicaControl: @unchecked Sendable {
             }
             guard report.role == .observer else { return "this replica's votes count, so nothing was changed" }
             host.allowReadmission()
-            let own = MemberSet([report.me])
-            if report.isInNewestEpoch, let quorums = report.quorums,
-                quorums.isPhase1(own) || quorums.isClassic(own) || quorums.isFast(own)
-            {
+            if report.isInNewestEpoch, report.quorums?.isAnyQuorum(alone: ReplicaID(report.me)) == true {
                 return
                     "this replica alone is a quorum, so the others cannot readmit it: take a backup at another member, and restore it as a new cluster"
             }
@@ -145,10 +152,10 @@ package final class ReplicaControl: @unchecked Sendable {
         case "changed" where words.count == 2, "withdraw" where words.count == 2:
             let errand = try changes.find(words[1])
             if words[0] == "withdraw" { errand.withdraw() }
-            isAwaited = false
+            awaitedAt = nil
             do {
-                isAwaited = try !host.isDone(errand)
-                return yes(!isAwaited)
+                if try !host.isDone(errand) { awaitedAt = .now }
+                return yes(awaitedAt == nil)
             } catch {
                 return "\(error.code == .outcomeUnknown ? "unknown" : "failed") \(error)"
             }
@@ -188,7 +195,7 @@ package final class ReplicaControl: @unchecked Sendable {
         guard let errand = try host.begin(host.plan(words.request(at: host), force: words.force)) else {
             return "holds"
         }
-        isAwaited = true
+        awaitedAt = .now
         return changes.add(errand)
     }
 

@@ -88,7 +88,7 @@ extension SettingsParser {
         case .name: "the name of a setting in double quotes is needed"
         case .colon: "a colon is needed between the name and its value"
         case .value: "a value is needed: a text in double quotes, a number, true, false, a list or an object"
-        case .end: "nothing may follow the object with the settings"
+        case .end: keepsLiterals ? "nothing may follow the value" : "nothing may follow the object with the settings"
         case .comma: "a comma is needed"
         case .quote: "a closing double quote is needed"
         }

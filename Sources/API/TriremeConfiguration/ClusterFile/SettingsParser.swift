@@ -9,7 +9,8 @@ struct SettingsParser {
     let bytes: [UInt8]
     private(set) var offset = 0
     private var depth = 0
-    private let keepsLiterals: Bool
+    /// It reads a value of a service, and no settings.
+    let keepsLiterals: Bool
 
     private init(_ bytes: [UInt8], keepsLiterals: Bool) { (self.bytes, self.keepsLiterals) = (bytes, keepsLiterals) }
 
@@ -100,7 +101,10 @@ struct SettingsParser {
     private mutating func begin() throws(TriremeError) {
         depth += 1
         guard depth <= Self.depthMaximum else {
-            throw refusal(at: offset, "objects and lists are nested more than \(Self.depthMaximum) deep; no setting is")
+            throw refusal(
+                at: offset,
+                "objects and lists are nested more than \(Self.depthMaximum) deep\(keepsLiterals ? "" : "; no setting is")"
+            )
         }
         offset += 1
     }
@@ -216,7 +220,9 @@ struct SettingsParser {
             switch byte {
             case UInt8(ascii: "\""):
                 guard let text = String(validating: content, as: UTF8.self) else {
-                    throw refusal(at: start, "this text is not UTF-8: save the file with that encoding")
+                    throw refusal(
+                        at: start,
+                        "this text is not UTF-8: \(keepsLiterals ? "convert it" : "save the file with that encoding")")
                 }
                 return text
             case UInt8(ascii: "\\"): content += Array(String(try escaped()).utf8)

@@ -75,6 +75,8 @@ package struct ServiceTypes: Sendable {
     /// Reads what a shard has sent in place of a reply, or of an answer.
     package let notice: @Sendable (_ bytes: [UInt8], _ isAnswer: Bool) -> ShardNotice?
     package let bytes: @Sendable (ShardNotice, _ isAnswer: Bool) -> [UInt8]
+    /// The range of a command's key, or of a query's; `nil` for other bytes, and for a service without keys.
+    package let range: @Sendable (UnsafeRawBufferPointer, _ isQuery: Bool) -> Int?
 }
 
 /// Refuses a command before it is sent, where the schema in force does not have it. Every replica would do the same.

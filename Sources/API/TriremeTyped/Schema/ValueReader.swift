@@ -44,8 +44,8 @@ struct ValueReader {
         case .structure, .represented:
             let start = rest
             let fields = node.members.map { JSON.Member(name: $0.name, value: value(Int($0.type))) }
-            if node.name == "UUID", start.count - rest.count == 16 { return tagged("uuid", hex(start.prefix(16))) }
-            guard node.name == "Decimal", fields.count == 3 else { return .object(fields) }
+            if layout.isUUID(type) { return tagged("uuid", hex(start.prefix(16))) }
+            guard layout.isDecimal(type) else { return .object(fields) }
             var digits = fields[0].value.line.filter(\.isNumber)
             let (exponent, isNegative) = (Int(fields[1].value.line) ?? 0, fields[2].value == .bool(true))
             guard digits != "0" else { return tagged("decimal", .string(isNegative ? "nan" : "0")) }
@@ -79,5 +79,19 @@ struct ValueReader {
     private mutating func take(_ count: Int) -> ArraySlice<UInt8> {
         defer { rest = rest.dropFirst(count) }
         return rest.prefix(count)
+    }
+}
+
+/// A service may have types of its own with the names of Foundation's.
+extension TypeLayout {
+    func isUUID(_ type: Int) -> Bool {
+        nodes[type].name == "UUID" && leafNodes(of: type) == Array(repeating: Node(.unsigned, size: 1), count: 16)
+    }
+    func isDecimal(_ type: Int) -> Bool {
+        nodes[type].name == "Decimal" && nodes[type].members.count == 3
+            && leafNodes(of: type) == [Node(.unsigned, size: 16), Node(.signed, size: 1), Node(.bool)]
+    }
+    private func leafNodes(of type: Int) -> [Node] {
+        kind(of: type) == .structure ? nodes[type].members.flatMap { leafNodes(of: Int($0.type)) } : [nodes[type]]
     }
 }

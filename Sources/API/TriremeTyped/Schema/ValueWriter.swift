@@ -25,6 +25,16 @@ struct ValueWriter {
         if bytes.count == before { bytes.append(0) }
     }
 
+    /// - Parameter seen: the bytes of the set's elements, or of the keys, so far.
+    private mutating func write(item json: SettingsTree, as type: Int, unlike seen: inout Set<[UInt8]>?) throws(Misfit)
+    {
+        let before = bytes.count
+        try write(item: json, as: type)
+        guard seen?.insert(Array(bytes[before...])).inserted != false else {
+            throw Misfit(reason: "repeats \(json.excerpt): take one out")
+        }
+    }
+
     private mutating func write(_ json: SettingsTree, as type: Int) throws(Misfit) {
         let (node, kind) = (layout.nodes[type], layout.kind(of: type))
         let inner = node.members.first.map { Int($0.type) } ?? 0
@@ -44,8 +54,9 @@ struct ValueWriter {
             try write(json, as: inner)
         case (.array, .array(let items)), (.set, .array(let items)):
             append(UInt128(items.count), bytes: 4)
+            var seen: Set<[UInt8]>? = kind == .set ? [] : nil
             for (index, item) in items.enumerated() {
-                do { try write(item: item, as: inner) } catch { throw error.within("[\(index)]") }
+                do { try write(item: item, as: inner, unlike: &seen) } catch { throw error.within("[\(index)]") }
             }
         case (.array, _) where layout.kind(of: inner) == .unsigned && layout.nodes[inner].size == 1:
             try write(bytes: json)
@@ -57,7 +68,7 @@ struct ValueWriter {
         case (.inlineArray, _): throw json.misfit("a list of \(node.size)")
         case (.dictionary, _): try write(dictionary: json, node)
         case (.enumeration, _): try write(case: json, node)
-        case (.structure, _), (.represented, _): try write(structure: json, node)
+        case (.structure, _), (.represented, _): try write(structure: json, as: type)
         }
     }
 
@@ -81,7 +92,9 @@ struct ValueWriter {
             ? Float(text).map { (UInt128($0.bitPattern), $0.isFinite) }
             : Double(text).map { (UInt128($0.bitPattern), $0.isFinite) }
         // Digits that overflow must not become infinity.
-        guard let (bits, isFinite) = parsed, isFinite || !text.contains(where: \.isNumber) else {
+        guard let (bits, isFinite) = parsed, !text.lowercased().contains("x"),
+            isFinite || !text.contains(where: \.isNumber)
+        else {
             throw json.misfit("a number that a \(count == 4 ? "Float" : "Double") holds")
         }
         append(bits, bytes: count)
@@ -127,8 +140,11 @@ struct ValueWriter {
         default: throw json.misfit("an object, or a list of pairs")
         }
         append(UInt128(pairs.count), bytes: 4)
+        var seen: Set<[UInt8]>? = []
         for (key, value) in pairs {
-            do { try write(item: key, as: Int(node.members[0].type)) } catch { throw error.within(".key") }
+            do { try write(item: key, as: Int(node.members[0].type), unlike: &seen) } catch {
+                throw error.within(".key")
+            }
             do { try write(value, as: Int(node.members[1].type)) } catch { throw error.within("[\(key.excerpt)]") }
         }
     }
@@ -145,16 +161,20 @@ struct ValueWriter {
         guard let member = cases.first(where: { $0.name == name }) else {
             throw Misfit(reason: "has no case \(SettingsTree.string(name).excerpt); its cases are \(Self.list(cases))")
         }
+        if case .string = json, layout.kind(of: Int(member.type)) != .structure {
+            throw json.misfit("an object with this case's payload")
+        }
         append(UInt128(member.code), bytes: 4)
         do { try write(payload, as: Int(member.type)) } catch { throw error.within("." + name) }
     }
 
-    private mutating func write(structure json: SettingsTree, _ node: TypeLayout.Node) throws(Misfit) {
-        if node.name == "Decimal", node.members.count == 3, let text = json.numberText {
+    private mutating func write(structure json: SettingsTree, as type: Int) throws(Misfit) {
+        let node = layout.nodes[type]
+        if layout.isDecimal(type), let text = json.numberText {
             guard write(decimal: text) else { throw json.misfit("a decimal number of 38 digits at most") }
             return
         }
-        if node.name == "UUID", case .string(let text) = json {
+        if layout.isUUID(type), case .string(let text) = json {
             guard let decoded = Self.bytes(hex: text.filter { $0 != "-" }), decoded.count == 16 else {
                 throw json.misfit("a UUID")
             }

@@ -2,9 +2,11 @@
 import CTriremeAPI
 import Trireme
 import TriremeClient
+import TriremeClientProtocol
 
 final class RemoteEnd: ShardEnd {
     private let client: RemoteClient
+    private let claimsRanges: Bool
     /// The tags to unsubscribe when the client closes. Some may have ended by themselves.
     private var subscribed: Set<UInt64> = []
     static var forever: Duration { .seconds(Int32.max) }
@@ -13,7 +15,7 @@ final class RemoteEnd: ShardEnd {
 
     /// - Parameter onMoved: takes the requests whose keys are in another shard now.
     init(_ settings: RemoteSettings, onMoved: ((MovedRequest) -> Void)? = nil) throws(TriremeError) {
-        client = try RemoteClient(settings)
+        (client, claimsRanges) = (try RemoteClient(settings), settings.claimsRanges)
         onMoved.map(client.divertMoved)
     }
 
@@ -40,13 +42,33 @@ final class RemoteEnd: ShardEnd {
 
     // MARK: Requests
 
+    /// Passes a request's bytes on, with the range of its key where the service checks that.
+    @inline(__always)
+    private func claiming(
+        _ request: UnsafeRawBufferPointer, key: trireme_bytes?,
+        _ send: (UnsafeRawBufferPointer) throws(TriremeError) -> Void
+    ) throws(TriremeError) {
+        guard claimsRanges else { return try send(request) }
+        let claimed = ClaimedRange.append(
+            key.map { KeyRange.of(UnsafeRawBufferPointer(start: $0.data, count: $0.length)) }, to: request)
+        try claimed.span.bytes.withUnsafeBytes(send)
+    }
+
     func submit(_ commands: SizedArray<trireme_command>, taken: inout Int) throws(TriremeError) {
+        try submit(commands, keys: nil, taken: &taken)
+    }
+    @inline(__always)
+    func submit(_ commands: SizedArray<trireme_command>, keys: UnsafeBufferPointer<trireme_bytes>?, taken: inout Int)
+        throws(TriremeError)
+    {
         var deadlines = Deadlines()
         while taken < commands.count {
             let command = try commands.load(taken)
             guard command.session.number == 0 else { throw .sessionOfRemoteClient }
-            try client.submit(
-                bytes(command.data, command.length, of: "a command"), deadline: deadlines.of(command), tag: command.tag)
+            try claiming(bytes(command.data, command.length, of: "a command"), key: keys?[taken]) {
+                (bytes) throws(TriremeError) in
+                try client.submit(bytes, deadline: deadlines.of(command), tag: command.tag)
+            }
             taken += 1
         }
     }
@@ -54,20 +76,32 @@ final class RemoteEnd: ShardEnd {
         throws(TriremeError) -> Int
     {
         guard first.session.number == 0 else { throw .sessionOfRemoteClient }
-        return try client.submit(rest, each: first.length, deadline: deadline, tag: first.tag &+ UInt64(skipped))
+        let tag = first.tag &+ UInt64(skipped)
+        guard claimsRanges else { return try client.submit(rest, each: first.length, deadline: deadline, tag: tag) }
+        try claiming(UnsafeRawBufferPointer(rebasing: rest.prefix(first.length)), key: nil) {
+            (bytes) throws(TriremeError) in
+            try client.submit(bytes, deadline: deadline, tag: tag)
+        }
+        return 1
     }
     func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError) {
-        try read(queries, taken: &taken) { _ in false }
+        try read(queries, keys: nil, taken: &taken) { _ in false }
     }
     /// - Parameter isLinearizable: whether the query with this index is, whatever it asks for.
     @inline(__always)
-    func read(_ queries: SizedArray<trireme_query>, taken: inout Int, isLinearizable: (Int) -> Bool)
+    func read(
+        _ queries: SizedArray<trireme_query>, keys: UnsafeBufferPointer<trireme_bytes>?, taken: inout Int,
+        isLinearizable: (Int) -> Bool
+    )
         throws(TriremeError)
     {
         while taken < queries.count {
             let query = try queries.load(taken)
             let strength = try isLinearizable(taken) ? .linearizable : ReadStrength(query)
-            try client.submitRead(bytes(query.data, query.length, of: "a query"), strength, tag: query.tag)
+            try claiming(bytes(query.data, query.length, of: "a query"), key: keys?[taken]) {
+                (bytes) throws(TriremeError) in
+                try client.submitRead(bytes, strength, tag: query.tag)
+            }
             taken += 1
         }
     }

@@ -35,6 +35,7 @@ public func writeBackup(
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let (replica, file) = (try ReplicaHandle.at(pointer).replica, try BackupFile(file))
+        try replica.host.checkBackupSource(refusesOutvoted: true)
         try summarizing(into: summary) { () throws(TriremeError) in
             try blocking(cancellingAfter: duration(milliseconds: timeout)) { () throws(TriremeError) in
                 try await replica.backup(to: file.path, allowStale: file.allowsStale, keyFile: file.keyFile).summary

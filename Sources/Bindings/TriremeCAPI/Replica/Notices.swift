@@ -10,6 +10,11 @@ final class Notices: @unchecked Sendable {
     private let options: trireme_options
     private let isOpen: Mutex<Bool> = Mutex(true)
 
+    private let process: pid_t = getpid()
+
+    /// A forked child has none of the threads, and shares the files with its parent.
+    var isInChild: Bool { getpid() != process }
+
     /// Only the callbacks, `user` and `id` of the options are used.
     init(_ options: trireme_options) { self.options = options }
 
@@ -37,7 +42,7 @@ final class Notices: @unchecked Sendable {
             guard isOpen else { return }
             if let log = options.log { return log(options.user, UInt32(number), line) }
             let whole = "trireme \(options.id) \(level): \(line)\n"
-            _ = write(STDERR_FILENO, whole, whole.utf8.count)
+            withoutSIGPIPE { _ = write(STDERR_FILENO, whole, whole.utf8.count) }
         }
     }
 

@@ -102,6 +102,7 @@ final class ReplicaHandle: @unchecked Sendable {
     }
 
     var isOfHost: Bool { notices == nil }
+    fileprivate var isOwnedByCaller: Bool { notices?.isInChild == false }
 
     /// No callback is called after it.
     func end() {
@@ -150,6 +151,6 @@ public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error
 
 @_cdecl("trireme_replica_free")
 public func freeReplica(_ pointer: UnsafeRawPointer?) {
-    guard let pointer, (try? ReplicaHandle.at(pointer))?.isOfHost == false else { return }
+    guard let pointer, (try? ReplicaHandle.at(pointer))?.isOwnedByCaller == true else { return }
     Unmanaged<ReplicaHandle>.fromOpaque(pointer).takeRetainedValue().end()
 }

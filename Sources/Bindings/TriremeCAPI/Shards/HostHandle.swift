@@ -58,7 +58,7 @@ final class HostHandle: @unchecked Sendable {
 
     private let host: ShardHost
     private let started: Started
-    private let notices: Notices
+    fileprivate let notices: Notices
     private let machines: Machines
     private let admin: AdminPort = AdminPort()
     /// The hosts' ports, which tell where a shard is.
@@ -173,7 +173,8 @@ public func stopHost(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error: E
 
 @_cdecl("trireme_host_free")
 public func freeHost(_ pointer: UnsafeRawPointer?) {
-    if let pointer { Unmanaged<HostHandle>.fromOpaque(pointer).takeRetainedValue().end() }
+    guard let pointer, (try? HostHandle.at(pointer))?.notices.isInChild == false else { return }
+    Unmanaged<HostHandle>.fromOpaque(pointer).takeRetainedValue().end()
 }
 
 @_cdecl("trireme_reload_host_access")

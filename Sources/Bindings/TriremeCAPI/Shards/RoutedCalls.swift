@@ -30,9 +30,7 @@ public func submitByKey(
 ) -> Int32 {
     taking(pointer, taken, error) { (end, taken) throws(TriremeError) in
         let commands = try SizedArray<trireme_command>(commands, count: count, "commands")
-        try end.routed.route(keys(start, count: count), taken: &taken) { (end, until, taken) throws(TriremeError) in
-            try end.submit(commands.prefix(until), taken: &taken)
-        }
+        try end.routed.submit(commands, keys: keys(start, count: count), taken: &taken)
     }
 }
 

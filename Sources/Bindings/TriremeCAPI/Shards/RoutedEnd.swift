@@ -11,6 +11,7 @@ final class RoutedEnd: ClientEnd {
     private let make: ShardEnds.Make
     /// Of a remote client. The shards of an attached one are written in C, and never move.
     private let moved: MovedRequests?
+    private var claimsRanges: Bool = false
     private var hostMap: (() -> ShardMap)?
     /// Until the map has come: the client that asks for it, and since when.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, timeout: Duration?)?
@@ -32,11 +33,13 @@ final class RoutedEnd: ClientEnd {
         let moved = MovedRequests(settings, epoll)
         (self.epoll, bell, self.moved) = (epoll, try Bell(), moved)
         make = { (shard, map, _) throws(TriremeError) in
-            try RemoteEnd(settings.guided(by: map).ofShard(shard)) { moved.add($0, from: shard.id) }
+            var own = settings.guided(by: map).ofShard(shard)
+            own.claimsRanges = settings.schema != nil
+            return try RemoteEnd(own) { moved.add($0, from: shard.id) }
         }
         let client = try RemoteClient(settings, wantsMap: true)
         for descriptor in [bell.descriptor, try client.descriptor] { try epoll.add(descriptor) }
-        lookup = (client, .now, settings.timeout)
+        (lookup, claimsRanges) = ((client, .now, settings.timeout), settings.schema != nil)
     }
 
     var descriptor: Int32 { epoll.descriptor }
@@ -86,7 +89,7 @@ final class RoutedEnd: ClientEnd {
     ///
     /// - Parameter body: gets the client, and the index after the row.
     @inline(__always)
-    func route(
+    private func route(
         _ keys: UnsafeBufferPointer<trireme_bytes>, taken: inout Int,
         _ body: (any ShardEnd, _ until: Int, _ taken: inout Int) throws(TriremeError) -> Void
     ) throws(TriremeError) {
@@ -108,15 +111,26 @@ final class RoutedEnd: ClientEnd {
         }
     }
 
+    func submit(_ commands: SizedArray<trireme_command>, keys: UnsafeBufferPointer<trireme_bytes>, taken: inout Int)
+        throws(TriremeError)
+    {
+        try route(keys, taken: &taken) { (end, until, taken) throws(TriremeError) in
+            guard claimsRanges, let end = end as? RemoteEnd else {
+                return try end.submit(commands.prefix(until), taken: &taken)
+            }
+            try end.submit(commands.prefix(until), keys: keys, taken: &taken)
+        }
+    }
+
     /// A read of a moved key is linearizable, since a replica that lags may not have the key yet ◆.
     func read(_ queries: SizedArray<trireme_query>, keys: UnsafeBufferPointer<trireme_bytes>, taken: inout Int)
         throws(TriremeError)
     {
         try route(keys, taken: &taken) { (end, until, taken) throws(TriremeError) in
-            guard let moved, moved.knowsMoves, let end = end as? RemoteEnd else {
+            guard let moved, moved.knowsMoves || claimsRanges, let end = end as? RemoteEnd else {
                 return try end.read(queries.prefix(until), taken: &taken)
             }
-            try end.read(queries.prefix(until), taken: &taken) {
+            try end.read(queries.prefix(until), keys: keys, taken: &taken) {
                 moved.hasMoved(range: KeyRange.of(UnsafeRawBufferPointer(start: keys[$0].data, count: keys[$0].length)))
             }
         }

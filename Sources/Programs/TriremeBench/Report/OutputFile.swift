@@ -31,7 +31,10 @@ package enum OutputFile {
 
     /// Writes a whole file; "-" is standard output.
     package static func write(_ text: String, to path: String, _ option: String) throws(CLIError) {
-        if path == "-" { return Terminal.write(text, to: standardOutput) }
+        guard path != "-" else {
+            Terminal.write(text, to: standardOutput)
+            return
+        }
         guard let file = fopen(path, "we") else {
             throw CLIError(
                 "\(path) cannot be written (\(String(cString: strerror(errno)))): choose another file for \(option)")

@@ -26,10 +26,12 @@ struct MemberReplace: ParsableCommand {
     func run() throws {
         try change.run(.init("replace", nil, try change.word(address: address)), of: member) { replica, member in
             let done = "Member \(member) was replaced: all others refuse its former data directory from now on.\n\n"
-            if let file = try? ClusterFile.parse(replica.ask("file").utf8),
-                let start = change.replica.startOfHost(member: member, in: file)
-            {
+            let file = try? ClusterFile.parse(replica.ask("file").utf8)
+            if let file, let start = change.replica.startOfHost(member: member, in: file) {
                 return Terminal.say(done + start)
+            }
+            guard file?.isOperable != true else {
+                return Terminal.say(done + NewMachine.ofEmbedded("member \(member)", asking: change.replica.words))
             }
             Terminal.say(
                 done + "Start the new machine, with "

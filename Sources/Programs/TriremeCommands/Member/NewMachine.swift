@@ -12,12 +12,19 @@ struct NewMachine {
         (self.id, self.address, self.file, self.asked) = (id, address, file, asked)
     }
 
+    /// `trireme serve` cannot take the place of an embedded service.
+    static func ofEmbedded(_ name: String, asking words: String) -> String {
+        "Write the cluster file here:\n\n    trireme member file \(words) >cluster.json\n\nCopy it to the new machine. Start your service there as "
+            + "\(name), with an empty directory and its option to join: joins in Swift, TRIREME_JOIN in C, join in C++ and Rust."
+    }
+
     /// - Parameter words: the options that name the process that was asked.
     func instructions(noun: String, asking words: String, user: String?) -> String {
         let serve = "trireme serve --data DIR --replica \(id)"
         let copies = [file.keyFile, file.usersFile, file.tls?.authority, file.tls?.clientAuthority].compactMap(\.self)
         var text = copies.isEmpty ? "" : "Copy \(copies.joined(separator: ", ")) to the new machine. "
         if let tls = file.tls { text += "Give it its own \(tls.certificate) and \(tls.privateKey). " }
+        guard !file.isOperable else { return text + Self.ofEmbedded("\(noun) \(id)", asking: words) }
         let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
         guard let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
             return text

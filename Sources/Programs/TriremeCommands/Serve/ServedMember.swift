@@ -94,6 +94,7 @@ struct ServedMember: Sendable {
         entry.respPort = entry.respPort ?? own.respPort
         entry.adminAddress = entry.adminAddress ?? own.adminAddress
         entry.site = entry.site ?? own.site
+        entry.disks = disks(entry.disks, otherwise: own.disks)
         entry.logDevice = entry.logDevice ?? own.logDevice
         configuration.members[place] = entry
     }
@@ -122,11 +123,14 @@ struct ServedMember: Sendable {
     /// After `member add`, the directory has disks like those of whichever host noted the new one. Where this machine has none of these,
     /// it takes disks like those of the host through which it joins.
     private mutating func takeDisks(ofHost model: Int) {
-        func exist(_ disks: [String]) -> Bool { disks.contains { access($0, F_OK) == 0 } }
-        guard !exist(entry.disks), model != id, let model = configuration.member(model) else { return }
+        guard model != id, let model = configuration.member(model) else { return }
         var equipped = configuration
         equipped.equip(at: place, like: model, adminAddress: entry.adminAddress)
-        if exist(equipped.members[place].disks) { configuration.members[place].disks = equipped.members[place].disks }
+        configuration.members[place].disks = Self.disks(entry.disks, otherwise: equipped.members[place].disks)
+    }
+    private static func disks(_ listed: [String], otherwise others: [String]) -> [String] {
+        func exist(_ disks: [String]) -> Bool { disks.contains { access($0, F_OK) == 0 } }
+        return listed.isEmpty || exist(listed) || !exist(others) ? listed : others
     }
 
     /// Refuses a directory of another cluster than the one at this admin address, and takes the shards that have changed since the kept file.

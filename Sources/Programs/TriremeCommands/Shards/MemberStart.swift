@@ -50,6 +50,11 @@ extension RunningReplica {
         guard let shard = shard.id.flatMap(file.shard) ?? named,
             let host = shard.members.first(where: { $0.id == member })?.host
         else { return nil }
+        guard !file.isOperable else {
+            return "Member \(member) of shard \(shard.id) is host \(host). If that runs already, run there:\n\n"
+                + "    trireme member start --shard \(shard.id) --data DIR --join\n\nOtherwise, start it. "
+                + NewMachine.ofEmbedded("host \(host)", asking: words)
+        }
         return """
             Member \(member) of shard \(shard.id) is host \(host). Write the cluster file, and check that host's ports and disks in it:
 

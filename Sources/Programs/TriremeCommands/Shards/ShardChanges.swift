@@ -52,7 +52,7 @@ struct ShardAdd: ParsableCommand {
                 .addShard(on: hosts, id: id, site: site), at: RunningHost.link(data: data, remote), isDryRun: dryRun)
             guard !dryRun else { return }
             try run.wait()
-            Terminal.say("Shard \(run.id) runs. trireme shard balance gives it its share of the keys.")
+            Terminal.say("Shard \(run.id) runs. Where keys can move, trireme shard balance gives it its share.")
         } catch { throw fail("shard add", error) }
     }
 

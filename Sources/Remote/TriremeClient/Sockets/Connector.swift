@@ -32,7 +32,7 @@ final class Connector {
     private(set) var cluster: ClusterID?
     private let purpose: Purpose
     /// Of a typed client.
-    let schemas: SchemaCheck?
+    private let schemas: SchemaCheck?
     /// That of the replica's program, where the client has asked for it.
     private(set) var toldSchema: ServiceSchema.Stored?
     /// The answer to the purpose `map`. The connection ends with it.
@@ -54,6 +54,8 @@ final class Connector {
     /// The replica that has welcomed the client.
     var replica: Endpoint? { link?.cluster == nil ? nil : link?.endpoint }
     var addresses: [Endpoint] { route.all }
+    /// It could not read a command with a claim. The replica refuses what it would.
+    var commandCheck: CommandCheck? { settings.claimsRanges ? nil : schemas?.commands }
 
     /// Makes the descriptor readable again while something may be left. An edge-triggered event loop would not come back for that.
     func announceLeftovers() {

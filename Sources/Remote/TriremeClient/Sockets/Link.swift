@@ -8,6 +8,7 @@ final class Link {
     let stream: SocketStream
     private let hello: (user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, purpose: Purpose)
     private let isTyped: Bool
+    private let claimsRanges: Bool
     private var isGreeted: Bool = false
     /// Set by the welcome.
     var cluster: ClusterID?
@@ -22,6 +23,7 @@ final class Link {
         throws(TriremeError)
     {
         (self.endpoint, isTyped) = (endpoint, settings.schema != nil || settings.asksForSchema)
+        claimsRanges = settings.claimsRanges && purpose != .map
         stream = SocketStream(descriptor: try makeSocket(), tls: tls)
         // A secret that was read from a file may end with its line.
         var secret = settings.renewedSecret?() ?? settings.secret ?? ""
@@ -58,12 +60,15 @@ final class Link {
                         "the replica speaks version \(version) of the protocol, and this client \(ClientProtocol.version): upgrade the client"
                     ))
             }
+            guard !claimsRanges || version >= ClientProtocol.schemaVersion else {
+                return .goodbye(TriremeError(.unavailable, "it runs an earlier release, which has no schema"))
+            }
             // The secret goes only to a replica, and not in plaintext to one that has asked for TLS.
             isGreeted = true
             ClientMessage.hello(
                 user: hello.user, secret: hello.secret, statusMilliseconds: hello.statusMilliseconds,
                 version == ClientProtocol.firstVersion ? .anyCluster : hello.purpose,
-                wantsSchema: isTyped && version >= ClientProtocol.schemaVersion
+                wantsSchema: isTyped && version >= ClientProtocol.schemaVersion, claimsRanges: claimsRanges
             ).write(to: stream.output)
         }
         guard let frame = Frame(stream.input.bytes), let body = frame.body else { return nil }

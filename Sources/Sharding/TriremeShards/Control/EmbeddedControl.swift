@@ -4,13 +4,13 @@ import Logging
 import Synchronization
 
 final class EmbeddedControl: Sendable {
-    private let state: Mutex<(control: HostControl, server: ControlServer?)?>
+    private let state: Mutex<(control: HostControl, server: ControlServer)?>
 
     init(_ local: LocalShards, _ links: HostLinks, _ steward: Steward) {
         let start = local.start
         let control = HostControl(
             EmbeddedHost(local: local, links: links, steward: steward), directory: start.dataDirectory)
-        state = Mutex((control, control.socket.map { ControlServer($0) { control.serve(milliseconds: 0) } }))
+        state = Mutex((control, ControlServer(control.socket) { control.serve(milliseconds: 0) }))
         start.lead.attach(control) { [weak links, file = start.configuration] in
             links?.hosted.configurationInForce ?? file
         }
