@@ -131,6 +131,8 @@ private final class Counter: PartitionedStateMachine {
         for module in ["API/Trireme"] + ["Core", "Runtime", "Storage", "Transport"].map({ "Engine/Trireme" + $0 }) {
             for file in try FileManager.default.subpathsOfDirectory(atPath: "\(sources)/\(module)")
             where file.hasSuffix(".swift") && !["Host/Wording.swift", "Host/CrashReport.swift"].contains(file) {
+                // These answer the `trireme` command, also in an embedder's process.
+                guard !file.hasPrefix("Control/") else { continue }
                 // A message may go on in the next line.
                 let text = try String(contentsOfFile: "\(sources)/\(module)/\(file)", encoding: .utf8)
                 for line in text.replacingOccurrences(of: "\"\n *\\+ \"", with: "", options: .regularExpression).split(

@@ -28,7 +28,7 @@ package final class ControlSocket: @unchecked Sendable {
     package init(in directory: String, holdsLock: Bool = false) throws {
         let path = directory + "/control"
         if !holdsLock, (try? Self.connected(path)).map({ close($0) }) != nil {
-            throw ControlError("another process runs in \(directory) already: end it first, or give another --data")
+            throw ControlError("another process runs in \(directory) already: end it first, or give another directory")
         }
         // Left behind by a cluster that was killed.
         unlink(path)
@@ -175,7 +175,7 @@ package final class ControlSocket: @unchecked Sendable {
         let capacity = MemoryLayout.size(ofValue: address.sun_path)
         guard path.utf8.count < capacity else {
             throw ControlError(
-                "\(path) has \(path.utf8.count) bytes; the path of a socket may have \(capacity - 1): give a shorter --data"
+                "\(path) has \(path.utf8.count) bytes; the path of a socket may have \(capacity - 1): give a shorter data directory"
             )
         }
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
