@@ -106,12 +106,15 @@ extension ShardHostTests {
         }
 
         /// Adds a host, and drains another one until it gives this reason for waiting.
-        private func stalledDrain(of id: Int, in cluster: Hosts, reason: String) async throws -> Task<Void, any Error> {
+        private func stalledDrain(of id: Int, in cluster: Hosts, reason: String) async throws -> (
+            drain: Task<Void, any Error>, new: ServiceHost<FirstComer>
+        ) {
             let (host, new) = (try #require(cluster.running[id]), cluster.running.count)
             #expect(try await host.change(.addHost(at: "127.0.0.1")) == new)
-            cluster.running[new] = try await ServiceHost(
+            let added = try await ServiceHost(
                 host.configurationInForce, id: new, dataDirectory: "\(cluster.directory)/\(new)", joins: true
-            ) { _ in FirstComer() }.raw
+            ) { _ in FirstComer() }
+            cluster.running[new] = added.raw
             try await cluster.settle()
             let (notes, sink) = AsyncStream<String>.makeStream()
             let drain = Task {
@@ -120,17 +123,17 @@ extension ShardHostTests {
             }
             try #require(await notes.contains { $0.contains(reason) })
             #expect(cluster.hasData(of: 0, at: id))
-            return drain
+            return (drain, added)
         }
 
         @Test(.timeLimit(.minutes(2))) func aReplicaWithAnotherStateDoesNotTakeOver() async throws {
             let cluster = try Hosts(1, shards: [[0]], durability: .disk)
             let host = try await cluster.found(FirstComer())[0]
             #expect(try await host.submit(1, timeout: long))
-            let drain = try await stalledDrain(of: 0, in: cluster, reason: "has a state that differs")
-            try await #require(cluster.running[1]?.replicas[0]).resync(from: 0)
+            let (drain, new) = try await stalledDrain(of: 0, in: cluster, reason: "has a state that differs")
+            try await #require(new.raw.replicas[0]).resync(from: 0)
             try await drain.value
-            #expect(try await host.query(1, timeout: long))
+            #expect(try await new.query(1, timeout: long))
         }
 
         @Test(.timeLimit(.minutes(2))) func anOutvotedSequencerRemovesNoRightReplica() async throws {
@@ -144,10 +147,10 @@ extension ShardHostTests {
                 for replica in replicas where replica !== replicas[wrong] { replica.handOver(to: wrong) }
                 return replicas[wrong].status.sequencer == wrong
             }
-            let drain = try await stalledDrain(of: (wrong + 1) % 3, in: cluster, reason: "outvoted one")
+            let (drain, new) = try await stalledDrain(of: (wrong + 1) % 3, in: cluster, reason: "outvoted one")
             try await replicas[wrong].resync()
             try await drain.value
-            #expect(try await !hosts[wrong].query(2, timeout: long))
+            #expect(try await !new.query(2, timeout: long))
         }
 
         @Test func aNewHostWithoutAClientPortTakesOverFromTheFounder() async throws {
