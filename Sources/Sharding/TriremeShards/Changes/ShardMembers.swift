@@ -160,7 +160,7 @@ struct ShardMembers {
             return
                 "has a state that differs, so the old one stays: check that this host runs the right program, and resync it or cancel the change"
         }
-        // Two programs may agree on a young state.
+        // Different programs may have equal states early in the log, so only a comparison in this epoch counts.
         let isCompared = others.contains {
             report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
         }
