@@ -133,39 +133,14 @@ struct ShardMembers {
                 return "its replica on host \(arriving.id) catches up, and is \(member.slotsBehind) slots behind"
             }
             let leaving = known.seat(of: replacement.leaving)?.id
-            if role != .witness, let doubt = doubt(aboutStateOf: seat.id, replacing: leaving) {
-                return "its replica on host \(arriving.id) \(doubt)"
+            if role != .witness, let doubt = StateDoubt(about: seat.id, replacing: leaving, in: report) {
+                return "its replica on host \(arriving.id) \(doubt.words(onHost: base.id))"
             }
         }
         if known.seat(of: replacement.arriving) != nil, let leaving = known.seat(of: replacement.leaving) {
             try await remove(leaving.id, for: replacement)
         }
         return nil
-    }
-
-    /// ◆ Another program, or a nondeterministic one, catches up and votes too. It must not take the place of a right state.
-    private func doubt(aboutStateOf id: Int, replacing leaving: Int?) -> String? {
-        if id != report.me, report.members[report.me].isOutvoted {
-            return leaving == report.me
-                ? nil : "cannot be compared with the outvoted one on host \(base.id): resync that one"
-        }
-        // This replica compares only its own state with the others'.
-        let others = (id == report.me ? report.ids.filter { $0 != id } : [id]).filter {
-            report.members[$0].isHeard && report.members[$0].role != .witness
-        }
-        let isContradicted = others.contains { other in
-            report.members[other].state.differs && !report.members[other == id ? report.me : other].isOutvoted
-        }
-        guard !isContradicted, !report.members[id].isOutvoted else {
-            return
-                "has a state that differs, so the old one stays: check that this host runs the right program, and resync it or cancel the change"
-        }
-        // Different programs may have equal states early in the log, so only a comparison in this epoch counts.
-        let isCompared = others.contains {
-            report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
-        }
-        return isCompared || id == report.me && others.isEmpty
-            ? nil : "waits until its state is compared with the others'"
     }
 
     private var vacancy: Int { (0...report.ids.count).first { !report.ids.contains($0) } ?? 0 }

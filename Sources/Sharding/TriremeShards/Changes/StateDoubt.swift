@@ -1,0 +1,49 @@
+// Why a new member may not take the place of an old one yet (PROTOCOL §22). Pure.
+import TriremeRuntime
+
+/// ◆ Another program, or a nondeterministic one, catches up and votes too. It must not take the place of a right state.
+package enum StateDoubt {
+    /// The replica that has made the report cannot judge.
+    case judgeIsOutvoted
+    case differs
+    /// The new member may have copied the wrong side.
+    case othersDiffer
+    case isNotCompared
+
+    /// `nil` where the old member may go. A report compares only its own replica's state with the others'.
+    package init?(about id: Int, replacing leaving: Int?, in report: ReplicaReport) {
+        if id != report.me, report.members[report.me].isOutvoted {
+            guard leaving != report.me else { return nil }
+            self = .judgeIsOutvoted
+            return
+        }
+        // A member that is silent counts too, since it may have the only right state.
+        let others = report.ids.filter { $0 != report.me && report.members[$0].role != .witness }
+        let isDisputed = others.contains { report.members[$0].state.differs && !report.members[$0].isOutvoted }
+        // Different programs may have equal states early in the log, so only a comparison in this epoch counts.
+        let isCompared = (id == report.me ? others : [id]).contains {
+            report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
+        }
+        if report.members[id].isOutvoted || (id == report.me ? isDisputed : report.members[id].state.differs) {
+            self = .differs
+        } else if isDisputed {
+            self = .othersDiffer
+        } else if !isCompared, !others.isEmpty {
+            self = .isNotCompared
+        } else {
+            return nil
+        }
+    }
+
+    /// They follow the new replica's name.
+    func words(onHost judge: Int) -> String {
+        switch self {
+        case .judgeIsOutvoted: "cannot be compared with the outvoted one on host \(judge): resync that one"
+        case .differs:
+            "has a state that differs, so the old one stays: check that this host runs the right program, and resync it or cancel the change"
+        case .othersDiffer:
+            "waits, since the states of the other members differ: see trireme status, and resync the wrong one"
+        case .isNotCompared: "waits until its state is compared with the others'"
+        }
+    }
+}
