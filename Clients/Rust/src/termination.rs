@@ -48,11 +48,12 @@ impl Termination {
     /// Without a signal it returns after 100 ms.
     fn takes_signal(&self) -> bool {
         // SAFETY: a `timespec` is two longs.
-        let take = || unsafe { sigtimedwait(&self.0, ptr::null_mut(), &[0, 100_000_000]) } > 0;
-        let has_come = take();
+        let take = |nanoseconds| unsafe { sigtimedwait(&self.0, ptr::null_mut(), &[0, nanoseconds]) } > 0;
+        let has_come = take(100_000_000);
         if has_come {
-            // Wrappers such as timeout(1) send one request twice.
-            take();
+            // Wrappers such as timeout(1) send one request several times.
+            std::thread::sleep(std::time::Duration::from_millis(100));
+            while take(0) {}
             unsafe { pthread_sigmask(SIG_UNBLOCK, &self.0, ptr::null_mut()) };
         }
         has_come
