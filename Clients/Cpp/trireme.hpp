@@ -456,6 +456,7 @@ struct connect_options {
     bool tls = false;
     std::string tls_authority{}, tls_certificate{}, tls_private_key{};
     bool one_session = false;
+    bool fail_fast = false;  // A shard that is down and has no room refuses requests, so that they do not hold up those of other shards.
     uint32_t outstanding = 0, session_idle_ms = 0, silence_timeout_ms = 0, timeout_ms = 0;
 
     trireme_connect_options native() const {
@@ -468,6 +469,7 @@ struct connect_options {
         raw.tls_certificate = detail::or_null(tls_certificate);
         raw.tls_private_key = detail::or_null(tls_private_key);
         raw.flags = (tls ? uint32_t{TRIREME_TLS} : 0) | (one_session ? uint32_t{TRIREME_ONE_SESSION} : 0) | (by_key ? uint32_t{TRIREME_BY_KEY} : 0);
+        if (fail_fast) raw.flags |= TRIREME_FAIL_FAST;
         raw.session_idle_ms = session_idle_ms;
         raw.silence_timeout_ms = silence_timeout_ms;
         raw.timeout_ms = timeout_ms;
@@ -761,8 +763,9 @@ private:
     void wait_or(auto check) const {
         timespec tick{0, 100'000'000};
         while (sigtimedwait(&signals_, nullptr, &tick) < 0) check();
-        // Wrappers such as timeout(1) send one request twice.
-        sigtimedwait(&signals_, nullptr, &tick);
+        // Wrappers such as timeout(1) send one request several times.
+        nanosleep(&tick, nullptr);
+        for (timespec none{}; sigtimedwait(&signals_, nullptr, &none) > 0;) {}
         pthread_sigmask(SIG_UNBLOCK, &signals_, nullptr);
     }
 

@@ -205,7 +205,7 @@ void check_wrong_requests(trireme_client *client) {
     WRONG(trireme_submit(client, WITH(size, UINT32_MAX - 7), 1, NULL, &error), "sizeof(trireme_command)");
     WRONG(trireme_submit(client, WITH(data, NULL), 1, NULL, &error), "is NULL");
     WRONG(trireme_submit(client, WITH(length, SIZE_MAX), 1, NULL, &error), "at most");
-    WRONG(trireme_submit(client, WITH(flags, 2), 1, NULL, &error), "flags");
+    WRONG(trireme_submit(client, WITH(flags, 4), 1, NULL, &error), "flags");
     WRONG(trireme_submit_packed(client, WITH(length, 0), 1, NULL, &error), "length");
     WRONG(trireme_submit_packed(client, WITH(length, SIZE_MAX / 2), 4, NULL, &error), "at most");
     FAILS(trireme_submit(client, WITH(length, 1 << 29), 1, NULL, &error), TRIREME_COMMAND_TOO_LARGE, "536870912");

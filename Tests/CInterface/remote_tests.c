@@ -19,7 +19,7 @@ static void check_wrong_connections(trireme_replica *replica, const char *addres
     trireme_client *client;
 #define CONNECT(...) trireme_connect(&(trireme_connect_options){.size = sizeof(trireme_connect_options), __VA_ARGS__}, 0, &client, &error)
     WRONG(CONNECT(.addresses = NULL), "addresses is NULL");
-    WRONG(CONNECT(.addresses = address, .flags = 8), "flags");
+    WRONG(CONNECT(.addresses = address, .flags = 16), "flags");
     CHECK(CONNECT(.addresses = "") && CONNECT(.addresses = "127.0.0.1:99999") && strstr(error.message, "99999"));
     CHECK(CONNECT(.addresses = address, .outstanding = UINT32_MAX) && strstr(error.message, "outstanding"));
     CHECK(CONNECT(.addresses = address, .tls_authority = "absent.pem") && strstr(error.message, "absent.pem") && !client);

@@ -151,5 +151,14 @@ with_shards() {
     say "operable: embedded hosts moved ranges under Python's clients, and were backed up and restored"
 }
 
-[ $# != 0 ] || set -- in_c typed with_shards
+lost_shard() {
+    cluster apart ', "allowSingleCopy": true, "durability": "memory", "operable": true,
+        "shards": [{"id": 0, "members": [0, 1], "ranges": [0, 8191]}, {"id": 1, "members": [2], "ranges": [8192, 16383]}]'
+    start_all "$TYPED" apart --format
+    timeout 180 python3 "$ROOT/Tests/Python/lost_shard.py" "$(port 0)" "${PIDS[2]}" 2>python.log || die "operable: $(cat python.log)"
+    kill_all apart
+    say "operable: Python went on with one shard while the other was down"
+}
+
+[ $# != 0 ] || set -- in_c typed with_shards lost_shard
 for part; do "$part"; done

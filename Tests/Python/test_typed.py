@@ -102,6 +102,18 @@ class Shards(unittest.TestCase):
             with self.assertRaisesRegex(trireme.Refused, "not this request's own"):
                 service.query("right", key="a")
 
+    def test_commands_and_queries_wait_while_their_keys_move(self) -> None:
+        keys = [f"w{number}" for number in range(200)]
+        there_and_back = f"{MOVE} && " + f"{MOVE}".replace("--to 1", "--to 0")
+        with trireme.Service(SETTINGS) as service, subprocess.Popen(there_and_back, shell=True, stdout=subprocess.DEVNULL) as mover:
+            for turn in itertools.count(1):
+                replies = service.submit_many([{"add": Add(key, 1)} for key in keys], keys=keys)
+                self.assertEqual([reply.value for reply in replies], [{"total": turn}] * len(keys))
+                self.assertEqual(service.query(keys[turn % 200], key=keys[turn % 200]).value, turn)
+                if mover.poll() is not None:
+                    break
+        self.assertEqual(mover.returncode, 0)
+
     def test_commands_follow_their_keys_and_each_entry_has_a_cursor_to_go_on_from(self) -> None:
         keys = [f"k{number}" for number in range(200)]
         with trireme.Service(SETTINGS) as service:

@@ -2,6 +2,7 @@
 import Testing
 import TriremeClient
 import TriremeClientProtocol
+import TriremeTyped
 
 private let cluster = ClusterID(high: 1, low: 2)
 
@@ -21,6 +22,8 @@ private struct ModelCluster {
     var opened: UInt64 = 0
     var executions: [UInt64: Int] = [:]
     var refuses = false
+    /// A session keeps this refusal as an empty reply.
+    var isLocked = false
 
     /// Takes one message of a connection, and returns whether there was one.
     mutating func serve(_ requests: StreamBuffer, to answers: StreamBuffer) throws -> Bool {
@@ -31,7 +34,13 @@ private struct ModelCluster {
         ) {
             var writer = RepliesWriter(queue, to: answers)
             body(
-                { $0.withUnsafeBytes { writer.append($0, slot: 1, index: 0) } },
+                {
+                    guard $0.isEmpty, queue != .keepAlive else {
+                        return $0.withUnsafeBytes { writer.append($0, slot: 1, index: 0) }
+                    }
+                    writer.finish()
+                    ReplicaMessage.refusal(queue, .notice(.locked)).write(to: answers)
+                },
                 {
                     writer.finish()
                     ReplicaMessage.failure(queue, mayBeExecuted: false, TriremeError($0, "")).write(to: answers)
@@ -46,7 +55,9 @@ private struct ModelCluster {
         case .keepAlive(let session, _):
             answer(.keepAlive) { reply, fail in sessions[session] == nil ? fail(.sessionEnded) : reply([]) }
         case .reads(let strength, var items):
-            answer(RequestQueue(strength)) { reply, _ in while items.count > 0 { reply(Array(items.removeFirst())) } }
+            answer(RequestQueue(strength)) { reply, _ in
+                while items.count > 0 { reply(Array(items.removeFirst().prefix(isLocked ? 0 : .max))) }
+            }
         case .commands(let header, var items):
             answer(.commands) { reply, fail in
                 for number in header.number..<header.number + UInt64(items.count) {
@@ -69,7 +80,8 @@ private struct ModelCluster {
         sessions[header.session]?.oldest = max(oldest, header.oldestUnanswered)
         guard number >= oldest else { return .failure(TriremeError(.numberRetired, "")) }
         if let kept = sessions[header.session]?.replies[number] { return .success(kept) }
-        sessions[header.session]?.replies[number] = command
+        sessions[header.session]?.replies[number] = isLocked ? [] : command
+        guard !isLocked else { return .success([]) }
         executions[tag(of: command), default: 0] += 1
         return .success(command)
     }
@@ -91,6 +103,7 @@ private final class World {
     var commands: [UInt64] = []
     var results: [UInt64: Result] = [:]
     var order: [UInt64] = []
+    var waitsForLocks = false
 
     init(seed: UInt64) {
         dice = Dice(state: seed)
@@ -108,7 +121,10 @@ private final class World {
             withUnsafeBytes(of: $0, Array.init) + repeatElement(7, count: length - 8)
         }
         let isRead = dice.below(4) == 0
-        let terms = isRead ? RequestTerms(strength: .local) : RequestTerms(deadline: dice.below(9) == 0 ? .at(5) : nil)
+        let terms =
+            isRead
+            ? RequestTerms(strength: .local, waitsForLock: waitsForLocks)
+            : RequestTerms(deadline: dice.below(9) == 0 ? .at(5) : nil, waitsForLock: waitsForLocks)
         let taken = Array(items.joined()).withUnsafeBytes {
             (try? conversation.add($0, count: count, terms, tag: first)) ?? 0
         }
@@ -144,9 +160,17 @@ private final class World {
     private var lastMessage: UnsafeMutableRawBufferPointer?
     deinit { lastMessage?.deallocate() }
 
+    /// Sends, serves and collects all that is due.
+    func exchangeAll() throws {
+        _ = conversation.write(to: requests, now: now, clock: ReplicaClock())
+        while try model.serve(requests, to: answers) {}
+        repeat { try collect(limit: .max) } while answers.count > 0 || conversation.hasUnread
+    }
+
     /// - Parameter isHarsh: sessions expire, replicas refuse, and the client gives up.
     func run(isHarsh: Bool) throws {
         for _ in 0..<600 {
+            if waitsForLocks, dice.below(30) == 0 { model.isLocked.toggle() }
             switch dice.below(100) {
             case 0..<15: submit()
             case 15..<30: _ = conversation.write(to: requests, now: now, clock: ReplicaClock())
@@ -158,15 +182,16 @@ private final class World {
                 conversation.disconnect(at: now)
             case 91..<95:
                 if !strays.isEmpty { _ = try model.serve(strays[dice.below(strays.count)], to: StreamBuffer()) }
-            case 95: now += 25_000_000_000
+            case 95: now += waitsForLocks ? 20_000_000 : 25_000_000_000
             case 96...97 where isHarsh: model.sessions = [:]
             case 98 where isHarsh: model.refuses = dice.below(3) == 0
             case 99 where isHarsh: conversation.wait(1, timeout: 1, unserved: 0) { TriremeError(.unavailable, "") }
             default: break
             }
         }
-        model.refuses = false
+        (model.refuses, model.isLocked) = (false, false)
         for _ in 0..<5_000 where conversation.outstanding > 0 {
+            now += 1_000_000
             _ = conversation.write(to: requests, now: now, clock: ReplicaClock())
             _ = try model.serve(requests, to: answers)
             try collect(limit: .max)
@@ -174,24 +199,27 @@ private final class World {
         for stray in strays + [requests] { while try model.serve(stray, to: StreamBuffer()) {} }
         #expect(results.count == submitted.count)
         let isCommand = Set(commands)
-        #expect(order.filter(isCommand.contains) == commands)
+        #expect(waitsForLocks || order.filter(isCommand.contains) == commands)
     }
 }
 
 @Suite struct ConversationTests {
-    @Test func lostConnectionsCostNothingButTime() throws {
+    @Test(arguments: [false, true]) func lostConnectionsCostNothingButTime(withLocks: Bool) throws {
         for seed in 0..<20 as Range<UInt64> {
             let world = World(seed: seed)
+            world.waitsForLocks = withLocks
             try world.run(isHarsh: false)
             #expect(world.results.values.allSatisfy { $0 == .reply }, "seed \(seed)")
             #expect(world.commands.allSatisfy { world.model.executions[$0] == 1 }, "seed \(seed)")
         }
     }
 
-    @Test func everyOutcomeIsTrueWhenSessionsExpireAndTheClientGivesUp() throws {
+    @Test(arguments: [false, true]) func everyOutcomeIsTrueWhenSessionsExpireAndTheClientGivesUp(withLocks: Bool) throws
+    {
         var seen: Set<World.Result?> = []
         for seed in 0..<80 as Range<UInt64> {
             let world = World(seed: seed)
+            world.waitsForLocks = withLocks
             try world.run(isHarsh: true)
             let wrong = world.commands.first { tag in
                 let count = world.model.executions[tag] ?? 0
@@ -201,6 +229,51 @@ private final class World {
             #expect(wrong == nil, "seed \(seed)")
         }
         #expect(seen == [.reply, .refused, .unknown])
+    }
+
+    @Test func aLockThatStaysEndsTheWaitAfterTenSecondsAndFewAttempts() throws {
+        let world = World(seed: 0)
+        world.model.isLocked = true
+        for waits in [false, true] {
+            _ = try [UInt8](repeating: 0, count: 8).withUnsafeBytes {
+                try world.conversation.add(
+                    $0, count: 1, RequestTerms(deadline: nil, waitsForLock: waits), tag: waits ? 1 : 0)
+            }
+        }
+        while world.results[1] == nil, world.now < 20_000_000_000 {
+            world.now += 1_000_000
+            try world.exchangeAll()
+        }
+        #expect(world.order == [0, 1] && world.results[1] == .refused && world.now / 100_000_000 == 100)
+        #expect((300..<500).contains(world.model.sessions[1]?.replies.count ?? 0))
+    }
+
+    @Test func largeCommandsAtALockDoNotFloodTheLog() throws {
+        let world = World(seed: 0)
+        world.model.isLocked = true
+        _ = try [UInt8](repeating: 0, count: 10 * 100_000).withUnsafeBytes {
+            try world.conversation.add($0, count: 10, RequestTerms(deadline: nil, waitsForLock: true), tag: 0)
+        }
+        while world.now < 2_000_000_000 {
+            world.now += 5_000_000
+            try world.exchangeAll()
+        }
+        #expect((150..<250).contains(world.model.sessions[1]?.replies.count ?? 0))
+    }
+
+    @Test func aShardThatIsDownRefusesOnlyWhatFindsNoRoom() throws {
+        let world = World(seed: 0)
+        func add(from tag: UInt64) -> Int? {
+            [UInt8](repeating: 0, count: 8 * 300).withUnsafeBytes {
+                try? world.conversation.add($0, count: 300, RequestTerms(deadline: nil), tag: tag)
+            }
+        }
+        #expect(add(from: 0) == 200 && add(from: 200) == nil)
+        world.conversation.failsFast = true
+        #expect(add(from: 200) == 200 && add(from: 400) == nil)
+        #expect(world.conversation.takeShed(limit: .max, world.note) == 200)
+        #expect(world.order == Array(200..<400) && world.results.values.allSatisfy { $0 == .refused })
+        #expect(world.conversation.outstanding == 200)
     }
 
     @Test func aKeepAliveDoesNotMoveACommandInDoubtToANewSession() throws {

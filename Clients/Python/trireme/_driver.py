@@ -23,6 +23,7 @@ from ._values import Entry, Reply
 
 # One call of the library gets so many bytes of commands, and one command more.
 _CALL_BYTES = 1 << 20
+_PROBE_COUNT = 256
 _HALF = 2**32 - 1
 
 
@@ -133,7 +134,8 @@ class Driver:
     def _next_batch(self, now: float) -> list[tuple[Request, int]]:
         """The oldest requests of one kind that fit into a call, and the index at which each one's part ends."""
         batch: list[tuple[Request, int]] = []
-        room, room_bytes = self._room, _CALL_BYTES
+        # Each shard has room of its own, and only the library knows how much.
+        room, room_bytes = max(self._room, _PROBE_COUNT) if self.by_key else self._room, _CALL_BYTES
         for request in self._backlog:
             if not request.is_wanted():
                 request.give_up("the task was cancelled")
@@ -187,7 +189,7 @@ class Driver:
         for request, end in batch:
             if self._requests.get(request.number) is not request:
                 request.number = self._new_number()
-            flags = _library.DEADLINE_IS_TIME if request.deadline_us else 0
+            flags = (_library.DEADLINE_IS_TIME if request.deadline_us else 0) | (_library.WAIT_FOR_LOCK if request.waits_for_locks else 0)
             deadline_us = request.deadline_us if request.expiry is None else math.ceil((request.expiry - now) * 1e6)
             for tag, payload in enumerate(request.payloads[request.unsent:end], request.number << 32 | request.unsent):
                 if request.read:

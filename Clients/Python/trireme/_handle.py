@@ -56,7 +56,7 @@ def options_of(settings: Settings) -> ConnectOptions:
         tls_certificate=_text("certificate", tls.certificate),
         tls_private_key=_text("private_key", tls.private_key),
         flags=(_library.TLS if settings.tls else 0) | (0 if settings.renews_session else _library.ONE_SESSION)
-        | (_library.BY_KEY if settings.by_key else 0),
+        | (_library.BY_KEY | _library.FAIL_FAST if settings.by_key else 0),
         session_idle_ms=_milliseconds("session_idle", settings.session_idle),
         silence_timeout_ms=_milliseconds("silence_timeout", settings.silence_timeout),
         timeout_ms=_milliseconds("progress_timeout", settings.progress_timeout))

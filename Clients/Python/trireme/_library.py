@@ -14,9 +14,9 @@ from ._errors import Code, Error, in_python_words
 
 NAME = "libtrireme.so.1"
 _NUMA = "libnuma.so.1"
-TLS, ONE_SESSION, BY_KEY = 1, 2, 4
+TLS, ONE_SESSION, BY_KEY, FAIL_FAST = 1, 2, 4, 8
 TAGGED = 1
-DEADLINE_IS_TIME = 1
+DEADLINE_IS_TIME, WAIT_FOR_LOCK = 1, 2
 AT_LEAST = 1
 FROM_AFTER = 1
 REPLY, REFUSED, UNKNOWN, ENTRY = range(4)

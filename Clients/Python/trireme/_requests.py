@@ -34,6 +34,12 @@ def _key(key: Key) -> bytes:
     return key.encode() if isinstance(key, str) else b"%d" % key
 
 
+def _lock(key: bytes) -> bytes:
+    """Keys with the same tag in braces share a lock."""
+    tag, closes, _ = key.partition(b"{")[2].partition(b"}")
+    return tag if closes and tag else key
+
+
 def one(key: Key | None) -> list[Key] | None:
     return None if key is None else [key]
 
@@ -47,6 +53,8 @@ class Request:
         self.keys = [] if keys is None else [_key(key) for key in keys]
         if keys is not None and len(self.keys) != len(payloads):
             raise ValueError(f"there are {len(self.keys)} keys for {len(payloads)} commands; each command needs one")
+        # Later commands may pass one that waits, and those of one call and one key must keep their order.
+        self.waits_for_locks = 0 < len(self.keys) == len({_lock(key) if b"{" in key else key for key in self.keys})
         self.timeout = None if timeout is None else seconds("timeout", timeout)
         self.outcomes: list[Reply | Error | None] = [None] * len(payloads)
         self.missing = len(payloads)

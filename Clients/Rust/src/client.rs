@@ -39,9 +39,9 @@ struct Shared {
 pub struct Client(Arc<Shared>);
 
 impl Client {
-    /// Blocks as [`Connection::open`] does.
+    /// Blocks as [`Connection::open`] does. All shards share one queue here, so `by_key` implies `fail_fast`.
     pub fn connect(options: &ConnectOptions) -> Result<Self, Error> {
-        Self::new(Connection::open(options)?)
+        Self::new(Connection::open(&ConnectOptions { fail_fast: options.fail_fast || options.by_key, ..options.clone() })?)
     }
     /// Takes over a connection that has nothing outstanding.
     pub fn new(connection: Connection) -> Result<Self, Error> {

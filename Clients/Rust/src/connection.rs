@@ -18,6 +18,8 @@ pub struct ConnectOptions {
     pub addresses: String,
     /// Needed for a cluster with shards.
     pub by_key: bool,
+    /// A shard that is down and has no room refuses requests, so that they do not hold up those of other shards.
+    pub fail_fast: bool,
     pub user: Option<String>,
     pub secret: Option<String>,
     /// Uses TLS with the system's authorities. Each of the three paths turns TLS on, too.
@@ -43,7 +45,12 @@ impl ConnectOptions {
     }
     pub(crate) fn raw(&self, strings: &mut Strings) -> Result<trireme_connect_options, Error> {
         let span = |span| milliseconds(span).max(0) as u32;
-        let flags = [(self.tls, TRIREME_TLS), (self.one_session, TRIREME_ONE_SESSION), (self.by_key, TRIREME_BY_KEY)];
+        let flags = [
+            (self.tls, TRIREME_TLS),
+            (self.one_session, TRIREME_ONE_SESSION),
+            (self.by_key, TRIREME_BY_KEY),
+            (self.fail_fast, TRIREME_FAIL_FAST),
+        ];
         Ok(trireme_connect_options {
             size: size_of::<trireme_connect_options>(),
             outstanding: self.outstanding,

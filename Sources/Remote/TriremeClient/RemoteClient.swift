@@ -51,6 +51,9 @@ public final class RemoteClient: @unchecked Sendable {
     var endpoint: Endpoint? { connector.replica }
     package var map: ShardMap? { connector.map }
     var toldSchema: ServiceSchema.Stored? { connector.toldSchema }
+    /// The outstanding tags that later requests must not pass.
+    package var outstandingInOrder: Int { conversation.outstanding - conversation.lockWaiterCount }
+    package var isFailingFast: Bool { conversation.failsFast }
     package var isOfRemovedShard: Bool { connector.refusal?.isShardRemoval == true }
     private var hasArrived: Bool { connector.replica != nil || connector.map != nil }
     /// All addresses that the client would try: those of its settings, and those of the members.
@@ -122,7 +125,8 @@ public final class RemoteClient: @unchecked Sendable {
     package func divertMoved(to handler: @escaping (MovedRequest) -> Void) { conversation.onMoved = handler }
     /// A read becomes linearizable, since a replica that lags may not have the key yet ◆.
     package func resubmit(_ request: MovedRequest) throws(TriremeError) {
-        let terms = request.terms.strength == nil ? request.terms : RequestTerms(strength: .linearizable)
+        var terms = request.terms
+        if terms.strength != nil { terms.strength = .linearizable }
         try request.bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
             _ = try add(bytes, count: 1, terms, tag: request.tag)
         }
@@ -130,8 +134,9 @@ public final class RemoteClient: @unchecked Sendable {
     /// Of a typed client.
     var commandCheck: CommandCheck? { connector.commandCheck }
 
+    /// Takes requests of one length, as many as there is room for.
     @inline(__always)
-    private func add(
+    package func add(
         _ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64
     ) throws(TriremeError) -> Int {
         try admit()
@@ -167,7 +172,10 @@ public final class RemoteClient: @unchecked Sendable {
     }
 
     /// Sends what was submitted, as far as the socket takes it. It never waits.
-    public func flush() { connector.flush() }
+    public func flush() {
+        connector.flush()
+        if conversation.hasShed { bell.ring() }
+    }
 
     // MARK: Outcomes
 
@@ -194,6 +202,7 @@ public final class RemoteClient: @unchecked Sendable {
             var count = conversation.takeSettled(limit: limit, body)
             if count == 0 { count = connector.advance(limit: limit, entries: entries, body) }
             count += conversation.takeSettled(limit: limit - count, body)
+            count += conversation.takeShed(limit: limit - count, body)
             connector.flush()
             connector.announceLeftovers()
             guard count == 0, !isWoken.exchange(false, ordering: .acquiringAndReleasing),

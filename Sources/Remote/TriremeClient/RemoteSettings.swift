@@ -55,6 +55,8 @@ public struct RemoteSettings: Sendable {
     var asksForSchema: Bool = false
     /// Of a client of shards that has only the schema. Its caller ends each request with a `ClaimedRange`.
     package var claimsRanges: Bool = false
+    /// As TRIREME_FAIL_FAST.
+    package var failsFast: Bool = false
 
     /// The defaults, with the addresses to begin with.
     public init(addresses: [String], user: String? = nil, secret: String? = nil, tls: TLS? = nil) {

@@ -7,6 +7,8 @@ import TriremeClientProtocol
 final class RemoteEnd: ShardEnd {
     private let client: RemoteClient
     private let claimsRanges: Bool
+    /// Only a router may give the outcomes of reads in another order, so only its reads wait for locks.
+    private let isOfRouter: Bool
     /// The tags to unsubscribe when the client closes. Some may have ended by themselves.
     private var subscribed: Set<UInt64> = []
     static var forever: Duration { .seconds(Int32.max) }
@@ -15,7 +17,7 @@ final class RemoteEnd: ShardEnd {
 
     /// - Parameter onMoved: takes the requests whose keys are in another shard now.
     init(_ settings: RemoteSettings, onMoved: ((MovedRequest) -> Void)? = nil) throws(TriremeError) {
-        (client, claimsRanges) = (try RemoteClient(settings), settings.claimsRanges)
+        (client, claimsRanges, isOfRouter) = (try RemoteClient(settings), settings.claimsRanges, onMoved != nil)
         onMoved.map(client.divertMoved)
     }
 
@@ -23,6 +25,8 @@ final class RemoteEnd: ShardEnd {
     var isOfRemovedShard: Bool { client.isOfRemovedShard }
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
     var outstanding: Int { client.outstanding }
+    var outstandingInOrder: Int { client.outstandingInOrder }
+    var isFailingFast: Bool { client.isFailingFast }
     var session: trireme_session {
         trireme_session(
             cluster: client.cluster.map { trireme_cluster($0) } ?? trireme_cluster(),
@@ -67,7 +71,8 @@ final class RemoteEnd: ShardEnd {
             guard command.session.number == 0 else { throw .sessionOfRemoteClient }
             try claiming(bytes(command.data, command.length, of: "a command"), key: keys?[taken]) {
                 (bytes) throws(TriremeError) in
-                try client.submit(bytes, deadline: deadlines.of(command), tag: command.tag)
+                let terms = RequestTerms(deadline: try deadlines.of(command), waitsForLock: command.waitsForLock)
+                _ = try client.add(bytes, count: 1, terms, tag: command.tag)
             }
             taken += 1
         }
@@ -76,11 +81,13 @@ final class RemoteEnd: ShardEnd {
         throws(TriremeError) -> Int
     {
         guard first.session.number == 0 else { throw .sessionOfRemoteClient }
-        let tag = first.tag &+ UInt64(skipped)
-        guard claimsRanges else { return try client.submit(rest, each: first.length, deadline: deadline, tag: tag) }
+        let (tag, terms) = (
+            first.tag &+ UInt64(skipped), RequestTerms(deadline: deadline, waitsForLock: first.waitsForLock)
+        )
+        guard claimsRanges else { return try client.add(rest, count: rest.count / first.length, terms, tag: tag) }
         try claiming(UnsafeRawBufferPointer(rebasing: rest.prefix(first.length)), key: nil) {
             (bytes) throws(TriremeError) in
-            try client.submit(bytes, deadline: deadline, tag: tag)
+            _ = try client.add(bytes, count: 1, terms, tag: tag)
         }
         return 1
     }
@@ -100,7 +107,8 @@ final class RemoteEnd: ShardEnd {
             let strength = try isLinearizable(taken) ? .linearizable : ReadStrength(query)
             try claiming(bytes(query.data, query.length, of: "a query"), key: keys?[taken]) {
                 (bytes) throws(TriremeError) in
-                try client.submitRead(bytes, strength, tag: query.tag)
+                _ = try client.add(
+                    bytes, count: 1, RequestTerms(strength: strength, waitsForLock: isOfRouter), tag: query.tag)
             }
             taken += 1
         }
@@ -150,7 +158,9 @@ final class RemoteEnd: ShardEnd {
 
 extension RemoteSettings {
     init(_ options: trireme_connect_options) throws(TriremeError) {
-        try check(flags: options.flags, known: TRIREME_TLS | TRIREME_ONE_SESSION | TRIREME_BY_KEY, of: "the options")
+        try check(
+            flags: options.flags, known: TRIREME_TLS | TRIREME_ONE_SESSION | TRIREME_BY_KEY | TRIREME_FAIL_FAST,
+            of: "the options")
         let addresses = (text(options.addresses) ?? "").split { $0 == "," || $0 == " " }
         self.init(
             addresses: addresses.map(String.init), user: text(options.user), secret: text(options.secret))
@@ -159,6 +169,7 @@ extension RemoteSettings {
             privateKey: text(options.tls_private_key))
         if Int(options.flags) & TRIREME_TLS != 0 || tls != RemoteSettings.TLS() { self.tls = tls }
         renewsSession = Int(options.flags) & TRIREME_ONE_SESSION == 0
+        failsFast = Int(options.flags) & TRIREME_FAIL_FAST != 0
         schema = options.schema.map { SchemaHandle.at(UnsafeRawPointer($0)).coder.schema }
         if options.outstanding > 0 { outstanding = Int(options.outstanding) }
         if options.session_idle_ms > 0 { sessionIdle = .milliseconds(options.session_idle_ms) }

@@ -8,9 +8,9 @@ struct Deadlines {
 
     @inline(__always)
     mutating func of(_ command: trireme_command) throws(TriremeError) -> Deadline? {
-        try check(flags: command.flags, known: TRIREME_DEADLINE_IS_TIME, of: "a command")
+        try check(flags: command.flags, known: TRIREME_DEADLINE_IS_TIME | TRIREME_WAIT_FOR_LOCK, of: "a command")
         guard command.deadline_us != 0 else { return nil }
-        guard command.flags == 0 else { return .at(command.deadline_us) }
+        guard Int(command.flags) & TRIREME_DEADLINE_IS_TIME == 0 else { return .at(command.deadline_us) }
         if last?.microseconds != command.deadline_us {
             last = (command.deadline_us, .after(.microseconds(Int64(clamping: command.deadline_us))))
         }
@@ -19,6 +19,8 @@ struct Deadlines {
 }
 
 extension trireme_command {
+    var waitsForLock: Bool { Int(flags) & TRIREME_WAIT_FOR_LOCK != 0 }
+
     /// Of the command that comes so many after this one.
     @inline(__always)
     func id(plus offset: Int = 0) -> CommandID? {

@@ -50,7 +50,8 @@ final class MovedRequests {
             waiting.popFirst()
         }
         let isDrained = ends.map.shards.indices.allSatisfy {
-            !draining.contains(ends.map.shards[$0].id) || ends.made(at: $0, for: .requests)?.outstanding == 0
+            !draining.contains(ends.map.shards[$0].id)
+                || (ends.made(at: $0, for: .requests) as? RemoteEnd)?.outstandingInOrder == 0
         }
         guard waiting.isEmpty, isDrained else { return false }
         ends.adopt(ends.map.applying(places))

@@ -3,13 +3,25 @@ import TriremeClientProtocol
 
 /// What the requests of one message share.
 package struct RequestTerms: Equatable {
+    /// What a request does when a transaction or a move has locked its key.
+    enum AtLock: Equatable {
+        case fails, waits
+        case hasWaited(since: UInt64)
+    }
+
     /// As `Deadline.word`; 0: none.
     let deadline: UInt64
     /// Of reads.
-    let strength: ReadStrength?
+    var strength: ReadStrength?
+    var atLock: AtLock
 
-    package init(deadline: Deadline?) { (self.deadline, strength) = (deadline?.word ?? 0, nil) }
-    package init(strength: ReadStrength) { (deadline, self.strength) = (0, strength) }
+    /// - Parameter waitsForLock: later requests may pass this one meanwhile.
+    package init(deadline: Deadline?, waitsForLock: Bool = false) {
+        (self.deadline, strength, atLock) = (deadline?.word ?? 0, nil, waitsForLock ? .waits : .fails)
+    }
+    package init(strength: ReadStrength, waitsForLock: Bool = false) {
+        (deadline, self.strength, atLock) = (0, strength, waitsForLock ? .waits : .fails)
+    }
 
     var queue: RequestQueue { strength.map(RequestQueue.init) ?? .commands }
 }
@@ -118,14 +130,15 @@ final class Backlog {
 
     // MARK: Outcomes
 
-    /// A copy of the oldest request, which is in flight. The runs before its own are released.
-    var oldestRequest: (terms: RequestTerms, bytes: [UInt8]) {
+    /// These two are of the oldest request, which is in flight. The runs before its own are released.
+    var oldestTerms: RequestTerms { runs[0].terms }
+    var oldestBytes: [UInt8] {
         let run = runs[0]
         var items = Items(
             count: run.count, each: run.each, bytes: UnsafeRawBufferPointer(rebasing: bytes.bytes.prefix(run.byteCount))
         )
         items.removeFirst(Int(oldest - firstInRuns))
-        return (run.terms, Array(items.first))
+        return Array(items.first)
     }
 
     /// Removes the oldest request, which is in flight, and returns its tag. Call ``release()`` after a row of these.

@@ -18,8 +18,13 @@ package final class Conversation {
     private var commands: Backlog { backlogs[RequestQueue.commands.index] }
     private var session: ClientSession
     private var subscriptions: Subscriptions = Subscriptions()
+    private var lockWaiters: LockWaiters
+    /// The time of the last ``write(to:now:clock:)``.
+    private var writtenAt: UInt64 = 0
     /// Outcomes that the client has given itself. They come before all others.
     private var settled: Fifo<(tag: UInt64, outcome: RawOutcome)> = Fifo()
+    /// The tags that ``failsFast`` has refused. They keep no order with other outcomes, so they hold nothing back.
+    private var shed: Fifo<UInt64> = Fifo()
     /// What the last limit has left of a message.
     private var unread: (queue: RequestQueue, position: CommandPosition, items: Items)?
     /// For each backlog, how long it has waited for an outcome.
@@ -36,14 +41,21 @@ package final class Conversation {
 
     /// Takes a request whose key has moved, and with it the duty to give its tag an outcome.
     var onMoved: ((MovedRequest) -> Void)?
+    /// While this is set, a request that finds no room is taken and refused, so that its caller can go on with other shards.
+    package var failsFast: Bool = false
 
-    package init(_ settings: RemoteSettings) { (capacity, session) = (settings.outstanding, ClientSession(settings)) }
+    package init(_ settings: RemoteSettings) {
+        (capacity, session, lockWaiters) = (settings.outstanding, ClientSession(settings), LockWaiters(settings))
+    }
 
-    package var outstanding: Int { unanswered + settled.count + subscriptions.count }
+    package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count }
+    /// Outstanding requests that wait for their next attempt at a lock.
+    var lockWaiterCount: Int { lockWaiters.count }
     var sessionNumber: UInt64? { session.number }
     var isSessionOver: Bool { session.isOver }
     var isClosed: Bool { session.isClosing }
     var hasSettled: Bool { !settled.isEmpty }
+    var hasShed: Bool { !shed.isEmpty }
     package var hasUnread: Bool { unread != nil }
     var isWaiting: Bool { unanswered > 0 }
 
@@ -60,12 +72,29 @@ package final class Conversation {
             unanswered == 0
             ? max(1, Self.keptBytesMaximum / max(length, 1)) : (Self.keptBytesMaximum - keptBytes) / max(length, 1)
         let taken = min(count, capacity - unanswered - settled.count, fitting)
-        guard taken > 0 else { throw .clientIsFull }
+        guard taken > 0 else {
+            return try refuse(count: count, tag: tag, findsRoomAfterPoll: unanswered < capacity && fitting > 0)
+        }
         backlogs[queue.index].append(
             UnsafeRawBufferPointer(rebasing: items.prefix(taken * length)), count: taken, terms, tag: tag)
         unanswered += taken
         keptBytes += taken * length
         return taken
+    }
+
+    private func refuse(count: Int, tag: UInt64, findsRoomAfterPoll: Bool) throws(TriremeError) -> Int {
+        guard failsFast, !findsRoomAfterPoll, shed.count < capacity else { throw .clientIsFull }
+        let taken = min(count, capacity - shed.count)
+        for number in 0..<taken { shed.append(tag &+ UInt64(number)) }
+        return taken
+    }
+
+    private func retryLocked(dueAt now: UInt64) {
+        while let waiter = lockWaiters.takeDue(at: now) {
+            waiter.bytes.withUnsafeBytes {
+                backlogs[waiter.terms.queue.index].append($0, count: 1, waiter.terms, tag: waiter.tag)
+            }
+        }
     }
 
     package func subscribe(to feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
@@ -82,6 +111,8 @@ package final class Conversation {
 
     /// Writes what the connection has not got yet. Returns whether more is left.
     package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
+        writtenAt = now
+        retryLocked(dueAt: now)
         subscriptions.write(to: output)
         // The queues take turns, so that a full one starves no other.
         var emptyQueues = 0
@@ -112,6 +143,8 @@ package final class Conversation {
 
     package func disconnect(at now: UInt64) {
         for backlog in backlogs { backlog.disconnect() }
+        // Only what is in a backlog has a timeout.
+        retryLocked(dueAt: .max)
         subscriptions.disconnect()
         session.disconnect(at: now)
         unread = nil
@@ -126,6 +159,12 @@ package final class Conversation {
             body(tag, outcome, nil)
             count += 1
         }
+        return count
+    }
+
+    package func takeShed(limit: Int, _ body: Outcomes) -> Int {
+        let count = min(limit, shed.count)
+        for _ in 0..<count { if let tag = shed.popFirst() { body(tag, .refused(.shardIsDown), nil) } }
         return count
     }
 
@@ -176,13 +215,18 @@ package final class Conversation {
         guard Self.queues.contains(queue) else { throw Malformed("a service has refused a session") }
         guard try skip(1, of: queue) == 0 else { return 0 }
         let backlog = backlogs[queue.index]
-        unanswered -= 1
         defer { noteAnswers(in: queue) }
+        if refusal == .notice(.locked), let terms = lockWaiters.nextTerms(after: backlog.oldestTerms, now: writtenAt) {
+            let bytes = backlog.oldestBytes
+            lockWaiters.add(.init(tag: backlog.removeOldest(), bytes: bytes, terms: terms), now: writtenAt)
+            return 0
+        }
+        unanswered -= 1
         guard case .notice(.moved(let run)) = refusal, let onMoved else {
             body(backlog.removeOldest(), .refused(TriremeError(refusal)), nil)
             return 1
         }
-        let (terms, bytes) = backlog.oldestRequest
+        let (terms, bytes) = (backlog.oldestTerms, backlog.oldestBytes)
         onMoved(MovedRequest(tag: backlog.removeOldest(), bytes: bytes, run: run, terms: terms))
         return 0
     }
@@ -214,7 +258,7 @@ package final class Conversation {
 
     private func noteAnswers(in queue: RequestQueue) {
         backlogs[queue.index].release()
-        keptBytes = backlogs.reduce(0) { $0 + $1.byteCount }
+        keptBytes = backlogs.reduce(lockWaiters.byteCount) { $0 + $1.byteCount }
         (waited[queue.index], stuckReplicas[queue.index]) = (0, 0)
         progress += 1
     }
@@ -281,6 +325,7 @@ package final class Conversation {
     }
 
     private func giveUp(_ queue: RequestQueue, _ error: TriremeError) {
+        retryLocked(dueAt: .max)
         if let unread, unread.queue == queue {
             // Their message was counted as in flight, and is gone with this.
             backlogs[queue.index].unwanted -= unread.items.count
@@ -301,6 +346,10 @@ package final class Conversation {
 extension TriremeError {
     static let clientIsFull: TriremeError = TriremeError(
         .overloaded, "the client has no room for another request now: collect outcomes and submit again")
+    static let shardIsDown: TriremeError = TriremeError(
+        .unavailable,
+        "no replica of the key's shard is ready, and the client has no room for more requests to it, so this one was not sent: try again later"
+    )
     static let readStalls: TriremeError = TriremeError(
         .unavailable,
         "the state machines of two replicas got stuck while the read was in flight: their logs say in which call")

@@ -29,6 +29,11 @@ final class Connector {
     private var ticks: Int = 0
     /// For how long no ready replica was heard.
     private var unserved: UInt64 = 0
+    /// The same, and the outcomes of a ready replica count too, since its status may be far behind them.
+    private var downtime: UInt64 = 0 {
+        didSet { conversation.failsFast = settings.failsFast && downtime >= Self.silencesInStall * silence }
+    }
+    private var silence: UInt64 { min(settings.silenceTimeout, .seconds(86_400)).wholeNanoseconds }
     private(set) var cluster: ClusterID?
     private let purpose: Purpose
     /// Of a typed client.
@@ -63,7 +68,7 @@ final class Connector {
         let hasInput = link.map {
             !exchange(&hasLooked, with: false) || $0.stream.hasMore || Frame($0.stream.input.bytes)?.body != nil
         }
-        if hasInput == true || conversation.hasUnread || conversation.hasSettled { bell.ring() }
+        if hasInput == true || conversation.hasUnread || conversation.hasSettled || conversation.hasShed { bell.ring() }
     }
 
     func descriptor() throws(TriremeError) -> Int32 {
@@ -133,6 +138,7 @@ final class Connector {
                     try take(from: link, count: &count, limit: limit, entries: entries, body)
                 }
             }
+            if downtime > 0, link?.cluster != nil, link?.health == .ready, count > 0 { downtime = 0 }
             // What the replica has sent comes first.
             if count == 0, let failure { throw failure }
             try tick()
@@ -179,6 +185,7 @@ final class Connector {
             route.learn(members)
             guard health == .ready || !route.isChoosy else { throw .notReady }
             (link.cluster, link.health) = (found, health)
+            if health == .ready { downtime = 0 }
             link.clock.note(clock, now: monotonicNanoseconds())
         case .status(let health, let clock):
             // Before the welcome it only says that the replica is checking the secret.
@@ -187,7 +194,7 @@ final class Connector {
             link.clock.note(clock, now: monotonicNanoseconds())
             if health == .ready {
                 route.noteService()
-                unserved = 0
+                (unserved, downtime) = (0, 0)
             }
         case .members(let members) where link.cluster == nil: route.learn(hints: members)
         case .members(let members): route.learn(members)
@@ -231,13 +238,12 @@ final class Connector {
         guard now - tickedAt >= Self.tickNanoseconds * 9 / 10 else { return }
         let passed = min(now - tickedAt, Self.gapMaximum)
         (tickedAt, ticks) = (now, ticks + 1)
-        unserved = conversation.outstanding == 0 ? 0 : unserved + passed
+        (unserved, downtime) = conversation.outstanding == 0 ? (0, 0) : (unserved + passed, downtime + passed)
         if let timeout = settings.timeout {
             conversation.wait(passed, timeout: timeout.wholeNanoseconds, unserved: unserved) {
                 timedOut(after: timeout)
             }
         }
-        let silence = min(settings.silenceTimeout, .seconds(86_400)).wholeNanoseconds
         awaited?.nanoseconds += passed
         guard awaited?.nanoseconds ?? 0 < silence else {
             throw TriremeError(.unavailable, "the lookup of its name has not ended")

@@ -2,7 +2,7 @@
 
 struct Retries {
     /// Without a timeout, a caller waits so long for a lock.
-    private static let lockTimeout: Duration = .seconds(10)
+    static let lockTimeout: Duration = .seconds(10)
     private static let longestPause: Duration = .milliseconds(100)
 
     private let timeout: Duration?

@@ -1,0 +1,56 @@
+// Requests that have met a lock, between two attempts. Pure.
+
+/// The service has not executed such a request, so the next attempt is a new request with the same tag.
+struct LockWaiters {
+    struct Waiter {
+        let tag: UInt64
+        let bytes: [UInt8]
+        let terms: RequestTerms
+    }
+
+    /// A transaction's lock is gone within this time, so attempts follow each other at once until then.
+    private static let eagerNanoseconds: UInt64 = 10_000_000
+    private static let pauseNanoseconds: UInt64 = 25_000_000
+    /// Each attempt of a command goes through the log. These two keep all waiters together below 20,000 attempts and 10 MB a second.
+    private static let nanosecondsForAttempt: UInt64 = 50_000
+    private static let nanosecondsForByte: UInt64 = 100
+
+    private let timeout: UInt64
+    private var eager: Fifo<Waiter> = Fifo()
+    private var pausing: Fifo<(until: UInt64, waiter: Waiter)> = Fifo()
+    private var lastPauseEnd: UInt64 = 0
+    private(set) var byteCount: Int = 0
+    var count: Int { eager.count + pausing.count }
+
+    init(_ settings: RemoteSettings) {
+        timeout = min(settings.timeout ?? Retries.lockTimeout, Retries.lockTimeout).wholeNanoseconds
+    }
+
+    /// The terms of the next attempt, or `nil` for a request that does not wait, or has waited long enough.
+    func nextTerms(after terms: RequestTerms, now: UInt64) -> RequestTerms? {
+        var next = terms
+        switch terms.atLock {
+        case .fails: return nil
+        case .waits: next.atLock = .hasWaited(since: now)
+        case .hasWaited(let since): if now - since >= timeout { return nil }
+        }
+        return next
+    }
+
+    mutating func add(_ waiter: Waiter, now: UInt64) {
+        byteCount += waiter.bytes.count
+        if case .hasWaited(let since) = waiter.terms.atLock, now - since >= Self.eagerNanoseconds {
+            let cost = Self.nanosecondsForAttempt + Self.nanosecondsForByte * UInt64(waiter.bytes.count)
+            lastPauseEnd = max(now + Self.pauseNanoseconds, max(now, lastPauseEnd) + cost)
+            pausing.append((lastPauseEnd, waiter))
+        } else {
+            eager.append(waiter)
+        }
+    }
+
+    mutating func takeDue(at now: UInt64) -> Waiter? {
+        let due = !pausing.isEmpty && pausing[0].until <= now ? pausing.popFirst()?.waiter : eager.popFirst()
+        byteCount -= due?.bytes.count ?? 0
+        return due
+    }
+}
