@@ -24,7 +24,10 @@ import TriremeShards
     }
 
     @Test mutating func aCopyOfOneSideDoesNotEndATie() {
-        report.members[1].state = unequal
+        (report.members[1].state, report.members[1].isDisputed) = (unequal, true)
+        #expect(doubt(about: 2) == .othersDiffer)
+        // It has restarted.
+        report.members[1].state = Comparison()
         #expect(doubt(about: 2) == .othersDiffer)
         report.members[1].isOutvoted = true
         #expect(doubt(about: 2) == nil)
@@ -33,11 +36,22 @@ import TriremeShards
     @Test mutating func silenceDoesNotEraseADifference() {
         report.members[2].role = .witness
         (report.members[1].silentNanoseconds, report.members[1].state) = (.max, unequal)
+        report.members[1].isDisputed = true
         #expect(doubt(about: 0) == .differs)
-        report.members[1].state = Comparison()
+        (report.members[1].state, report.members[1].isDisputed) = (Comparison(), false)
         #expect(doubt(about: 0) == .isNotCompared)
         report.members[1].state = equal
         #expect(doubt(about: 0) == nil)
+    }
+
+    @Test mutating func aMajorityEndsADisputeWithADeadMember() {
+        let alike = report.members[2]
+        report = ReplicaReport(members: 4)
+        for member in 0..<4 { report.members[member] = alike }
+        (report.members[1].state, report.members[1].isDisputed) = (unequal, true)
+        #expect(doubt(about: 3) == nil)
+        report.members[2].isCopy = true
+        #expect(doubt(about: 3) == .othersDiffer)
     }
 
     @Test mutating func anOutvotedJudgeMayOnlyRemoveItself() {

@@ -68,6 +68,9 @@ package struct StateComparison {
         member == me ? verdict.differs : member < members.count && members[member].isOutvoted
     }
 
+    package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].isDisputed }
+    package func isCopy(_ member: Int) -> Bool { member < members.count && members[member].isCopy }
+
     /// The members may have changed. What was known of one that has left is forgotten.
     package mutating func follow(voters: MemberSet, among all: MemberSet) {
         for left in present.subtracting(all) where left.index < members.count { members[left.index] = Member() }

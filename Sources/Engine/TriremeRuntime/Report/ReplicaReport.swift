@@ -66,6 +66,10 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isNotExecuting = false
         /// It says that a majority has outvoted its state.
         public var isOutvoted = false
+        /// The last comparison with it showed a difference. Unlike `state`, this outlasts its restart.
+        package var isDisputed: Bool = false
+        /// It has installed a snapshot while states differed, so it may only repeat one side.
+        package var isCopy: Bool = false
         /// It lacks kept events or commands that another member may still give.
         public var isCopyingFeeds: Bool = false
 

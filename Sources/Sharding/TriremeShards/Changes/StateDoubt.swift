@@ -19,7 +19,9 @@ package enum StateDoubt {
         }
         // A member that is silent counts too, since it may have the only right state.
         let others = report.ids.filter { $0 != report.me && report.members[$0].role != .witness }
-        let isDisputed = others.contains { report.members[$0].state.differs && !report.members[$0].isOutvoted }
+        let isDisputed =
+            others.contains { report.members[$0].isDisputed && !report.members[$0].isOutvoted }
+            && !Self.hasMajority(without: id, in: report)
         // Different programs may have equal states early in the log, so only a comparison in this epoch counts.
         let isCompared = (id == report.me ? others : [id]).contains {
             report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
@@ -35,6 +37,17 @@ package enum StateDoubt {
         }
     }
 
+    /// Whether most of the old voters have this replica's state. A member that has died cannot say that they have outvoted it.
+    private static func hasMajority(without new: Int, in report: ReplicaReport) -> Bool {
+        let voters = report.ids.filter { $0 != new && report.members[$0].role == .voter }
+        let alike = voters.count { voter in
+            let member = report.members[voter]
+            return voter == report.me
+                || !member.isDisputed && !member.isCopy && member.state.lastEqualSlot >= max(1, report.newestEpochSlot)
+        }
+        return 2 * alike > voters.count
+    }
+
     /// They follow the new replica's name.
     func words(onHost judge: Int) -> String {
         switch self {
@@ -42,8 +55,9 @@ package enum StateDoubt {
         case .differs:
             "has a state that differs, so the old one stays: check that this host runs the right program, and resync it or cancel the change"
         case .othersDiffer:
-            "waits, since the states of the other members differ: see trireme status, and resync the wrong one"
-        case .isNotCompared: "waits until its state is compared with the others'"
+            "waits, since the states of the other members differ: see trireme status, and resync or remove the wrong one"
+        case .isNotCompared:
+            "waits until its state is compared with the others'; if they are gone for good, remove them with trireme member remove --force"
         }
     }
 }
