@@ -259,6 +259,9 @@ private final class World {
             try world.exchangeAll()
         }
         #expect((150..<250).contains(world.model.sessions[1]?.replies.count ?? 0))
+        world.now += 1_000_000_000
+        _ = world.conversation.write(to: world.requests, now: world.now, clock: ReplicaClock())
+        #expect(world.conversation.lockWaiterCount == 10)
     }
 
     @Test func aShardThatIsDownRefusesOnlyWhatFindsNoRoom() throws {

@@ -53,7 +53,6 @@ public final class RemoteClient: @unchecked Sendable {
     var toldSchema: ServiceSchema.Stored? { connector.toldSchema }
     /// The outstanding tags that later requests must not pass.
     package var outstandingInOrder: Int { conversation.outstanding - conversation.lockWaiterCount }
-    package var isFailingFast: Bool { conversation.failsFast }
     package var isOfRemovedShard: Bool { connector.refusal?.isShardRemoval == true }
     private var hasArrived: Bool { connector.replica != nil || connector.map != nil }
     /// All addresses that the client would try: those of its settings, and those of the members.
@@ -130,6 +129,13 @@ public final class RemoteClient: @unchecked Sendable {
         try request.bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
             _ = try add(bytes, count: 1, terms, tag: request.tag)
         }
+    }
+    /// With ``RemoteSettings/failsFast``: ends all requests once the shard counts as down.
+    package func giveUpIfDown() {
+        guard conversation.failsFast, conversation.isWaiting else { return }
+        conversation.giveUpAll(
+            TriremeError(.unavailable, "no replica of the shard is ready, and some of its keys have moved"))
+        bell.ring()
     }
     /// Of a typed client.
     var commandCheck: CommandCheck? { connector.commandCheck }

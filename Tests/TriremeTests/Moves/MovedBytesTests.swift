@@ -57,6 +57,25 @@ extension ShardHostTests {
             #expect(try replies.map(Wire<Int>().decode) == Array(1...300))
         }
 
+        @Test func aSourceThatEndsDuringTheDrainDoesNotKeepItsMovedKeys() async throws {
+            let cluster = try Hosts(2, shards: [[0], [1]])
+            let source = try await cluster.start(0, format: true, service: Bank())
+            let target = try await cluster.start(1, format: true, service: Bank())
+            let client = try RoutingClient(cluster.configuration.guideAddresses[1], failsFast: true)
+            let (command, key) = (try deposit(1), "\(account)")
+            _ = try await onThread { client.pipeline(command, key: key, count: 1) }
+            try await target.move(ranges: [ShardKey(account).range], to: 1)
+
+            // The client reads the first command's notice only when the second one is outstanding.
+            #expect(client.submit(command, key: Array(key.utf8), tag: 0))
+            for _ in 0..<20 { _ = await thrown { try await source.raw.replicas[0]!.submit(command) } }
+            try await Task.sleep(for: .milliseconds(500))
+            source.stop()
+            #expect(client.submit(command, key: Array(key.utf8), tag: 1))
+            let replies = try await onThread { client.pipeline(command, key: key, count: 3, sentBefore: 2) }
+            #expect(try [replies[0], replies[2]].map(Wire<Int>().decode) == [2, 3])
+        }
+
         @Test func theFeedOfCommandsHasCommittedTransactionsAndNoRefusals() async throws {
             let cluster = try Hosts(1, shards: [[0], [0]])
             cluster.configuration.feeds.commandBytes = 1 << 20
@@ -78,23 +97,31 @@ extension ShardHostTests {
 private final class RoutingClient: @unchecked Sendable {
     private var client: UnsafeMutableRawPointer?
 
-    init(_ address: String) throws {
+    init(_ address: String, failsFast: Bool = false) throws {
         let code = address.withCString { address in
             var options = trireme_connect_options()
             (options.size, options.addresses, options.flags) = (
                 UInt32(MemoryLayout.size(ofValue: options)), address, UInt32(TRIREME_BY_KEY)
             )
+            if failsFast {
+                options.flags |= UInt32(TRIREME_FAIL_FAST)
+                (options.silence_timeout_ms, options.timeout_ms) = (500, 3_600_000)
+            }
             return connectClient(&options, 60_000, &client, nil)
         }
         try #require(code == 0)
     }
     deinit { freeClient(client) }
 
-    /// Submits three commands between two polls, and returns the replies by their tags.
-    func pipeline(_ bytes: [UInt8], key: String, count: Int) -> [[UInt8]] {
-        var (replies, sent, answered) = ([[UInt8]](repeating: [], count: count), 0, 0)
-        while answered < count {
-            for _ in 0..<3 where sent < count && submit(bytes, key: Array(key.utf8), tag: sent) { sent += 1 }
+    /// Submits three commands between two polls, and returns the replies by their tags. After earlier ones, it first waits for a reply.
+    func pipeline(_ bytes: [UInt8], key: String, count: Int, sentBefore: Int = 0) -> [[UInt8]] {
+        var (replies, sent, answered) = ([[UInt8]](repeating: [], count: count), sentBefore, 0)
+        let end = ContinuousClock.now + .seconds(120)
+        while answered < count, .now < end {
+            for _ in 0..<3
+            where sent < count && (sentBefore == 0 || answered > 0) && submit(bytes, key: Array(key.utf8), tag: sent) {
+                sent += 1
+            }
             var (completion, polled) = (trireme_completion(), 0)
             completion.size = UInt32(MemoryLayout.size(ofValue: completion))
             _ = pollClient(client, &completion, 1, 100, &polled, nil)
@@ -106,7 +133,7 @@ private final class RoutingClient: @unchecked Sendable {
         return replies
     }
 
-    private func submit(_ bytes: [UInt8], key: [UInt8], tag: Int) -> Bool {
+    func submit(_ bytes: [UInt8], key: [UInt8], tag: Int) -> Bool {
         bytes.withUnsafeBytes { bytes in
             key.withUnsafeBytes { key in
                 var (command, key) = (trireme_command(), trireme_bytes(data: key.baseAddress, length: key.count))

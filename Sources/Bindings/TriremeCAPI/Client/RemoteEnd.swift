@@ -26,7 +26,6 @@ final class RemoteEnd: ShardEnd {
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }
     var outstanding: Int { client.outstanding }
     var outstandingInOrder: Int { client.outstandingInOrder }
-    var isFailingFast: Bool { client.isFailingFast }
     var session: trireme_session {
         trireme_session(
             cluster: client.cluster.map { trireme_cluster($0) } ?? trireme_cluster(),
@@ -113,6 +112,7 @@ final class RemoteEnd: ShardEnd {
             taken += 1
         }
     }
+    func giveUpIfDown() { client.giveUpIfDown() }
     func resubmit(_ request: MovedRequest) throws(TriremeError) { try client.resubmit(request) }
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
         try subscription.checkIsOfOneFeed()

@@ -8,6 +8,8 @@ final class MovedRequests {
     private var waiting: Fifo<MovedRequest> = Fifo()
     private var draining: Set<Int> = []
     private var places: RangePlaces = RangePlaces()
+    /// Those by which new requests are routed. They change only when all shards are drained.
+    private var adopted: RangePlaces = RangePlaces()
     /// Asks for the map again, since keys have moved to a shard that it lacks.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant)?
     /// It was removed, and the map does not say so yet.
@@ -49,13 +51,17 @@ final class MovedRequests {
             }
             waiting.popFirst()
         }
-        let isDrained = ends.map.shards.indices.allSatisfy {
-            !draining.contains(ends.map.shards[$0].id)
-                || (ends.made(at: $0, for: .requests) as? RemoteEnd)?.outstandingInOrder == 0
+        var isDrained = true
+        for (place, shard) in ends.map.shards.enumerated() where draining.contains(shard.id) {
+            guard let end = ends.made(at: place, for: .requests) as? RemoteEnd, end.outstandingInOrder > 0 else {
+                continue
+            }
+            end.giveUpIfDown()
+            isDrained = false
         }
         guard waiting.isEmpty, isDrained else { return false }
         ends.adopt(ends.map.applying(places))
-        draining = []
+        (draining, adopted) = ([], places)
         return true
     }
 
@@ -88,6 +94,7 @@ final class MovedRequests {
             return false
         }
         ends.extend(to: map)
+        ends.adopt(ends.map.applying(adopted))
         learn(map)
         return true
     }

@@ -138,10 +138,7 @@ final class RoutedEnd: ClientEnd {
 
     @inline(__always)
     private func end(at place: Int, of ends: ShardEnds) throws(TriremeError) -> any ShardEnd {
-        // A shard that is down cannot drain. Requests keep their order through it, too.
-        if let moved, !moved.isIdle, moved.holdsBack(ends.map.shards[place].id),
-            (ends.made(at: place, for: .requests) as? RemoteEnd)?.isFailingFast != true
-        {
+        if let moved, !moved.isIdle, moved.holdsBack(ends.map.shards[place].id) {
             throw TriremeError(
                 .overloaded,
                 "keys of this shard have moved, and earlier requests follow them first: poll, and try again")

@@ -70,6 +70,13 @@ final class Backlog {
     /// Requests that the present connection has to answer.
     var inFlight: Int { Int(sent.until - oldest) }
     var hasUnsent: Bool { inFlight < count }
+    /// The requests that have met a lock before.
+    var repeatedCount: Int {
+        func count(_ run: Run) -> Int { if case .hasWaited = run.terms.atLock { run.count } else { 0 } }
+        return (0..<runs.count).reduce(open.map(count) ?? 0) {
+            $0 + max(0, count(runs[$1]) - ($1 == 0 ? Int(oldest - firstInRuns) : 0))
+        }
+    }
     /// Whether an earlier copy of the oldest request may have been executed.
     var isOldestInDoubt: Bool { oldest < doubtUntil }
 

@@ -49,8 +49,8 @@ package final class Conversation {
     }
 
     package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count }
-    /// Outstanding requests that wait for their next attempt at a lock.
-    var lockWaiterCount: Int { lockWaiters.count }
+    /// Outstanding requests that have met a lock, in flight or between two attempts.
+    package var lockWaiterCount: Int { backlogs.reduce(lockWaiters.count) { $0 + $1.repeatedCount } }
     var sessionNumber: UInt64? { session.number }
     var isSessionOver: Bool { session.isOver }
     var isClosed: Bool { session.isClosing }

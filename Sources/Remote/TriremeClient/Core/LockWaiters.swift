@@ -18,7 +18,8 @@ struct LockWaiters {
     private let timeout: UInt64
     private var eager: Fifo<Waiter> = Fifo()
     private var pausing: Fifo<(until: UInt64, waiter: Waiter)> = Fifo()
-    private var lastPauseEnd: UInt64 = 0
+    /// The attempts so far have used up the time until then.
+    private var spentUntil: UInt64 = 0
     private(set) var byteCount: Int = 0
     var count: Int { eager.count + pausing.count }
 
@@ -39,12 +40,12 @@ struct LockWaiters {
 
     mutating func add(_ waiter: Waiter, now: UInt64) {
         byteCount += waiter.bytes.count
-        if case .hasWaited(let since) = waiter.terms.atLock, now - since >= Self.eagerNanoseconds {
-            let cost = Self.nanosecondsForAttempt + Self.nanosecondsForByte * UInt64(waiter.bytes.count)
-            lastPauseEnd = max(now + Self.pauseNanoseconds, max(now, lastPauseEnd) + cost)
-            pausing.append((lastPauseEnd, waiter))
-        } else {
+        spentUntil =
+            max(now, spentUntil) + Self.nanosecondsForAttempt + Self.nanosecondsForByte * UInt64(waiter.bytes.count)
+        if case .hasWaited(let since) = waiter.terms.atLock, spentUntil - since < Self.eagerNanoseconds {
             eager.append(waiter)
+        } else {
+            pausing.append((max(now + Self.pauseNanoseconds, spentUntil), waiter))
         }
     }
 
