@@ -14,7 +14,7 @@ do {
     var needed: Set<String> = [
         "seeds", "explorations", "walks", "TriremeCoreTests", "TriremeStorageTests", "TriremeRuntimeTests",
         "TriremeServiceTests", "TriremeSimulatorTests", "TriremeTests", "TriremeTransportTests", "TriremeAdminTests",
-        "TriremeCLITests", "TriremeClientTests", "TriremeEncryptionTests", "TriremeShardsTests",
+        "TriremeCLITests", "TriremeClientTests", "TriremeEncryptionTests", "TriremeShardsTests", "TriremeExplorerTests",
     ]
     var packages: Set<String> = []
     var before = -1
