@@ -34,6 +34,20 @@ import TriremeExecution
         }
     }
 
+    /// The reader drops what follows a `#`, so these types have no names.
+    @Test(arguments: [1, 40]) func typesWithoutNamesThatRecurOrDoubleHaveAShortText(levels: Int) throws {
+        let types = (0..<levels).map {
+            let next = $0 + 1 < levels ? "#\($0 + 1)" : levels == 1 ? "#0" : "Bool"
+            return "\"#\($0)\": {\"dictionary\": [\"\(next)\", \"\(next)\"]},"
+        }
+        let text = try ServiceSchema(Tills.First.self).json
+            .replacing(/"query": [^\n]*/, with: "\"query\": \"#0\",")
+            .replacing("\"types\": {", with: "\"types\": {" + types.joined())
+        let written = try ServiceSchema(json: text).json
+        #expect(written.contains("\"#") && written.utf8.count < 1 << 20)
+        #expect(throws: Never.self) { try ServiceSchema(json: written) }
+    }
+
     @Test(arguments: [
         ("", "it is empty"), ("{", "line 1"), ("{}", "trireme-schema/1"), ("Int64", "\"types\" lacks Integer"),
         ("cases", "needs one of"),

@@ -75,6 +75,21 @@ private struct SchemaWriter {
             uses[node.name, default: 0] += 1
             names[index] = uses[node.name] == 1 ? node.name : "\(node.name)#\(uses[node.name] ?? 0)"
         }
+        nameWhatIsTooLargeToInline()
+    }
+
+    /// A schema from another process may have types without a name that contain themselves, or that double at each level.
+    private mutating func nameWhatIsTooLargeToInline() {
+        let (depthMaximum, sizeMaximum) = (32, 1_024)
+        var sizes: [Int?] = layout.nodes.indices.map { names[$0] == nil ? nil : 1 }
+        for _ in 0..<depthMaximum where sizes.contains(nil) {
+            sizes = zip(sizes, layout.nodes).map { known, node in
+                if let known { return known }
+                let size = node.members.reduce(1) { $0 + (sizes[Int($1.type)] ?? sizeMaximum) }
+                return size <= sizeMaximum ? size : nil
+            }
+        }
+        for index in sizes.indices where sizes[index] == nil { names[index] = "#\(index)" }
     }
 
     var table: JSON {
