@@ -100,6 +100,8 @@ private struct SchemaWriter {
     private func form(of type: Int) -> JSON {
         var (node, kind) = (layout.nodes[type], layout.kind(of: type))
         node.name = ""
+        // In a schema from another process, a plain type may have parts that mean nothing.
+        if keys[kind] == nil { node = .init(kind, size: [.bool, .string, .character].contains(kind) ? 0 : node.size) }
         if let standard = standardTypes.first(where: { $0.value == node }) { return .string(standard.key) }
         let inner = node.members.map { reference(to: Int($0.type)) }
         let content: JSON =
@@ -107,7 +109,7 @@ private struct SchemaWriter {
             case .structure, .enumeration:
                 .array(zip(node.members, inner).map { member($0, $1, isCase: kind == .enumeration) })
             case .dictionary: .array(inner)
-            default: inner[0]
+            default: inner.first ?? .string("Void")
             }
         var form = [JSON.Member(name: keys[kind] ?? "", value: content)]
         if kind == .inlineArray { form.append(.init(name: "count", value: .integer(Int(node.size)))) }
