@@ -23,7 +23,8 @@ from ._values import Entry, Reply
 
 # One call of the library gets so many bytes of commands, and one command more.
 _CALL_BYTES = 1 << 20
-_PROBE_COUNT = 256
+# A routing client offers at least so many requests in a call. Each shard has its own room, and only the library knows how much.
+_OFFERED_COUNT = 256
 _HALF = 2**32 - 1
 
 
@@ -134,8 +135,8 @@ class Driver:
     def _next_batch(self, now: float) -> list[tuple[Request, int]]:
         """The oldest requests of one kind that fit into a call, and the index at which each one's part ends."""
         batch: list[tuple[Request, int]] = []
-        # Each shard has room of its own, and only the library knows how much.
-        room, room_bytes = max(self._room, _PROBE_COUNT) if self.by_key else self._room, _CALL_BYTES
+        room = max(self._room, _OFFERED_COUNT) if self.by_key else self._room
+        room_bytes = _CALL_BYTES
         for request in self._backlog:
             if not request.is_wanted():
                 request.give_up("the task was cancelled")

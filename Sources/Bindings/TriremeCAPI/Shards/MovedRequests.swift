@@ -8,7 +8,7 @@ final class MovedRequests {
     private var waiting: Fifo<MovedRequest> = Fifo()
     private var draining: Set<Int> = []
     private var places: RangePlaces = RangePlaces()
-    /// Those by which new requests are routed. They change only when all shards are drained.
+    /// The places that route new requests. They change only when all shards are drained.
     private var adopted: RangePlaces = RangePlaces()
     /// Asks for the map again, since keys have moved to a shard that it lacks.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant)?

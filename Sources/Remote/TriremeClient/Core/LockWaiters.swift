@@ -8,7 +8,7 @@ struct LockWaiters {
         let terms: RequestTerms
     }
 
-    /// A transaction's lock is gone within this time, so attempts follow each other at once until then.
+    /// A nearby transaction's lock is usually gone within this time, so attempts follow each other at once until then.
     private static let eagerNanoseconds: UInt64 = 10_000_000
     private static let pauseNanoseconds: UInt64 = 25_000_000
     /// Each attempt of a command goes through the log. These two keep all waiters together below 20,000 attempts and 10 MB a second.
@@ -18,7 +18,7 @@ struct LockWaiters {
     private let timeout: UInt64
     private var eager: Fifo<Waiter> = Fifo()
     private var pausing: Fifo<(until: UInt64, waiter: Waiter)> = Fifo()
-    /// The attempts so far have used up the time until then.
+    /// Each attempt moves this time forward by its cost. A waiter that pauses is not due before it.
     private var spentUntil: UInt64 = 0
     private(set) var byteCount: Int = 0
     var count: Int { eager.count + pausing.count }

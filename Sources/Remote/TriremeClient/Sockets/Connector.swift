@@ -29,7 +29,7 @@ final class Connector {
     private var ticks: Int = 0
     /// For how long no ready replica was heard.
     private var unserved: UInt64 = 0
-    /// The same, and the outcomes of a ready replica count too, since its status may be far behind them.
+    /// For how long no ready replica has sent anything. Outcomes reset it too, since a status may wait far behind them.
     private var downtime: UInt64 = 0 {
         didSet { conversation.failsFast = settings.failsFast && downtime >= Self.silencesInStall * silence }
     }
