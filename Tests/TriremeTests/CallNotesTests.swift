@@ -79,6 +79,16 @@ import TriremeRuntime
         #expect(lines(looks: 4, apart: 100).map { $0.contains("paused for at least 0.3 s") } == [true])
     }
 
+    @Test func aStuckCallIsToldEveryThirtySeconds() {
+        let notes = CallNotes()
+        var watch = CallWatch(notes)
+        notes.record(ofThread: 0).enter(call)
+        let milliseconds = stride(from: 0 as UInt64, to: 70_000, by: 250).filter {
+            watch.review(now: $0 * 1_000_000, isReady: true) != nil
+        }
+        #expect(milliseconds == [1_500, 31_500, 61_500])
+    }
+
     @Test func neitherManyCallsNorAPauseOfTheProcessAreStuck() {
         let notes = CallNotes()
         var watch = CallWatch(notes)

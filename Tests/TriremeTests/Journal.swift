@@ -4,7 +4,15 @@ import Synchronization
 
 /// Keeps what a replica logs.
 struct Journal: LogHandler {
-    final class Lines: Sendable { let texts = Mutex<[String]>([]) }
+    final class Lines: Sendable {
+        let texts = Mutex<[String]>([])
+        private let began = ContinuousClock.now
+
+        /// How often a warning that repeats after `period` can have come by now. Other tests may hold this one up for minutes.
+        func counts(every period: Duration, replicas: Int = 1) -> ClosedRange<Int> {
+            replicas...replicas + Int((.now - began) / period)
+        }
+    }
     let lines: Lines
     var logLevel = Logger.Level.trace
     var metadata = Logger.Metadata()

@@ -47,7 +47,7 @@ import Trireme
         #expect(error?.code == .outcomeUnknown && error?.message.hasPrefix("the command was executed") == true)
         replica.stop()
         let said = lines.containing("calls finish() twice")
-        #expect(said.count == 1 && said[0].contains("in slot "))
+        #expect(lines.counts(every: .seconds(60)).contains(said.count) && said[0].contains("in slot "))
     }
 
     @Test func tooFewArePaddedAndLogged() async throws {
@@ -70,7 +70,7 @@ import Trireme
         var client = try replica.client()
         #expect(try client.outcomes(ofBatch: [Misbehaving.command(.skipReply)]) == ["empty"])
         replica.stop()
-        #expect(lines.containing("state machine:").isEmpty)
+        #expect(lines.containing("state machine: in slot").isEmpty)
     }
 
     @Test(arguments: [Configuration.Execution.fused, .partitions], [100, 1 << 20])
@@ -82,7 +82,8 @@ import Trireme
             #expect(try client.outcomes(ofBatch: batch(.replyBytes, bytes)) == ["0", unknown, "2", "3"])
         }
         replica.stop()
-        #expect(lines.containing("a reply of more than \(limit) bytes").count == 1)
+        let said = lines.containing("a reply of more than \(limit) bytes")
+        #expect(lines.counts(every: .seconds(60)).contains(said.count))
     }
 
     @Test func aBufferShrinksWhenItIsNoLongerNeeded() {

@@ -35,7 +35,7 @@ import TriremeRuntime
         switches.isBlocking.store(false, ordering: .relaxed)
         #expect(Misbehaving.tag(of: try await reply.value) == 5)
         try await waitUntil { replica.status.isReady && !lines.containing("has returned from apply").isEmpty }
-        #expect(lines.containing("has not returned from apply").count == 1)
+        #expect(lines.counts(every: .seconds(30)).contains(lines.containing("has not returned from apply").count))
     }
 
     @Test(arguments: [Configuration.Execution.fused, .split])
@@ -83,7 +83,8 @@ import TriremeRuntime
             replica.stop()
             #expect(switches.endedSnapshots.exchange(0, ordering: .relaxed) >= 3)
         }
-        #expect(lines.containing("no ink; the replica tries again").count == 2)
+        let warnings = lines.containing("no ink; the replica tries again")
+        #expect(lines.counts(every: .seconds(60), replicas: 2).contains(warnings.count))
     }
 
     @Test func nobodyCountsOnAMemberThatVotesAndExecutesNothing() async throws {
