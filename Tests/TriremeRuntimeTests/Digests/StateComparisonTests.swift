@@ -78,11 +78,23 @@ private struct Members {
         members.all[1] = StateComparison(members: .first(3), me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
         members.checkpoint(25, [3, 7, 7])
         #expect(members.outvoted.isEmpty)
+        #expect(members.all.map { $0.mayBeCopy(2) } == [true, true, true])
         // The operator settles it, and the next difference is judged as usual.
         for member in 1...2 { members.all[member].replaceOwnState() }
         members.checkpoint(30, [3, 3, 3])
         members.checkpoint(40, [7, 4, 4])
         #expect(members.outvoted == [0])
+    }
+
+    @Test func aReplayOfEqualSlotsEndsNoDispute() {
+        var members = Members(2)
+        members.checkpoint(10, [1, 1])
+        members.checkpoint(20, [2, 9])
+        members.all[1] = StateComparison(members: .first(2), me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
+        members.checkpoint(10, [nil, 1])
+        #expect(members.all[0].isDisputed(1))
+        members.checkpoint(20, [nil, 2])
+        #expect(!members.all[0].isDisputed(1))
     }
 
     @Test func aVerdictStaysUntilTheStateIsReplaced() {

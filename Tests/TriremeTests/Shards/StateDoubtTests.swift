@@ -49,9 +49,13 @@ import TriremeShards
         report = ReplicaReport(members: 4)
         for member in 0..<4 { report.members[member] = alike }
         (report.members[1].state, report.members[1].isDisputed) = (unequal, true)
+        #expect(doubt(about: 3) == .othersDiffer, "a member that lives says itself when it is outvoted")
+        report.members[1].silentNanoseconds = .max
         #expect(doubt(about: 3) == nil)
-        report.members[2].isCopy = true
-        #expect(doubt(about: 3) == .othersDiffer)
+        for copy in [0, 2] {
+            for member in 0..<4 { report.members[member].mayBeCopy = member == copy }
+            #expect(doubt(about: 3) == .othersDiffer)
+        }
     }
 
     @Test mutating func anOutvotedJudgeMayOnlyRemoveItself() {

@@ -22,18 +22,20 @@ package struct StateComparison {
         var isOutvoted = false
         /// It has installed a snapshot while other members' states differed. So it may only repeat one side, and decides nothing.
         var isCopy = false
-        /// The last comparison with it, in whichever of its incarnations, showed a difference.
-        var isDisputed = false
+        /// The last slot at which any of its incarnations differed; 0 once it is equal there or later. A replay is equal before that.
+        var disputedSlot: UInt64 = 0
+        var isDisputed: Bool { disputedSlot > 0 }
         var history = DigestHistory()
         var comparison = Comparison()
         var lastUnequalSlot: UInt64 = 0
 
         mutating func note(isEqual: Bool, at slot: UInt64) {
-            if isEqual, slot > lastUnequalSlot { (comparison.firstUnequalSlot, isDisputed) = (0, false) }
+            if isEqual, slot > lastUnequalSlot { comparison.firstUnequalSlot = 0 }
+            if isEqual, slot >= disputedSlot { disputedSlot = 0 }
             guard slot > comparison.lastEqualSlot else { return }
             if !isEqual {
                 comparison.firstUnequalSlot = min(slot, comparison.differs ? comparison.firstUnequalSlot : slot)
-                (lastUnequalSlot, isDisputed) = (max(lastUnequalSlot, slot), true)
+                (lastUnequalSlot, disputedSlot) = (max(lastUnequalSlot, slot), max(disputedSlot, slot))
             } else if !comparison.differs || slot < comparison.firstUnequalSlot {
                 comparison.lastEqualSlot = slot
             }
@@ -69,7 +71,10 @@ package struct StateComparison {
     }
 
     package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].isDisputed }
-    package func isCopy(_ member: Int) -> Bool { member < members.count && members[member].isCopy }
+    /// Any installed snapshot counts, since this replica may have found a dispute only after it.
+    package func mayBeCopy(_ member: Int) -> Bool {
+        member < members.count && (members[member].isCopy || members[member].restores > 0)
+    }
 
     /// The members may have changed. What was known of one that has left is forgotten.
     package mutating func follow(voters: MemberSet, among all: MemberSet) {
@@ -103,7 +108,7 @@ package struct StateComparison {
             members[member] = Member(
                 start: digests.start, restores: digests.restores,
                 isCopy: members[member].isCopy || digests.restores > 0,
-                isDisputed: members[member].isDisputed)
+                disputedSlot: members[member].disputedSlot)
         }
         members[member].isOutvoted = digests.isOutvoted
         if !members.contains(where: { !$0.isCopy && $0.isDisputed }) {
@@ -118,7 +123,7 @@ package struct StateComparison {
         members[me] = Member(start: members[me].start, restores: members[me].restores + 1)
         for member in members.indices {
             (members[member].comparison, members[member].lastUnequalSlot) = (Comparison(), 0)
-            members[member].isDisputed = false
+            members[member].disputedSlot = 0
         }
         (verdict, majority) = (Comparison(), MemberSet())
     }

@@ -85,7 +85,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             report.members[member.index].state = states.comparison[member.index]
             report.members[member.index].isOutvoted = states.comparison.isOutvoted(member.index)
             report.members[member.index].isDisputed = states.comparison.isDisputed(member.index)
-            report.members[member.index].isCopy = states.comparison.isCopy(member.index)
+            report.members[member.index].mayBeCopy = states.comparison.mayBeCopy(member.index)
             report.members[member.index].isCopyingFeeds =
                 member == settings.core.me ? report.isCopyingFeeds : core.status(of: member).pointee.copiesFeeds
             report.members[member.index].clockOffsetNanoseconds = core.clock.offset(of: member).map(nanoseconds)

@@ -68,8 +68,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isOutvoted = false
         /// The last comparison with it showed a difference. Unlike `state`, this outlasts its restart.
         package var isDisputed: Bool = false
-        /// It has installed a snapshot while states differed, so it may only repeat one side.
-        package var isCopy: Bool = false
+        /// It has installed another member's snapshot, so in a dispute it may only repeat one side.
+        package var mayBeCopy: Bool = false
         /// It lacks kept events or commands that another member may still give.
         public var isCopyingFeeds: Bool = false
 

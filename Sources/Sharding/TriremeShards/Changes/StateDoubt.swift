@@ -19,9 +19,11 @@ package enum StateDoubt {
         }
         // A member that is silent counts too, since it may have the only right state.
         let others = report.ids.filter { $0 != report.me && report.members[$0].role != .witness }
-        let isDisputed =
-            others.contains { report.members[$0].isDisputed && !report.members[$0].isOutvoted }
-            && !Self.hasMajority(without: id, in: report)
+        let isDisputed = others.contains {
+            let member = report.members[$0]
+            return member.isDisputed && !member.isOutvoted
+                && (member.isHeard || !Self.hasMajority(without: id, in: report))
+        }
         // Different programs may have equal states early in the log, so only a comparison in this epoch counts.
         let isCompared = (id == report.me ? others : [id]).contains {
             report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
@@ -42,8 +44,8 @@ package enum StateDoubt {
         let voters = report.ids.filter { $0 != new && report.members[$0].role == .voter }
         let alike = voters.count { voter in
             let member = report.members[voter]
-            return voter == report.me
-                || !member.isDisputed && !member.isCopy && member.state.lastEqualSlot >= max(1, report.newestEpochSlot)
+            let isEqual = !member.isDisputed && member.state.lastEqualSlot >= max(1, report.newestEpochSlot)
+            return !member.mayBeCopy && (voter == report.me || isEqual)
         }
         return 2 * alike > voters.count
     }
