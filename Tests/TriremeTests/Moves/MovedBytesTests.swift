@@ -10,8 +10,8 @@ extension ShardHostTests {
         private typealias Bank = TransactionExamples.Bank
         private let account = (0...).first { ShardKey($0).range < KeyRange.count / 2 }!
 
-        private func deposit(_ amount: Int) throws -> [UInt8] {
-            try Wire<Bank.Command>().encode(.init(account: account, amount: amount))
+        private func deposit(_ amount: Int, to other: Int? = nil) throws -> [UInt8] {
+            try Wire<Bank.Command>().encode(.init(account: other ?? account, amount: amount))
         }
 
         @Test func everyRouterFollowsAMoveAndNoNoticeLooksLikeAReply() async throws {
@@ -66,14 +66,51 @@ extension ShardHostTests {
             _ = try await onThread { client.pipeline(command, key: key, count: 1) }
             try await target.move(ranges: [ShardKey(account).range], to: 1)
 
-            // The client reads the first command's notice only when the second one is outstanding.
-            #expect(client.submit(command, key: Array(key.utf8), tag: 0))
+            try await end(source, duringDrainOf: client)
+            let replies = try await onThread { client.pipeline(command, key: key, count: 3, sentBefore: 2) }
+            #expect(try [replies[0], replies[2]].map(Wire<Int>().decode) == [2, 3])
+        }
+
+        @Test func aMapThatComesDuringADrainKeepsTheRoutesAndHoldsBackARemovedShard() async throws {
+            let cluster = try Hosts(2, shards: [[0], [1], [1]])
+            let source = try await cluster.start(0, format: true, service: Bank())
+            let target = try await cluster.start(1, format: true, service: Bank())
+            let others = Array(((account + 1)...).lazy.filter { ShardKey($0).range < KeyRange.count / 4 }.prefix(2))
+            let (settled, orphaned, account) = (others[0], others[1], account)
+            let client = try RoutingClient(cluster.configuration.guideAddresses[1])
+            for (key, shard) in [(settled, 1), (orphaned, 2), (account, 0)] {
+                try await target.move(ranges: [ShardKey(key).range], to: shard)
+                let command = try deposit(1, to: key)
+                _ = try await onThread { client.pipeline(command, key: "\(key)", count: 1) }
+            }
+            try await target.move(ranges: [ShardKey(account).range, ShardKey(orphaned).range], to: 1)
+            _ = try await target.raw.change(.removeShard(2))
+            try await end(source, duringDrainOf: client)
+
+            let command = try deposit(1, to: orphaned)
+            let takenLate = try await onThread {
+                _ = client.pipeline(command, key: "", count: 1, sentBefore: 1)
+                // The removed shard refuses this one, and the client asks for the map.
+                if client.submit(command, key: Array("\(orphaned)".utf8), tag: 0) {
+                    _ = client.pipeline(command, key: "", count: 1, sentBefore: 1)
+                }
+                return (0..<10).count { _ in
+                    _ = client.poll()
+                    return client.submit(command, key: Array("\(orphaned)".utf8), tag: 0)
+                }
+            }
+            #expect(takenLate == 0)
+            #expect([account, settled].map { client.shard(of: "\($0)") } == [0, 1])
+        }
+
+        /// Submits two commands for the moved account. The client reads the first one's notice only when the second one is outstanding.
+        private func end(_ source: ServiceHost<Bank>, duringDrainOf client: RoutingClient) async throws {
+            let (command, key) = (try deposit(1), Array("\(account)".utf8))
+            #expect(client.submit(command, key: key, tag: 0))
             for _ in 0..<20 { _ = await thrown { try await source.raw.replicas[0]!.submit(command) } }
             try await Task.sleep(for: .milliseconds(500))
             source.stop()
-            #expect(client.submit(command, key: Array(key.utf8), tag: 1))
-            let replies = try await onThread { client.pipeline(command, key: key, count: 3, sentBefore: 2) }
-            #expect(try [replies[0], replies[2]].map(Wire<Int>().decode) == [2, 3])
+            #expect(client.submit(command, key: key, tag: 1))
         }
 
         @Test func theFeedOfCommandsHasCommittedTransactionsAndNoRefusals() async throws {
@@ -103,9 +140,10 @@ private final class RoutingClient: @unchecked Sendable {
             (options.size, options.addresses, options.flags) = (
                 UInt32(MemoryLayout.size(ofValue: options)), address, UInt32(TRIREME_BY_KEY)
             )
+            (options.timeout_ms, options.session_idle_ms) = (3_600_000, 3_600_000)
             if failsFast {
                 options.flags |= UInt32(TRIREME_FAIL_FAST)
-                (options.silence_timeout_ms, options.timeout_ms) = (500, 3_600_000)
+                options.silence_timeout_ms = 500
             }
             return connectClient(&options, 60_000, &client, nil)
         }
@@ -122,15 +160,24 @@ private final class RoutingClient: @unchecked Sendable {
             where sent < count && (sentBefore == 0 || answered > 0) && submit(bytes, key: Array(key.utf8), tag: sent) {
                 sent += 1
             }
-            var (completion, polled) = (trireme_completion(), 0)
-            completion.size = UInt32(MemoryLayout.size(ofValue: completion))
-            _ = pollClient(client, &completion, 1, 100, &polled, nil)
-            guard polled == 1 else { continue }
+            guard let completion = poll() else { continue }
             replies[Int(completion.tag)] = Array(
                 UnsafeRawBufferPointer(start: completion.data, count: completion.length))
             answered += 1
         }
         return replies
+    }
+
+    func poll() -> trireme_completion? {
+        var (completion, polled) = (trireme_completion(), 0)
+        completion.size = UInt32(MemoryLayout.size(ofValue: completion))
+        _ = pollClient(client, &completion, 1, 100, &polled, nil)
+        return polled == 1 ? completion : nil
+    }
+
+    func shard(of key: String) -> UInt32? {
+        var shard: UInt32 = 0
+        return shardOfKey(client, key, key.utf8.count, &shard, nil) == 0 ? shard : nil
     }
 
     func submit(_ bytes: [UInt8], key: [UInt8], tag: Int) -> Bool {

@@ -23,7 +23,10 @@ final class MovedRequests {
     var isIdle: Bool { draining.isEmpty && lostShard == nil }
     var knowsMoves: Bool { !places.runs.isEmpty }
     func hasMoved(range: Int) -> Bool { places[range] != nil }
-    func holdsBack(_ shard: Int) -> Bool { draining.contains(shard) || shard == lostShard }
+    /// Until all shards are drained, a route may still lead to one that was removed.
+    func holdsBack(_ shard: Int, in map: ShardMap) -> Bool {
+        draining.contains(shard) || shard == lostShard || map.wasRemoved(shard)
+    }
 
     func learn(_ map: ShardMap) { places.merge(map.removed.flatMap(\.runs)) }
     func noteRemoval(of shard: Int, _ ends: ShardEnds) { if !ends.map.wasRemoved(shard) { lostShard = shard } }

@@ -138,7 +138,7 @@ final class RoutedEnd: ClientEnd {
 
     @inline(__always)
     private func end(at place: Int, of ends: ShardEnds) throws(TriremeError) -> any ShardEnd {
-        if let moved, !moved.isIdle, moved.holdsBack(ends.map.shards[place].id) {
+        if let moved, !moved.isIdle, moved.holdsBack(ends.map.shards[place].id, in: ends.map) {
             throw TriremeError(
                 .overloaded,
                 "keys of this shard have moved, and earlier requests follow them first: poll, and try again")
