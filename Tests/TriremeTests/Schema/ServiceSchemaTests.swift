@@ -48,6 +48,19 @@ import TriremeExecution
         #expect(throws: Never.self) { try ServiceSchema(json: written) }
     }
 
+    @Test func aLongNameThatIsUsedOftenHasAShortText() throws {
+        let fields = (0..<200).map { "{\"name\": \"f\($0)\", \"type\": \"#0\"}" }.joined(separator: ",")
+        let types = """
+            "#0": {"fields": [{"name": "\(String(repeating: "n", count: 20_000))", "type": "Bool"}]},
+            "Wide": {"fields": [\(fields)]},
+            """
+        let text = try ServiceSchema(Tills.First.self).json
+            .replacing(/"query": [^\n]*/, with: "\"query\": \"Wide\",")
+            .replacing("\"types\": {", with: "\"types\": {" + types)
+        let bytes = try ServiceSchema(json: text).json.utf8.count
+        #expect(bytes < 100_000)
+    }
+
     @Test(arguments: [
         ("", "it is empty"), ("{", "line 1"), ("{}", "trireme-schema/1"), ("Int64", "\"types\" lacks Integer"),
         ("cases", "needs one of"),

@@ -75,21 +75,27 @@ private struct SchemaWriter {
             uses[node.name, default: 0] += 1
             names[index] = uses[node.name] == 1 ? node.name : "\(node.name)#\(uses[node.name] ?? 0)"
         }
-        nameWhatIsTooLargeToInline()
+        guard isTooLargeToInline else { return }
+        for (index, node) in layout.nodes.enumerated()
+        where names[index] != nil || !node.members.isEmpty || !node.retired.isEmpty {
+            names[index] = "\(String(node.name.unicodeScalars.prefix(100)))#\(index)"
+        }
     }
 
-    /// A schema from another process may have types without a name that contain themselves, or that double at each level.
-    private mutating func nameWhatIsTooLargeToInline() {
-        let (depthMaximum, sizeMaximum) = (32, 1_024)
-        var sizes: [Int?] = layout.nodes.indices.map { names[$0] == nil ? nil : 1 }
-        for _ in 0..<depthMaximum where sizes.contains(nil) {
-            sizes = zip(sizes, layout.nodes).map { known, node in
-                if let known { return known }
-                let size = node.members.reduce(1) { $0 + (sizes[Int($1.type)] ?? sizeMaximum) }
-                return size <= sizeMaximum ? size : nil
-            }
+    /// A schema from another process may have types without a name that contain themselves, or repeat a long text at each use.
+    private var isTooLargeToInline: Bool {
+        let (depthMaximum, bytesMaximum, bytesOfItem) = (32, 1 << 20, 16)
+        var references: [Int] = layout.nodes.map { _ in bytesMaximum }
+        func bytes(ofForm type: Int) -> Int {
+            let node = layout.nodes[type]
+            let items =
+                node.members.map { $0.name.utf8.count + references[Int($0.type)] } + node.retired.map(\.utf8.count)
+            return min(bytesMaximum, items.reduce(0) { $0 + $1 + bytesOfItem })
         }
-        for index in sizes.indices where sizes[index] == nil { names[index] = "#\(index)" }
+        for _ in 0..<depthMaximum where references.contains(bytesMaximum) {
+            references = references.indices.map { names[$0]?.utf8.count ?? bytes(ofForm: $0) }
+        }
+        return names.keys.reduce(bytes(ofForm: 0)) { $0 + bytes(ofForm: $1) } >= bytesMaximum
     }
 
     var table: JSON {
