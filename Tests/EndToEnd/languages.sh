@@ -110,7 +110,7 @@ header() {
 }
 crate() {
     cp -r "$LIBRARY/share/trireme/rust" crate && cp -r "$ROOT/Clients/Rust/tests" crate && mkdir crate.data
-    (cd crate && ulimit -c 0 && BASE_PORT=$((GROUP + 100)) TMPDIR=$WORK/crate.data timeout 300 cargo test --offline --lib --tests) >crate.log 2>&1 \
+    (cd crate && ulimit -c 0 && BASE_PORT=$((GROUP + 10)) TMPDIR=$WORK/crate.data timeout 300 cargo test --offline --lib --tests) >crate.log 2>&1 \
         || die "languages: a test of the Rust crate has failed"
 }
 

@@ -1,7 +1,7 @@
 //! The crate against replicas in this process. They take UDP ports from BASE_PORT on, and directories in TMPDIR.
 use std::future::Future;
 use std::io::Write;
-use std::os::unix::process::ExitStatusExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{mpsc, Arc, Mutex};
@@ -254,11 +254,53 @@ fn a_host_routes_by_key_and_merges_its_feeds() {
 }
 
 #[test]
-fn a_request_to_stop_that_comes_twice_does_not_end_the_process() {
+fn a_shard_that_is_down_does_not_hold_up_the_others() {
+    let port = env::var("BASE_PORT").map_or(20_000, |port| port.parse().unwrap());
+    let shards =
+        r#", "shards": [{"id": 0, "members": [0], "ranges": [0, 9999]}, {"id": 1, "members": [1], "ranges": [10000, 16383]}]"#;
+    let hosts = format!(r#""127.0.0.1", "clientPort": {port}}}, {{"id": 1, "address": "127.0.0.1", "clientPort": {}"#, port + 4);
+    let mut options = alone("down", shards);
+    options.cluster_json = options.cluster_json.map(|json| json.replace(r#""127.0.0.1""#, &hosts));
+    let [_staying, lost] = [0, 1].map(|id| {
+        Host::open(Options { id, directory: place(&format!("down-{id}")), ..options.clone() }, |_| Journal::default()).unwrap()
+    });
+    let client = Client::connect(&ConnectOptions {
+        by_key: true,
+        outstanding: 8,
+        silence_timeout: Some(Duration::from_millis(500)),
+        timeout: Some(Duration::from_secs(120)),
+        ..ConnectOptions::new(format!("127.0.0.1:{port}"))
+    })
+    .unwrap();
+    let append = |key: &str| client.send(Request::command("x".into()).key(key.into()));
+    append("a").wait().unwrap();
+    drop(lost);
+    let mut waiting: Vec<_> = (0..100).map(|_| append("a")).collect();
+    assert_eq!(append("b").wait().unwrap().value, 1u64.to_le_bytes());
+    let refusal = waiting.pop().unwrap().wait().unwrap_err();
+    assert!(refusal.code() == Code::Unavailable && !refusal.may_have_executed(), "{refusal}");
+}
+
+#[test]
+fn a_request_to_stop_that_comes_three_times_does_not_end_the_process() {
     extern "C" {
         fn raise(signal: i32) -> i32;
+        fn kill(process: u32, signal: i32) -> i32;
     }
-    let termination = Termination::block_signals();
-    assert_eq!(unsafe { (raise(2), raise(15)) }, (0, 0));
-    termination.wait_for_signal();
+    if env::var("SIGNALLED").is_ok() {
+        let termination = Termination::block_signals();
+        // The thread and the process each keep one copy of a signal.
+        assert_eq!(unsafe { (raise(2), raise(15), kill(process::id(), 15)) }, (0, 0, 0));
+        return termination.wait_for_signal();
+    }
+    let mut child = process::Command::new(env::current_exe().unwrap());
+    // The threads of the test harness must block the signals, too.
+    unsafe {
+        child.pre_exec(|| {
+            Termination::block_signals();
+            Ok(())
+        })
+    };
+    let output = child.arg("a_request_to_stop").env("SIGNALLED", "1").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
