@@ -97,6 +97,23 @@ private struct Members {
         #expect(!members.all[0].isDisputed(1))
     }
 
+    @Test func aCopyOfOneSideKeepsItsDisputeWithASilentMember() {
+        var members = Members(3)
+        members.checkpoint(10, [1, 2, 3])
+        members.all[0].replaceOwnState()
+        members.checkpoint(20, [4, 4, nil])
+        #expect([1, 2].map(members.all[0].isDisputed) == [false, true])
+    }
+
+    @Test func aCopyThatRestartsIsStillACopy() {
+        var members = Members(3)
+        members.all[1].replaceOwnState()
+        members.checkpoint(10, [9, 9, nil])
+        members.all[1] = StateComparison(members: .first(3), me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
+        members.checkpoint(20, [8, 8, 2])
+        #expect([0, 1, 2].map(members.all[0].mayBeCopy) == [false, true, false])
+    }
+
     @Test func aVerdictStaysUntilTheStateIsReplaced() {
         var members = Members(3)
         members.checkpoint(10, [1, 1, 9])

@@ -22,6 +22,8 @@ package struct StateComparison {
         var isOutvoted = false
         /// It has installed a snapshot while other members' states differed. So it may only repeat one side, and decides nothing.
         var isCopy = false
+        /// One of its incarnations has installed a snapshot. This replica may have found a dispute only after that.
+        var mayBeCopy: Bool = false
         /// The last slot at which any of its incarnations differed; 0 once it is equal there or later. A replay is equal before that.
         var disputedSlot: UInt64 = 0
         var isDisputed: Bool { disputedSlot > 0 }
@@ -71,10 +73,7 @@ package struct StateComparison {
     }
 
     package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].isDisputed }
-    /// Any installed snapshot counts, since this replica may have found a dispute only after it.
-    package func mayBeCopy(_ member: Int) -> Bool {
-        member < members.count && (members[member].isCopy || members[member].restores > 0)
-    }
+    package func mayBeCopy(_ member: Int) -> Bool { member < members.count && members[member].mayBeCopy }
 
     /// The members may have changed. What was known of one that has left is forgotten.
     package mutating func follow(voters: MemberSet, among all: MemberSet) {
@@ -108,6 +107,7 @@ package struct StateComparison {
             members[member] = Member(
                 start: digests.start, restores: digests.restores,
                 isCopy: members[member].isCopy || digests.restores > 0,
+                mayBeCopy: members[member].mayBeCopy || digests.restores > 0,
                 disputedSlot: members[member].disputedSlot)
         }
         members[member].isOutvoted = digests.isOutvoted
@@ -120,10 +120,11 @@ package struct StateComparison {
 
     /// This replica has another member's snapshot in the place of its state.
     package mutating func replaceOwnState() {
-        members[me] = Member(start: members[me].start, restores: members[me].restores + 1)
+        members[me] = Member(start: members[me].start, restores: members[me].restores + 1, mayBeCopy: true)
         for member in members.indices {
             (members[member].comparison, members[member].lastUnequalSlot) = (Comparison(), 0)
-            members[member].disputedSlot = 0
+            // Without a majority, the snapshot may be the wrong side's.
+            if verdict.differs { members[member].disputedSlot = 0 }
         }
         (verdict, majority) = (Comparison(), MemberSet())
     }
