@@ -19,6 +19,7 @@ pub struct ConnectOptions {
     /// Needed for a cluster with shards.
     pub by_key: bool,
     /// A shard that is down and has no room refuses requests, so that they do not hold up those of other shards.
+    /// [`crate::Client::connect`] sets it with `by_key`.
     pub fail_fast: bool,
     pub user: Option<String>,
     pub secret: Option<String>,
