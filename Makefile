@@ -14,6 +14,7 @@ TYPED_PYTHON += Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/E
 TYPED_PYTHON += Tests/links-in-docs.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py large_moves.py) Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Packaging/*.py)
+SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
@@ -179,8 +180,8 @@ lint: test-setup
 	  Examples/Cpp/*.cpp Tests/Cpp/*.cpp Benchmarks/c/*.cpp
 	Tests/core-view.py
 	python3 -B Tools/Reference/comments.py
-	shellcheck --severity=warning $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
-	! grep -nE '\| *grep -[A-Za-z]*q' $$(git grep -lE '^#!.*bash') $$(git ls-files '*.sh')
+	shellcheck --severity=warning $(SHELL_SCRIPTS)
+	! grep -nE '\| *grep -[A-Za-z]*q' $(SHELL_SCRIPTS)
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \

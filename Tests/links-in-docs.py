@@ -31,8 +31,8 @@ SECTION = re.compile(r"§(\d+)")
 
 @functools.cache
 def files() -> list[str]:
-    """The files that git tracks or would add."""
-    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    """The files that git does not ignore."""
+    command = ["Tests/files", "-z"]
     listed = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
     return sorted({path for path in listed.split("\0") if (ROOT / path).is_file()})
 

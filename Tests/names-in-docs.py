@@ -30,7 +30,7 @@ TYPE_KEYWORDS = {"struct", "class", "enum", "actor", "protocol", "extension"}
 
 
 def tracked(*patterns: str) -> list[str]:
-    done = subprocess.run(["git", "ls-files", *patterns], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
+    done = subprocess.run(["Tests/files", *patterns], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
     return [path for path in done.stdout.splitlines() if (ROOT / path).is_file()]
 
 
