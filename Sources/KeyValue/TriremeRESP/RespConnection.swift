@@ -223,7 +223,8 @@ package final class RespConnection: ChannelInboundHandler {
                 // Its own replies come first, and then it hears of them.
                 stop = .client
             }
-            if isEnding, outstanding == 0 { return end() }
+            let retires = isRetiring && stop == .none && !hasInput && !waiting.isUnderWay && !isPaused
+            if isEnding || retires, outstanding == 0 { return end() }
             write()
             // Writing may have made the room that was missing.
         } while hasRoom && (stop == .client || stop == .copies && outstanding == 0)
@@ -236,7 +237,6 @@ package final class RespConnection: ChannelInboundHandler {
             read()
         }
         guard stop == .none, !isEnding, !waiting.isUnderWay, !isPaused else { return }
-        if isRetiring, outstanding == 0, !hasInput { return end() }
         if !isInputClosed { read() } else if outstanding == 0 { end() }
     }
 
