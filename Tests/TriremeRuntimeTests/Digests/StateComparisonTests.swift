@@ -105,6 +105,16 @@ private struct Members {
         #expect([1, 2].map(members.all[0].isDisputed) == [false, true])
     }
 
+    @Test func aReplicaThatGoesWrongAgainRightAfterItsResyncIsOutvoted() {
+        var members = Members(3)
+        members.checkpoint(10, [1, 2, 3])
+        members.all[1].replaceOwnState()
+        members.checkpoint(20, [4, 6, 6])
+        members.all[0].replaceOwnState()
+        members.checkpoint(30, [7, 9, 9])
+        #expect(members.outvoted == [0])
+    }
+
     @Test func aCopyThatRestartsIsStillACopy() {
         var members = Members(3)
         members.all[1].replaceOwnState()

@@ -26,18 +26,20 @@ package struct StateComparison {
         var mayBeCopy: Bool = false
         /// The last slot at which any of its incarnations differed; 0 once it is equal there or later. A replay is equal before that.
         var disputedSlot: UInt64 = 0
-        var isDisputed: Bool { disputedSlot > 0 }
+        /// Its last comparison with this replica's present state showed a difference, in whichever of its incarnations.
+        var wasUnequal: Bool = false
         var history = DigestHistory()
         var comparison = Comparison()
         var lastUnequalSlot: UInt64 = 0
 
         mutating func note(isEqual: Bool, at slot: UInt64) {
-            if isEqual, slot > lastUnequalSlot { comparison.firstUnequalSlot = 0 }
+            if isEqual, slot > lastUnequalSlot { (comparison.firstUnequalSlot, wasUnequal) = (0, false) }
             if isEqual, slot >= disputedSlot { disputedSlot = 0 }
             guard slot > comparison.lastEqualSlot else { return }
             if !isEqual {
                 comparison.firstUnequalSlot = min(slot, comparison.differs ? comparison.firstUnequalSlot : slot)
                 (lastUnequalSlot, disputedSlot) = (max(lastUnequalSlot, slot), max(disputedSlot, slot))
+                wasUnequal = true
             } else if !comparison.differs || slot < comparison.firstUnequalSlot {
                 comparison.lastEqualSlot = slot
             }
@@ -72,7 +74,7 @@ package struct StateComparison {
         member == me ? verdict.differs : member < members.count && members[member].isOutvoted
     }
 
-    package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].isDisputed }
+    package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].disputedSlot > 0 }
     package func mayBeCopy(_ member: Int) -> Bool { member < members.count && members[member].mayBeCopy }
 
     /// The members may have changed. What was known of one that has left is forgotten.
@@ -108,10 +110,10 @@ package struct StateComparison {
                 start: digests.start, restores: digests.restores,
                 isCopy: members[member].isCopy || digests.restores > 0,
                 mayBeCopy: members[member].mayBeCopy || digests.restores > 0,
-                disputedSlot: members[member].disputedSlot)
+                disputedSlot: members[member].disputedSlot, wasUnequal: members[member].wasUnequal)
         }
         members[member].isOutvoted = digests.isOutvoted
-        if !members.contains(where: { !$0.isCopy && $0.isDisputed }) {
+        if !members.contains(where: { !$0.isCopy && $0.wasUnequal }) {
             for other in members.indices { members[other].isCopy = false }
         }
         for index in digests.checkpoints.indices { add(digests.checkpoints[index], of: member, isCheckpoint: true) }
@@ -123,6 +125,7 @@ package struct StateComparison {
         members[me] = Member(start: members[me].start, restores: members[me].restores + 1, mayBeCopy: true)
         for member in members.indices {
             (members[member].comparison, members[member].lastUnequalSlot) = (Comparison(), 0)
+            members[member].wasUnequal = false
             // Without a majority, the snapshot may be the wrong side's.
             if verdict.differs { members[member].disputedSlot = 0 }
         }
