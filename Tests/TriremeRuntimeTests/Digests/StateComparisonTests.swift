@@ -115,6 +115,18 @@ private struct Members {
         #expect(members.outvoted == [0])
     }
 
+    @Test func aReplayGivesACopyNoVote() {
+        var members = Members(3)
+        members.checkpoint(5, [1, 1, nil])
+        members.checkpoint(10, [2, 9, nil])
+        members.all[2].replaceOwnState()
+        members.checkpoint(20, [3, 8, 8])
+        members.all[1] = StateComparison(members: .first(3), me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
+        members.checkpoint(5, [nil, 1, nil])
+        members.checkpoint(30, [4, 7, 7])
+        #expect(members.outvoted.isEmpty)
+    }
+
     @Test func aCopyThatRestartsIsStillACopy() {
         var members = Members(3)
         members.all[1].replaceOwnState()

@@ -26,15 +26,15 @@ package struct StateComparison {
         var mayBeCopy: Bool = false
         /// The last slot at which any of its incarnations differed; 0 once it is equal there or later. A replay is equal before that.
         var disputedSlot: UInt64 = 0
-        /// Its last comparison with this replica's present state showed a difference, in whichever of its incarnations.
+        /// The dispute is with this replica's present state, and not only with one that a snapshot has replaced.
         var wasUnequal: Bool = false
         var history = DigestHistory()
         var comparison = Comparison()
         var lastUnequalSlot: UInt64 = 0
 
         mutating func note(isEqual: Bool, at slot: UInt64) {
-            if isEqual, slot > lastUnequalSlot { (comparison.firstUnequalSlot, wasUnequal) = (0, false) }
-            if isEqual, slot >= disputedSlot { disputedSlot = 0 }
+            if isEqual, slot > lastUnequalSlot { comparison.firstUnequalSlot = 0 }
+            if isEqual, slot >= disputedSlot { (disputedSlot, wasUnequal) = (0, false) }
             guard slot > comparison.lastEqualSlot else { return }
             if !isEqual {
                 comparison.firstUnequalSlot = min(slot, comparison.differs ? comparison.firstUnequalSlot : slot)
