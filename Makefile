@@ -185,7 +185,7 @@ lint: test-setup
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
-	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings/CTriremeAPI Examples/C Tests/CInterface Benchmarks/c \
+	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings/CTriremeAPI Examples/C Tests/CInterface Benchmarks/c Tools/library-fork.c \
 	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c Benchmarks/peers
 
 # The API reference, in .build/reference. It says how to view it.

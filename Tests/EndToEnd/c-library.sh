@@ -25,6 +25,8 @@ cd "$WORK/source"
 clang -x c++ -std=c++11 -Wall -Wextra -Wpedantic -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C++"
 gcc -std=c99 -Wall -Wextra -Wpedantic -Wpadded -Werror -fsyntax-only "$PREFIX/include/trireme.h" || die "trireme.h is not valid C99"
 gcc -std=gnu11 -g -Wall -Wextra -Werror -pthread ./*.c "${flags[@]}" -o tests || die "the tests of trireme.h do not build"
+gcc -std=gnu11 -g -Wall -Wextra -Werror -pthread Daemon/main.c "${flags[@]}" -o daemon || die "the test of a daemon does not build"
+LD_LIBRARY_PATH=$PREFIX/lib ./daemon || die "a child of fork hangs or fails in the C library"
 # The tests of the schema need a typed service.
 echo "{\"clusterID\": \"$ID\", \"interface\": \"lo\", \"group\": {\"port\": $GROUP}, \"allowSingleCopy\": true, \"durability\": \"memory\",
     \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\", \"adminAddress\": \"127.0.0.1:$((BASE_PORT + 1))\"}]}" >typed.json
