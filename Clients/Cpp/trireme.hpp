@@ -80,13 +80,16 @@ struct outcome_unknown : error { using error::error; };
 
 namespace detail {
 
+// A throw in place would keep compilers from inlining the calls that run for each command.
+template <class Error> [[noreturn, gnu::cold, gnu::noinline]] void raise(int code, const char *sentence) { throw Error(errc{code}, sentence); }
+
 // It is not zeroed, since only a call that fails writes it.
 struct failure {
     trireme_error raw;
     failure() { raw.size = sizeof raw; }
-    template <class Error = error> [[noreturn]] void raise() const { throw Error(errc{raw.code}, raw.message); }
+    template <class Error = error> [[noreturn]] void raise() const { detail::raise<Error>(raw.code, raw.message); }
 };
-template <class Call, class... Arguments> void check(Call call, Arguments... arguments) {
+template <class Call, class... Arguments> [[gnu::always_inline]] inline void check(Call call, Arguments... arguments) {
     failure why;
     if (call(arguments..., &why.raw)) [[unlikely]] why.raise();
 }
@@ -158,8 +161,8 @@ public:
     request &operator=(const request &) = delete;
 
     // Once at most. Without it the reply is empty.
-    void reply(bytes data) {
-        if (has_replied_) [[unlikely]] throw error(errc::invalid_argument, "this request has a reply already; it takes one at most");
+    [[gnu::always_inline]] void reply(bytes data) {
+        if (has_replied_) [[unlikely]] detail::raise<error>(TRIREME_INVALID_ARGUMENT, "this request has a reply already; it takes one at most");
         if (wants_reply_) detail::check(trireme_reply, effects_, index_, static_cast<const void *>(data.data()), data.size());
         has_replied_ = true;
     }
@@ -441,8 +444,8 @@ struct completion : trireme_completion {
     // The reply or the entry, until the next poll. Throws `refused` or `outcome_unknown` where there is none.
     bytes value() const {
         if (code == TRIREME_OK) [[likely]] return detail::view(data, length);
-        if (kind == TRIREME_UNKNOWN) throw outcome_unknown(errc{code}, static_cast<const char *>(data));
-        throw refused(errc{code}, static_cast<const char *>(data));
+        if (kind == TRIREME_UNKNOWN) detail::raise<outcome_unknown>(code, static_cast<const char *>(data));
+        detail::raise<refused>(code, static_cast<const char *>(data));
     }
     // More completions with this tag follow.
     bool is_entry() const { return kind == TRIREME_ENTRY; }

@@ -95,17 +95,22 @@ impl fmt::Display for Error {
 }
 impl std::error::Error for Error {}
 
+/// The library reads only an error's size, and fills the rest when it fails.
+#[inline]
+pub(crate) fn prepared(raw: &mut MaybeUninit<trireme_error>) -> *mut trireme_error {
+    // SAFETY: it writes one field, and reads none.
+    unsafe { ptr::addr_of_mut!((*raw.as_mut_ptr()).size).write(size_of::<trireme_error>()) };
+    raw.as_mut_ptr()
+}
+
 /// Runs one call of the library.
 #[inline]
 pub(crate) fn checked(call: impl FnOnce(*mut trireme_error) -> c_int) -> Result<(), Error> {
-    let mut raw = MaybeUninit::<trireme_error>::uninit();
-    // SAFETY: the library reads only the size, and fills the rest when it fails.
-    unsafe {
-        ptr::addr_of_mut!((*raw.as_mut_ptr()).size).write(size_of::<trireme_error>());
-        match call(raw.as_mut_ptr()) {
-            sys::TRIREME_OK => Ok(()),
-            _ => Err(Error::of(raw.as_ptr())),
-        }
+    let mut raw = MaybeUninit::uninit();
+    match call(prepared(&mut raw)) {
+        sys::TRIREME_OK => Ok(()),
+        // SAFETY: the call has failed, so it has filled the error.
+        _ => Err(unsafe { Error::of(raw.as_ptr()) }),
     }
 }
 

@@ -1,7 +1,9 @@
 //! What a service implements, and what its methods get. Each of these values lives for one callback, which keeps its pointers valid.
-use crate::error::{checked, Error};
-use crate::sys::{self, trireme_batch, trireme_effects, trireme_moment, trireme_writer};
+use crate::error::{checked, prepared, Error};
+use crate::sys::{self, trireme_batch, trireme_effects, trireme_error, trireme_moment, trireme_writer};
 use std::io;
+use std::mem::MaybeUninit;
+use std::os::raw::c_int;
 
 /// Why a snapshot cannot be written or restored.
 pub type Failure = Box<dyn std::error::Error>;
@@ -92,10 +94,18 @@ pub struct Piece<'a> {
 }
 
 /// The library refuses only more than 1 GiB, and a call out of turn.
-#[inline]
-fn expect(result: Result<(), Error>) {
-    if let Err(error) = result {
-        panic!("{error}");
+#[inline(always)]
+fn expect(call: impl FnOnce(*mut trireme_error) -> c_int) {
+    // A panic in place would keep compilers from inlining the calls that run for each command.
+    #[cold]
+    #[inline(never)]
+    unsafe fn fail(error: *const trireme_error) -> ! {
+        panic!("{}", Error::of(error))
+    }
+    let mut error = MaybeUninit::uninit();
+    if call(prepared(&mut error)) != sys::TRIREME_OK {
+        // SAFETY: the call has failed, so it has filled the error.
+        unsafe { fail(error.as_ptr()) }
     }
 }
 
@@ -114,9 +124,7 @@ impl Turn<'_> {
         assert!(!self.has_replied, "this request has a reply already; it takes one at most");
         if self.wants_reply {
             // SAFETY: see the head of this file.
-            expect(checked(|error| unsafe {
-                sys::trireme_reply(self.effects, self.index, data.as_ptr().cast(), data.len(), error)
-            }));
+            expect(|error| unsafe { sys::trireme_reply(self.effects, self.index, data.as_ptr().cast(), data.len(), error) });
         }
         self.has_replied = true;
     }
@@ -132,7 +140,7 @@ impl Turn<'_> {
 #[inline]
 fn emit(effects: *mut trireme_effects, index: u32, event: &[u8]) {
     // SAFETY: see the head of this file.
-    expect(checked(|error| unsafe { sys::trireme_emit(effects, index, event.as_ptr().cast(), event.len(), error) }));
+    expect(|error| unsafe { sys::trireme_emit(effects, index, event.as_ptr().cast(), event.len(), error) });
 }
 
 /// The command that is being executed.
@@ -193,7 +201,7 @@ impl Query<'_> {
     /// The answer changes at this time without a command, as when a lease ends.
     pub fn expires_at(&mut self, time_us: u64) {
         // SAFETY: see the head of this file.
-        expect(checked(|error| unsafe { sys::trireme_answers_expire(self.0.effects, time_us, error) }));
+        expect(|error| unsafe { sys::trireme_answers_expire(self.0.effects, time_us, error) });
     }
     /// The agreed time, in microseconds since 1970.
     pub fn time_us(&self) -> u64 {
