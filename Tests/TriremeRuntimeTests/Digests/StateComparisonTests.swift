@@ -127,6 +127,28 @@ private struct Members {
         #expect(members.outvoted.isEmpty)
     }
 
+    @Test func copiesOfEachOtherOutvoteNobody() {
+        var members = Members(3)
+        members.checkpoint(10, [1, 9, nil])
+        members.all[2].replaceOwnState()
+        members.checkpoint(20, [2, 8, 8])
+        members.all[1].replaceOwnState()
+        members.checkpoint(30, [3, 7, 7])
+        #expect(members.outvoted.isEmpty)
+    }
+
+    @Test(arguments: [(5, []), (20, [0])] as [(UInt64, [Int])])
+    func aCopyVotesOnceItIsEqualAfterADeadMemberDiffered(equalSlot: UInt64, outvoted: [Int]) {
+        var members = Members(5)
+        members.checkpoint(5, [2, 2, 2, nil, 2])
+        members.checkpoint(10, [1, 1, 1, nil, 9])
+        members.checkpoint(20, [2, 2, 2, nil, nil])
+        members.all[3].replaceOwnState()
+        members.checkpoint(equalSlot, [nil, nil, nil, 2, nil])
+        members.checkpoint(30, [7, 3, 3, 3, nil])
+        #expect(members.outvoted == outvoted + [4])
+    }
+
     @Test func aCopyThatRestartsIsStillACopy() {
         var members = Members(3)
         members.all[1].replaceOwnState()

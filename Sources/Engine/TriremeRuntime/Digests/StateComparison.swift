@@ -113,7 +113,7 @@ package struct StateComparison {
                 disputedSlot: members[member].disputedSlot, wasUnequal: members[member].wasUnequal)
         }
         members[member].isOutvoted = digests.isOutvoted
-        if !members.contains(where: { !$0.isCopy && $0.wasUnequal }) {
+        if !members.contains(where: { $0.wasUnequal }) {
             for other in members.indices { members[other].isCopy = false }
         }
         for index in digests.checkpoints.indices { add(digests.checkpoints[index], of: member, isCheckpoint: true) }
@@ -143,6 +143,10 @@ package struct StateComparison {
         for member in members.indices {
             digests[member] = members[member].history.digest(at: slot)
             if member != me, let digest = digests[member] { members[member].note(isEqual: digest == own, at: slot) }
+        }
+        // A copy that is on this replica's side of every dispute votes again, although the other side may stay silent for good.
+        if !members.contains(where: { $0.wasUnequal && $0.disputedSlot > slot }) {
+            for member in members.indices where digests[member] == own { members[member].isCopy = false }
         }
         for first in voters where digests[first.index] != nil {
             var alike = MemberSet()
