@@ -46,6 +46,45 @@ import TriremeRESP
         #expect(try idle.ask("PING\r\n") == "+PONG\r\n" && idle.isClosed)
     }
 
+    @Test func aShutdownWaitsForAPendingWait() throws {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        #expect(try client.ask("SET a 1\r\nWAIT 2 0\r\n") == "+OK\r\n")
+        harness.loop.retire()
+        #expect(harness.loop.connectionCounts == (open: 1, busy: 1))
+        harness.sink.held[3]?.execute()
+        #expect(try client.received() == ":2\r\n" && client.isClosed)
+        #expect(harness.loop.connectionCounts == (open: 0, busy: 0))
+    }
+
+    @Test func aShutdownWaitsForASlowReader() throws {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        harness.loop.retire()
+        #expect(harness.loop.connectionCounts == (open: 1, busy: 0))
+        client.channel.isWritable = false
+        client.channel.pipeline.fireChannelWritabilityChanged()
+        #expect(harness.loop.connectionCounts == (open: 1, busy: 1))
+    }
+
+    @Test func aShutdownWaitsUntilTheLastReplyHasLeft() throws {
+        final class FullSocket: ChannelOutboundHandler {
+            typealias OutboundIn = ByteBuffer
+            var isFull = true
+            func flush(context: ChannelHandlerContext) { if !isFull { context.flush() } }
+        }
+        let (harness, socket) = (RespHarness(), FullSocket())
+        let client = try harness.connect()
+        try client.channel.pipeline.syncOperations.addHandler(socket, position: .first)
+        harness.loop.retire()
+        #expect(try client.ask("SET a 1\r\n") == "")
+        #expect(harness.loop.connectionCounts == (open: 1, busy: 1))
+        socket.isFull = false
+        client.channel.flush()
+        #expect(try client.received() == "+OK\r\n" && client.isClosed)
+        #expect(harness.loop.connectionCounts == (open: 0, busy: 0))
+    }
+
     @Test func aPipelineIsBounded() throws {
         var configuration = RespConfiguration()
         configuration.pipelineMaximum = 10

@@ -81,6 +81,8 @@ package final class RespConnection: ChannelInboundHandler {
     var isClosed: Bool { context == nil }
     /// Whether something has come that was not taken yet.
     var hasInput: Bool { input.readableBytes > 0 }
+    /// A command has no reply yet, or a reply waits for the client to read.
+    var isBusy: Bool { outstanding > 0 || hasInput || isPaused || waiting.isUnderWay || !isWritable }
     var inputBytes: Int { input.readableBytes }
     /// Whether the loop has memory for a command or a transaction that is larger than a batch.
     var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
@@ -263,7 +265,8 @@ package final class RespConnection: ChannelInboundHandler {
         if output.readableBytes > 0 {
             _ = channel.setOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_CORK)), value: 1)
         }
-        let mayGetMore = isEnding && !isInputClosed && channel.parent != nil
+        loop.countAsClosing(channel)
+        let mayGetMore = (isEnding || isRetiring) && !isInputClosed && channel.parent != nil
         context.writeAndFlush(wrapOutboundOut(output)).assumeIsolated().whenComplete { _ in
             // This sends what the cork holds. A close with unread input would drop it.
             channel.close(mode: .output).assumeIsolated().whenComplete { _ in

@@ -53,6 +53,8 @@ package final class RespLoop: @unchecked Sendable {
 
     @exclusivity(unchecked) private(set) var connections: [RespConnection?] = []
     private var freeIndices: [Int] = []
+    /// Connections that take no more commands, and whose last replies may still be on their way.
+    private(set) var closingCount: Int = 0
     @exclusivity(unchecked) private var touched: [RespConnection] = []
     @exclusivity(unchecked) private var waiting = RespQueue()
     let replyRoom: RespReplyRoom
@@ -125,6 +127,11 @@ package final class RespLoop: @unchecked Sendable {
     func remove(_ connection: RespConnection) {
         if connection.login.hasPlace { shared.connections.subtract(1, ordering: .relaxed) }
         forget(connection)
+    }
+
+    func countAsClosing(_ channel: any Channel) {
+        closingCount += 1
+        channel.closeFuture.assumeIsolated().whenComplete { _ in self.closingCount -= 1 }
     }
 
     private func forget(_ connection: RespConnection) {

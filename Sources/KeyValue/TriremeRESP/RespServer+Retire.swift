@@ -32,8 +32,8 @@ extension RespLoop {
         for connection in connections { connection?.isRetiring = true }
     }
     /// Connections, and those on which something is under way.
-    var connectionCounts: (open: Int, busy: Int) {
+    package var connectionCounts: (open: Int, busy: Int) {
         let open = connections.compactMap { $0?.isClosed == false ? $0 : nil }
-        return (open.count, open.count { $0.outstanding > 0 || $0.hasInput || $0.isPaused })
+        return (open.count + closingCount, open.count(where: \.isBusy) + closingCount)
     }
 }
