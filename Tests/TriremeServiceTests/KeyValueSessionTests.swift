@@ -127,7 +127,7 @@ import TriremeKeyValue
     @Test func aCommandThatHasWaitedIsRemembered() throws {
         let stream = try HandStream(["bar"], in: shards)
         try shards[0].insist(.stream(.freeze(stream.stream)))
-        #expect(run(0, at: 0) == "waiting 1")
+        #expect(run(0, at: 0) == "-UNKNOWN trireme-shard waiting 1", "TRYAGAIN would deny that it executes")
         try stream.abandon()
         try move(from: 0, to: 1)
         #expect(run(0, at: 1) == ":1" && run(1, at: 1) == ":2")

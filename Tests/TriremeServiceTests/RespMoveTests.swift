@@ -23,7 +23,8 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
     }
     private func ask(_ command: String, refusedWith words: String) throws -> String {
         try cluster.client.send(command + "\r\n")
-        sink.answer(Array("-TRYAGAIN trireme-shard \(words)\r\n".utf8))
+        let code = words.hasPrefix("waiting") ? "UNKNOWN" : "TRYAGAIN"
+        sink.answer(Array("-\(code) trireme-shard \(words)\r\n".utf8))
         cluster.wait(milliseconds: 1)
         return try cluster.client.received()
     }

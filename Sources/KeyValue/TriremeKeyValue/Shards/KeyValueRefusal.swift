@@ -26,6 +26,8 @@ package enum KeyValueRefusal: Equatable {
 
     /// No other reply begins so, and it is too long to be the fingerprints of a WATCH by chance.
     private static let mark: [UInt8] = Array("-TRYAGAIN trireme-shard ".utf8)
+    /// A client without the front end sees these bytes. `TRYAGAIN` would tell it that a waiting command has no effect.
+    private static let waitingMark: [UInt8] = Array("-UNKNOWN trireme-shard ".utf8)
 
     init?(_ notice: ShardNotice?, range: Int) {
         switch notice {
@@ -37,9 +39,9 @@ package enum KeyValueRefusal: Equatable {
 
     @inline(__always)
     package init?(reply: UnsafeRawBufferPointer) {
-        guard reply.first == UInt8(ascii: "-"), reply.starts(with: Self.mark) else { return nil }
-        let words = String(decoding: reply.dropFirst(Self.mark.count), as: UTF8.self).split(
-            whereSeparator: \.isWhitespace)
+        guard reply.first == UInt8(ascii: "-"), reply.starts(with: Self.mark) || reply.starts(with: Self.waitingMark)
+        else { return nil }
+        let words = String(decoding: reply, as: UTF8.self).split(whereSeparator: \.isWhitespace).dropFirst(2)
         let numbers = words.compactMap { Int($0) }
         self =
             switch numbers.count {
@@ -75,10 +77,10 @@ package enum KeyValueRefusal: Equatable {
     private var shard: Int? { if case .moved(_, let shard) = self { shard } else { nil } }
 
     package var reply: [UInt8] {
+        if case .waiting(let ticket) = self { return Self.waitingMark + "waiting \(ticket)\r\n".utf8 }
         let words =
             switch self {
             case .moved(let range, let shard): "\(range) \(shard)"
-            case .waiting(let ticket): "waiting \(ticket)"
             default: String(Self.plain.first { $0.value == self }?.key ?? "locked")
             }
         return Self.mark + "\(words)\r\n".utf8
