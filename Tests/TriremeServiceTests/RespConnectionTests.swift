@@ -57,6 +57,20 @@ import TriremeRESP
         #expect(harness.loop.connectionCounts == (open: 0, busy: 0))
     }
 
+    @Test func aShutdownAnswersAllThatItTakesFromADeepPipeline() throws {
+        var configuration = RespConfiguration()
+        configuration.pipelineMaximum = 3
+        let harness = RespHarness(configuration)
+        let (deep, waiting) = (try harness.connect(id: 1), try harness.connect(id: 2))
+        try waiting.send("WAIT 2 0\r\nINCR a\r\n")
+        try deep.send(String(repeating: "INCR a\r\n", count: 10))
+        harness.loop.retire()
+        harness.loop.stopTakingCommands()
+        #expect(try waiting.received().hasPrefix("-UNKNOWN") && waiting.isClosed && !deep.isClosed)
+        #expect(harness.sink.execute() == 3)
+        #expect(try deep.received() == ":1\r\n:2\r\n:3\r\n" && deep.isClosed && harness.sink.pending.isEmpty)
+    }
+
     @Test func aShutdownWaitsForASlowReader() throws {
         let harness = RespHarness()
         let client = try harness.connect()

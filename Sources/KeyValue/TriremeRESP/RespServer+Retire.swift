@@ -6,7 +6,7 @@ extension RespServer {
     ///
     /// - Parameters:
     ///   - idleMilliseconds: how long to wait for connections on which nothing is under way.
-    ///   - milliseconds: how long in all.
+    ///   - milliseconds: how long in all. After half of it no command is taken, since a deep pipeline never pauses by itself.
     package func retire(idleMilliseconds: Int, milliseconds: Int) async {
         try? await listener.close()
         for loop in loops { try? await loop.eventLoop.submit { loop.retire() }.get() }
@@ -15,6 +15,7 @@ extension RespServer {
             var busy = 0
             var open = 0
             for loop in loops {
+                if waited >= milliseconds / 2 { loop.eventLoop.execute { loop.stopTakingCommands() } }
                 let counts = (try? await loop.eventLoop.submit { loop.connectionCounts }.get()) ?? (open: 0, busy: 0)
                 open += counts.open
                 busy += counts.busy
@@ -31,9 +32,17 @@ extension RespLoop {
     package func retire() {
         for connection in connections { connection?.isRetiring = true }
     }
+    /// Each connection ends behind the replies to the commands that it has submitted. Its later ones are not executed.
+    package func stopTakingCommands() {
+        for connection in openConnections {
+            connection.endBehindReplies()
+            connection.completeWait(connection.waiting.number, .unknown(.ended))
+            connection.resume()
+        }
+    }
     /// Connections, and those on which something is under way.
     package var connectionCounts: (open: Int, busy: Int) {
-        let open = connections.compactMap { $0?.isClosed == false ? $0 : nil }
+        let open = openConnections
         return (open.count + closingCount, open.count(where: \.isBusy) + closingCount)
     }
 }
