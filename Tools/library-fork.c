@@ -1,8 +1,9 @@
 // Lets a program load libtrireme.so, fork as a daemon does, and use the library in the child.
 //
-// Swift's locks and Dispatch keep the thread's ID in thread-local variables, the first of them while the library loads. A child would lock
-// under its parent's ID, and the kernel would never let it unlock a contended lock. Those variables are private, so the child gets
-// all of the library's as a new thread has them. Only Tools/link-library links this file: in a program it would reset the program's too.
+// Swift's locks and Dispatch keep the thread's ID in thread-local variables. Loading the library already sets one of them.
+// A child would lock under its parent's ID, and the kernel would never let it unlock a contended lock.
+// Those variables are private, so the child resets all thread-local variables of the library.
+// Only Tools/link-library links this file. In an executable it would reset the program's own variables too.
 #define _GNU_SOURCE
 #include <link.h>
 #include <pthread.h>
