@@ -36,6 +36,18 @@ import TriremeStorage
         #expect(here.refusal { try start(format: true) }.contains("formatted already"))
     }
 
+    @Test(arguments: [false, true]) func onlyAFirstStartMakesParentDirectories(joins: Bool) throws {
+        let data = here.folder + "/lib/service/data"
+        func open(format: Bool, joins: Bool) throws {
+            _ = try HostDirectory(
+                at: data, here.cluster, host: 0, directories: [0: path(0)], format: format, joins: joins
+            ) { Issue.record("\($0)") }
+        }
+        #expect(here.refusal { try open(format: false, joins: false) }.contains("its parent must be there"))
+        try open(format: !joins, joins: joins)
+        #expect(try HostDirectory.record(at: data) != nil)
+    }
+
     @Test(arguments: [["disk 1"], ["disk 0", "disk 1"], ["data", "disk 1"]])
     func aLostDiskIsNeverFormatted(lost: [String]) throws {
         try start(format: true, running: [0, 1])

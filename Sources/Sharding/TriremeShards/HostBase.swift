@@ -36,7 +36,8 @@ package final class HostBase: Sendable {
         isDaemon: Bool, warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
         let host = plan.host
-        let directory = try HostDirectory(at: dataDirectory, configuration, plan: plan, format: format, warn: warn)
+        let directory = try HostDirectory(
+            at: dataDirectory, configuration, plan: plan, format: format, joins: joins, warn: warn)
         let store = try DirectoryStore(in: dataDirectory, file)
         let network = try HostNetwork(configuration, host: host)
         let hosts = HostAdmission(

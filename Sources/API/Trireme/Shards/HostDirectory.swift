@@ -22,9 +22,9 @@ package final class HostDirectory: Sendable {
     ///   - warn: is told when the record cannot be written. The shards run without it.
     package init(
         at path: String, _ configuration: Configuration, host: Int, directories: [Int: String], format: Bool,
-        warn: @escaping @Sendable (String) -> Void
+        joins: Bool = false, warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
-        try Self.prepare(path)
+        try Self.prepare(path, isNew: format || joins)
         let lock = try Self.takeLock(path)
         var record: HostRecord
         do throws(TriremeError) {
@@ -46,13 +46,13 @@ package final class HostDirectory: Sendable {
         self.record = Mutex(record)
     }
     package convenience init(
-        at path: String, _ configuration: Configuration, plan: HostPlan, format: Bool,
+        at path: String, _ configuration: Configuration, plan: HostPlan, format: Bool, joins: Bool,
         warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
         try self.init(
             at: path, configuration, host: plan.host,
             directories: Dictionary(uniqueKeysWithValues: plan.parts.map { ($0.shard, $0.directory) }), format: format,
-            warn: warn)
+            joins: joins, warn: warn)
     }
     deinit { close(lock) }
 
@@ -211,7 +211,13 @@ package final class HostDirectory: Sendable {
 
     // MARK: Opening
 
-    private static func prepare(_ path: String) throws(TriremeError) {
+    private static func prepare(_ path: String, isNew: Bool) throws(TriremeError) {
+        // At a later start, a missing parent is likely a disk that is not mounted.
+        do throws(StorageError) {
+            if isNew { try DirectoryEntries.makeDirectories(path) }
+        } catch {
+            throw TriremeError(.dataDirectory, "data directory \(error.message)")
+        }
         guard mkdir(path, 0o700) == 0 || errno == EEXIST else {
             throw TriremeError(
                 .dataDirectory,

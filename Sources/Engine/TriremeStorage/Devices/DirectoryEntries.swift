@@ -36,7 +36,7 @@ package enum DirectoryEntries {
         return false
     }
     /// Makes a directory and those above it that are absent. The names above it are durable when this returns.
-    static func makeDirectories(_ path: String) throws(StorageError) {
+    package static func makeDirectories(_ path: String) throws(StorageError) {
         guard mkdir(path, 0o700) != 0, errno != EEXIST else { return }
         let above = path.split(separator: "/", omittingEmptySubsequences: true).dropLast().joined(separator: "/")
         guard errno == ENOENT, !above.isEmpty else { throw failed(path, "cannot be made") }
