@@ -31,3 +31,15 @@ for round in 1 2 3; do
     eventually 20 ready "$host" || die "ending: the replica on host $host is not ready again"
 done
 say "ending: three sequencers ended while ten clients wrote at them, and no command was cut"
+
+# A deep pipeline never pauses, so the replica has to stop taking its commands.
+count() { on 2 redis-cli -h 10.77.0.2 get deep; }
+has_begun() { [[ $(count) =~ ^[0-9]{5,}$ ]]; }
+on 1 python3 "$(dirname "$0")/pipeline.py" 10.77.0.1 deep >"$WORK/replies" &
+load=$!
+eventually 20 has_begun || die "ending: the pipeline does not run"
+stop 1
+wait $load
+serving 2
+[ "$(count)" = "$(cat "$WORK/replies")" ] || die "ending: $(count) commands of a deep pipeline were executed, and $(cat "$WORK/replies") got their reply"
+say "ending: each executed command of a deep pipeline got its reply"

@@ -6,7 +6,7 @@ import TriremeRESP
 /// The users `read`, `write` and `administer` may do that, and `default` may write. All have the secret `secret`.
 final class HandAccess: RespAccess, @unchecked Sendable {
     let needsUsers: Bool = true
-    let serverTLS: NIOSSLContext? = nil
+    var serverTLS: NIOSSLContext?
     var isSlow: Bool = false
     var isBusy: Bool = false
     private var users: [User] = ["read", "write", "administer", "default"].map {

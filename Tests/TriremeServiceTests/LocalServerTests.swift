@@ -38,10 +38,16 @@ final class Socket {
             }
         }
         try #require(status == 0, "no connection to port \(port): \(String(cString: strerror(errno)))")
+        // A server that stops reading must fail the test, not hang it.
+        var timeout = timeval(tv_sec: 20, tv_usec: 0)
+        setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
     }
     deinit { close(descriptor) }
 
-    func send(_ text: String) { #expect(write(descriptor, text, text.utf8.count) == text.utf8.count) }
+    func send(_ text: String) {
+        let (sent, count) = (write(descriptor, text, text.utf8.count), text.utf8.count)
+        #expect(sent == count)
+    }
 
     /// What one read gives.
     func receive(_ count: Int) -> String {
@@ -189,10 +195,6 @@ struct LocalServerTests {
     @Test func whoReadsNothingBeforeAllIsWrittenGetsTheReplies() async throws {
         try await withServer { server, _ async throws in
             let client = try Socket(port: server.port)
-            // A server that waits for the client to read would be waited for for ever.
-            var patience = timeval(tv_sec: 20, tv_usec: 0)
-            setsockopt(
-                client.descriptor, SOL_SOCKET, SO_SNDTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
             let (value, rounds) = (String(repeating: "v", count: 40_000), 750)
             client.send(String(repeating: array("SET", "k", value) + array("GET", "k"), count: rounds))
             shutdown(client.descriptor, shutWriting)
@@ -201,6 +203,33 @@ struct LocalServerTests {
             let isExpected = replies == String(repeating: "+OK\r\n$40000\r\n\(value)\r\n", count: rounds)
             #expect(isExpected, "\(replies.utf8.count) bytes came")
         }
+    }
+
+    /// The connection ends while the client is blocked in a write, and the socket is too full for the last replies.
+    @Test(arguments: [false, true]) func aClientThatWritesPastTheEndGetsItsReplies(shutsSendingSide: Bool) async throws
+    {
+        try await withServer { server, _ async throws in
+            let client = try Socket(port: server.port)
+            let (value, rounds) = (String(repeating: "v", count: 40_000), 500)
+            let commands = String(repeating: array("ECHO", value), count: rounds)
+            client.send(commands + "QUIT\r\n" + commands)
+            if shutsSendingSide { shutdown(client.descriptor, shutWriting) }
+            let replies = client.receiveAll()
+            let isExpected = replies == String(repeating: "$40000\r\n\(value)\r\n", count: rounds) + "+OK\r\n"
+            #expect(isExpected, "\(replies.utf8.count) bytes came")
+        }
+    }
+
+    @Test func aShutdownEndsAWaitThatNobodyAnswers() async throws {
+        let server = try await RespServer(
+            host: "127.0.0.1", port: 0, provider: HandSink(), configuration: Self.withoutTicks,
+            logger: Logger(label: "resp"))
+        let client = try Socket(port: server.port)
+        client.send("PING\r\nWAIT 2 0\r\n")
+        #expect(client.receive(7) == "+PONG\r\n")
+        await server.retire(idleMilliseconds: 0, milliseconds: 100)
+        await server.stop()
+        #expect(client.receiveAll().hasPrefix("-UNKNOWN"))
     }
 
     @Test func whatAStoppedReplicaLeavesIsUnknown() async throws {

@@ -100,6 +100,13 @@ struct RespAccessTests {
         #expect(try reader.ask("GET a\r\n") == "$1\r\n1\r\n")
     }
 
+    @Test func aWaitDoesNotKeepARemovedUserConnected() throws {
+        let client = try client("write", at: access.harness())
+        try client.send("WAIT 2 0\r\n")
+        access.remove("write")
+        #expect(client.isClosed)
+    }
+
     @Test func aConnectionGetsLittleUntilItAuthenticates() throws {
         let harness = access.harness()
         let (admitted, loggedOut, slow) = (

@@ -35,7 +35,7 @@ package struct RespConfiguration: Sendable {
     package var readBytes = 65_536
     /// How long a client that has shut its sending side is waited for, in seconds: it may want its last replies, or be gone. A
     /// cluster has long elected a new sequencer by then; and where none can be, clients that give up and come again do not
-    /// use up ``connectionsMaximum``.
+    /// use up ``connectionsMaximum``. A client may also write for this long after its last reply (``RespLinger``).
     package var inputClosedSeconds = 10
     /// After so many seconds without a byte the system asks whether a client is still there.
     package var keepAliveSeconds = 300

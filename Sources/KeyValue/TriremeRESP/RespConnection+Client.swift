@@ -108,6 +108,6 @@ extension RespConnection {
         if argumentCount == 3, found.isEmpty { return reply(RespError.noSuchClient) }
         if argumentCount == 3 { reply("+OK\r\n" as StaticString) } else { reply(":\(found.count)\r\n") }
         // This one hears that it is over.
-        for connection in found { if connection === self { endBehindReplies() } else { connection.endNow() } }
+        for connection in found { if connection === self { ending.stopTakingCommands() } else { connection.endNow() } }
     }
 }

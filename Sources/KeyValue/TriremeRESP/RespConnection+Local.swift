@@ -54,7 +54,7 @@ extension RespConnection {
     /// The last reply: the connection ends behind it, and takes nothing more.
     func replyAndEnd(_ text: StaticString) {
         reply(text)
-        endBehindReplies()
+        ending.stopTakingCommands()
     }
 
     private func ping() {

@@ -116,7 +116,7 @@ extension RespConnection {
         unread.patience = nil
     }
 
-    private func buffered(_ channel: any Channel) -> Int {
+    func buffered(_ channel: any Channel) -> Int {
         (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
     }
 }

@@ -1,5 +1,4 @@
 // One client's connection. Owned by its event loop's thread.
-import Glibc
 import NIOCore
 import NIOTLS
 import TriremeKeyValue
@@ -51,15 +50,8 @@ package final class RespConnection: ChannelInboundHandler {
     /// The fingerprints of a WATCH are still to come.
     @exclusivity(unchecked) var isWatching = false
     @exclusivity(unchecked) var transaction = RespTransaction()
-    /// No more commands are taken; the connection ends when all replies are written.
-    @exclusivity(unchecked) private var isEnding = false
-    /// The connection ends once what has been sent on it is answered.
-    @exclusivity(unchecked) var isRetiring = false
-    /// Nothing more will be read; the connection ends when what was has been answered, or after a while.
-    @exclusivity(unchecked) private var isInputClosed = false
-    /// The last reply has left. What still comes is read and dropped, since a close would answer it with a reset.
-    private var isLingering = false
-    private var patience: Scheduled<Void>?
+    @exclusivity(unchecked) var ending: RespEnding = RespEnding()
+    private var inputClosedTimeout: Scheduled<Void>?
 
     /// Commands submitted and completed; they wrap around.
     @exclusivity(unchecked) private(set) var submitted: UInt32 = 0
@@ -82,7 +74,9 @@ package final class RespConnection: ChannelInboundHandler {
     /// Whether something has come that was not taken yet.
     var hasInput: Bool { input.readableBytes > 0 }
     /// A command has no reply yet, or a reply waits for the client to read.
-    var isBusy: Bool { outstanding > 0 || hasInput || isPaused || waiting.isUnderWay || !isWritable }
+    var isBusy: Bool { owesReply || hasInput || !isWritable || context.map { buffered($0.channel) > 0 } == true }
+    private var owesReply: Bool { outstanding > 0 || isPaused || waiting.isUnderWay }
+    private var takesCommands: Bool { ending.takesCommands && !waiting.isUnderWay && !isPaused }
     var inputBytes: Int { input.readableBytes }
     /// Whether the loop has memory for a command or a transaction that is larger than a batch.
     var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
@@ -108,7 +102,7 @@ package final class RespConnection: ChannelInboundHandler {
     package func channelActive(context: ChannelHandlerContext) { read() }
 
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard !isClosed else { return }
+        guard !isClosed, ending.takesCommands else { return }
         var bytes = unwrapInboundIn(data)
         if unread.counted > 0 { noteUnread(inputBytes: bytes.readableBytes) }
         if input.readableBytes == 0 {
@@ -120,7 +114,6 @@ package final class RespConnection: ChannelInboundHandler {
     }
 
     package func channelReadComplete(context: ChannelHandlerContext) {
-        guard !isLingering else { return context.read() }
         isWaitingForRead = false
         lastRead = loop.eventLoop.now
         resume()
@@ -136,11 +129,10 @@ package final class RespConnection: ChannelInboundHandler {
     package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case .handshakeCompleted = event as? TLSUserEvent { return completeHandshake() }
         guard let event = event as? ChannelEvent, event == .inputClosed else { return }
-        guard !isLingering else { return context.close(promise: nil) }
-        isInputClosed = true
+        ending.noteInputClosed()
         resume()
         guard !isClosed else { return }
-        patience = loop.eventLoop.assumeIsolated().scheduleTask(
+        inputClosedTimeout = loop.eventLoop.assumeIsolated().scheduleTask(
             in: .seconds(Int64(loop.configuration.inputClosedSeconds))
         ) { self.context?.close(promise: nil) }
     }
@@ -163,7 +155,7 @@ package final class RespConnection: ChannelInboundHandler {
         }
         var consumed = 0
         input.withUnsafeReadableBytes { bytes in
-            while consumed < bytes.count, !isEnding, !waiting.isUnderWay, !isPaused {
+            while consumed < bytes.count, takesCommands {
                 guard hasRoom else {
                     stop = .client
                     break
@@ -192,7 +184,7 @@ package final class RespConnection: ChannelInboundHandler {
                 case .incomplete: return
                 case .failed(let text):
                     reply(RespError.invalid(text))
-                    isEnding = true
+                    ending.stopTakingCommands()
                 }
             }
         }
@@ -225,8 +217,7 @@ package final class RespConnection: ChannelInboundHandler {
                 // Its own replies come first, and then it hears of them.
                 stop = .client
             }
-            let retires = isRetiring && stop == .none && !hasInput && !waiting.isUnderWay && !isPaused
-            if isEnding || retires, outstanding == 0 { return end() }
+            if ending.isDue(owesReply: owesReply, isBlocked: stop != .none, hasInput: hasInput) { return end() }
             write()
             // Writing may have made the room that was missing.
         } while hasRoom && (stop == .client || stop == .copies && outstanding == 0)
@@ -235,11 +226,9 @@ package final class RespConnection: ChannelInboundHandler {
             loop.waitForSink(self)
         }
         // This finds out whether it is still writing.
-        if unread.isFull, !unread.isStillWriting, inputBytes < 1 << 20, !isInputClosed, !loop.replyRoom.isScarce {
-            read()
-        }
-        guard stop == .none, !isEnding, !waiting.isUnderWay, !isPaused else { return }
-        if !isInputClosed { read() } else if outstanding == 0 { end() }
+        if unread.isFull, !unread.isStillWriting, inputBytes < 1 << 20, !loop.replyRoom.isScarce { read() }
+        // Input that will not run is discarded, since its client may read no reply until it has written all.
+        if stop == .none && takesCommands || !ending.takesCommands { read() }
     }
 
     private func write() {
@@ -256,40 +245,29 @@ package final class RespConnection: ChannelInboundHandler {
         if !isWritable { boundUnread(context.channel) }
     }
 
-    /// Ends the connection behind the last reply. Both leave in one segment: a client that saw the reply alone would send its next command, and
-    /// not learn what became of it.
+    /// Hands the channel and the last replies to a ``RespLinger``.
     private func end() {
-        guard let context else { return }
-        self.context = nil
-        let channel = context.channel
-        if output.readableBytes > 0 {
-            _ = channel.setOption(.tcpOption(NIOBSDSocket.Option(rawValue: TCP_CORK)), value: 1)
-        }
+        // TLS would hold the end back until the handshake is over.
+        guard !login.awaitsHandshake else { return endNow() }
+        guard let channel = context.take()?.channel else { return }
         loop.countAsClosing(channel)
-        let mayGetMore = (isEnding || isRetiring) && !isInputClosed && channel.parent != nil
-        context.writeAndFlush(wrapOutboundOut(output)).assumeIsolated().whenComplete { _ in
-            // This sends what the cork holds. A close with unread input would drop it.
-            channel.close(mode: .output).assumeIsolated().whenComplete { _ in
-                guard mayGetMore, channel.isActive else { return channel.close(promise: nil) }
-                self.isLingering = true
-                self.patience = channel.eventLoop.scheduleTask(in: .milliseconds(500)) { channel.close(promise: nil) }
-                channel.read()
-            }
-        }
-        unread.given += output.readableBytes
-        output = loop.emptyBuffer
+        let replies = exchange(&output, with: loop.emptyBuffer)
+        unread.given += replies.readableBytes
+        let linger = RespLinger(
+            replies: replies, isInputClosed: ending.isInputClosed,
+            timeout: .seconds(Int64(loop.configuration.inputClosedSeconds)))
+        // This fails only on a channel that is closed already.
+        try? channel.pipeline.syncOperations.addHandler(linger, position: .before(self))
         if channel.isActive, !channel.isWritable { boundUnread(channel) }
     }
 
-    /// The connection ends behind the replies to what it has sent, and takes nothing more.
-    func endBehindReplies() { isEnding = true }
     /// The connection ends, whatever is under way on it.
     func endNow() {
         if let limiter = login.limiter { limiter.close(because: nil) } else { context?.close(promise: nil) }
     }
 
     private func read() {
-        guard !isWaitingForRead, let context else { return }
+        guard !isWaitingForRead, !ending.isInputClosed, let context else { return }
         isWaitingForRead = true
         context.read()
     }
@@ -299,8 +277,7 @@ package final class RespConnection: ChannelInboundHandler {
         stopWaiting()
         loop.admission?.cancelCheck(id: id)
         endUnread()
-        patience?.cancel()
-        patience = nil
+        inputClosedTimeout.take()?.cancel()
         input = loop.emptyBuffer
         output = loop.emptyBuffer
         held = RespHeldReplies()
@@ -414,7 +391,7 @@ package final class RespConnection: ChannelInboundHandler {
             }
         } else {
             RespError.write(outcome, batchBytes: loop.queryBytesMaximum, to: &output)
-            if case .unknown(.ended) = outcome { isEnding = true }
+            if case .unknown(.ended) = outcome { ending.stopTakingCommands() }
         }
         held.write(after: completed, to: &output)
     }

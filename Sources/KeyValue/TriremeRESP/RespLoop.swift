@@ -54,7 +54,8 @@ package final class RespLoop: @unchecked Sendable {
     @exclusivity(unchecked) private(set) var connections: [RespConnection?] = []
     private var freeIndices: [Int] = []
     /// Connections that take no more commands, and whose last replies may still be on their way.
-    private(set) var closingCount: Int = 0
+    private var closing: [ObjectIdentifier: any Channel] = [:]
+    var closingCount: Int { closing.count }
     @exclusivity(unchecked) private var touched: [RespConnection] = []
     @exclusivity(unchecked) private var waiting = RespQueue()
     let replyRoom: RespReplyRoom
@@ -130,8 +131,9 @@ package final class RespLoop: @unchecked Sendable {
     }
 
     func countAsClosing(_ channel: any Channel) {
-        closingCount += 1
-        channel.closeFuture.assumeIsolated().whenComplete { _ in self.closingCount -= 1 }
+        let key = ObjectIdentifier(channel)
+        closing[key] = channel
+        channel.closeFuture.assumeIsolated().whenComplete { _ in self.closing[key] = nil }
     }
 
     private func forget(_ connection: RespConnection) {
@@ -149,7 +151,9 @@ package final class RespLoop: @unchecked Sendable {
         admission?.close()
         for (_, waits) in copies { waits.close() }
         // The event loop of a node goes on for the other nodes.
-        if hasShards { for connection in openConnections { connection.endNow() } }
+        guard hasShards else { return }
+        for connection in openConnections { connection.endNow() }
+        for channel in Array(closing.values) { channel.close(promise: nil) }
     }
 
     // MARK: To the replica

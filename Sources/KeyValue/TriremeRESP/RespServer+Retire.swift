@@ -7,6 +7,7 @@ extension RespServer {
     /// - Parameters:
     ///   - idleMilliseconds: how long to wait for connections on which nothing is under way.
     ///   - milliseconds: how long in all. After half of it no command is taken, since a deep pipeline never pauses by itself.
+    ///     After three quarters a WAIT that is still in flight gets `UNKNOWN`.
     package func retire(idleMilliseconds: Int, milliseconds: Int) async {
         try? await listener.close()
         for loop in loops { try? await loop.eventLoop.submit { loop.retire() }.get() }
@@ -16,6 +17,7 @@ extension RespServer {
             var open = 0
             for loop in loops {
                 if waited >= milliseconds / 2 { loop.eventLoop.execute { loop.stopTakingCommands() } }
+                if waited >= milliseconds / 4 * 3 { loop.eventLoop.execute { loop.abandonWaits() } }
                 let counts = (try? await loop.eventLoop.submit { loop.connectionCounts }.get()) ?? (open: 0, busy: 0)
                 open += counts.open
                 busy += counts.busy
@@ -30,15 +32,17 @@ extension RespServer {
 extension RespLoop {
     /// On the loop's thread.
     package func retire() {
-        for connection in connections { connection?.isRetiring = true }
+        for connection in connections { connection?.ending.retire() }
     }
     /// Each connection ends behind the replies to the commands that it has submitted. Its later ones are not executed.
     package func stopTakingCommands() {
         for connection in openConnections {
-            connection.endBehindReplies()
-            connection.completeWait(connection.waiting.number, .unknown(.ended))
+            connection.ending.stopTakingCommands()
             connection.resume()
         }
+    }
+    package func abandonWaits() {
+        for connection in openConnections { connection.completeWait(connection.waiting.number, .unknown(.ended)) }
     }
     /// Connections, and those on which something is under way.
     package var connectionCounts: (open: Int, busy: Int) {

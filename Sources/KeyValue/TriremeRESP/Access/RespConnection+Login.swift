@@ -11,6 +11,7 @@ struct RespLogin {
     fileprivate(set) var hasPlace: Bool = true
     fileprivate(set) var user: User?
     fileprivate(set) var limiter: RespGuard?
+    fileprivate(set) var awaitsHandshake: Bool = false
     fileprivate var attempts: Int = 0
     fileprivate var peer: SocketAddress?
 
@@ -24,6 +25,7 @@ extension RespConnection {
     /// Before the connection is added to its channel.
     func awaitAdmission(_ limiter: RespGuard, peer: SocketAddress?) {
         login = RespLogin(isRestricted: needsUsers, hasPlace: false, limiter: limiter, peer: peer)
+        login.awaitsHandshake = loop.admission?.hasTLS ?? false
     }
 
     // MARK: Permissions
@@ -55,7 +57,7 @@ extension RespConnection {
     private func countAttempt() -> Bool {
         login.attempts += 1
         guard loop.admission?.policy.allows(attempts: login.attempts) == false else { return true }
-        endBehindReplies()
+        ending.stopTakingCommands()
         return false
     }
 
@@ -120,12 +122,13 @@ extension RespConnection {
         login.limiter?.restrict()
     }
 
-    /// After a reload. Commands that are in flight get their replies.
+    /// After a reload. Commands that are in flight get their replies, except a WAIT, which may never end.
     func endIfUserChanged() {
         guard let user = login.user, loop.admission?.access.isCurrent(user) == false else { return }
         (login.user, login.isRestricted) = (nil, true)
         login.limiter?.closeAfterTimeout()
-        endBehindReplies()
+        ending.stopTakingCommands()
+        stopWaiting()
         resume()
     }
 
@@ -137,7 +140,10 @@ extension RespConnection {
 
     // MARK: TLS
 
-    func completeHandshake() { if !needsUsers, !admit() { resume() } }
+    func completeHandshake() {
+        login.awaitsHandshake = false
+        if !needsUsers, !admit() { resume() }
+    }
 
     /// Logs a failed handshake. Returns whether the connection goes on.
     func survives(_ error: any Error) -> Bool {
