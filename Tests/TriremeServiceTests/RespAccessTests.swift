@@ -107,6 +107,18 @@ struct RespAccessTests {
         #expect(client.isClosed)
     }
 
+    @Test func aFullReplicaDoesNotKeepARemovedUserConnected() throws {
+        let harness = access.harness()
+        let (first, second) = (try client("administer", at: harness), try client("write", at: harness, id: 8))
+        harness.sink.room = 0
+        for client in [first, second] { try client.send("INCR a\r\n") }
+        access.remove("write")
+        #expect(second.isClosed)
+        harness.sink.room = 10
+        harness.eventLoop.advanceTime(by: .milliseconds(1))
+        #expect(try first.ask("GET a\r\n") == ":1\r\n$1\r\n1\r\n")
+    }
+
     @Test func aConnectionGetsLittleUntilItAuthenticates() throws {
         let harness = access.harness()
         let (admitted, loggedOut, slow) = (

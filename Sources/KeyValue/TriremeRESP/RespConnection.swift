@@ -209,7 +209,7 @@ package final class RespConnection: ChannelInboundHandler {
         repeat {
             guard !isClosed else { return }
             // Its turn will come.
-            if isWaitingForSink { return write() }
+            if isWaitingForSink, ending.takesCommands { return write() }
             if stop == .none || hasRoom {
                 stop = .none
                 process()
