@@ -6,7 +6,11 @@ source "$(dirname "$0")/lib.sh"
 BENCH=("$ROOT/.build/bench/release/trireme-bench" bench --seconds 0.5 --warmup 0.2 --log 128 --data "$WORK")
 cd "$WORK"
 
-fetched=$(ls "$ROOT/.build/bench/checkouts")
+# A full build leaves a Package.resolved, and SwiftPM fetches all that it lists. A fresh checkout has none.
+mkdir fresh
+cp "$ROOT/Package.swift" fresh
+swift package --package-path fresh --traits Bench resolve >resolve.log 2>&1 || die "the benchmark's packages do not resolve: $(cat resolve.log)"
+fetched=$(ls fresh/.build/checkouts)
 [[ $fetched == *swift-log* && $fetched != *nio* ]] || die "the benchmark fetches $fetched"
 for options in "" "--clients tasks" "--sessions 10 --reads 50" "--compression on --payload orders"; do
     read -ra words <<<"$options"
