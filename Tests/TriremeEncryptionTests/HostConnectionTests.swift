@@ -19,22 +19,26 @@ import TriremeEncryption
         socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends)
         return (ends[0], ends[1])
     }
-    /// Both sides wait for each other, which the threads of tasks must not do.
-    private func onThreadOfItsOwn(_ body: @escaping @Sendable () throws -> Void) async -> String {
-        await withCheckedContinuation { done in
-            Thread.detachNewThread { done.resume(returning: self.refusal(body)) }
-        }
-    }
     /// What both sides say when each proves that it holds its token.
+    ///
+    /// They wait for each other, which the threads of tasks must not do. Both start at once, since a task may wait minutes for its turn.
     private func meet(daemon: BenchToken, controller: BenchToken) async -> (daemon: String, controller: String) {
         let (one, other) = socketPair()
-        async let served = onThreadOfItsOwn {
+        let served = onThreadOfItsOwn {
             try HostConnection(one, peer: "the controller").challenge(daemon, milliseconds: 300_000)
         }
-        let asked = await onThreadOfItsOwn {
+        let asked = onThreadOfItsOwn {
             try HostConnection(other, peer: "the daemon").answerChallenge(controller, milliseconds: 300_000)
         }
-        return (await served, asked)
+        return (await served.value, await asked.value)
+    }
+    private func onThreadOfItsOwn(_ body: @escaping @Sendable () throws -> Void) -> Task<String, Never> {
+        let (said, sink) = AsyncStream.makeStream(of: String.self)
+        Thread.detachNewThread {
+            sink.yield(self.refusal(body))
+            sink.finish()
+        }
+        return Task { await said.reduce("", +) }
     }
 
     @Test func bothSidesProveThatTheyHoldTheToken() async throws {

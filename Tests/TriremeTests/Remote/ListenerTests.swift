@@ -47,32 +47,47 @@ import TriremeServer
         let (lazy, remote) = (try BareConnection(cluster.listeners[0]!), try await RemoteCluster(cluster.settings))
         for _ in 0..<4_000 { lazy.read([255]) }
         #expect(try await lazy.exchange { _ in true })
-        for count in 1...200 as ClosedRange<UInt64> {
+        // A client that reads nothing for 60 s is closed, so a slow machine takes fewer turns.
+        let end = ContinuousClock.now + .seconds(10)
+        var count: UInt64 = 0
+        repeat {
+            count += 1
             try? lazy.stream.flush()
             #expect(tally(try await remote.submit([])) == count)
             #expect(tally(try await remote.read([], .local)) == count)
-        }
+        } while count < 200 && .now < end
         var counts: [UInt64] = []
         let isOpen = try await lazy.exchange { message in
             if case .replies(_, _, _, let items) = message { counts.append(tally(items.first)) }
             return counts.count == 100
         }
         // The later ones were answered only now.
-        #expect(isOpen && counts.last == 200)
+        #expect(isOpen && counts.last == count)
     }
 
+    /// Each client alone stays below the limit, and both together exceed it.
     @Test func theClientWithTheMostUnreadRepliesIsClosed() async throws {
         let cluster = TestCluster(members: 1, durability: .memory)
         (cluster.limits.allOutputBytes, cluster.limits.outputBytes, cluster.limits.expectedBytes) = (
-            8 << 20, 1 << 30, 1 << 30
+            32 << 20, 1 << 30, 1 << 30
         )
         try await cluster.listen()
-        let lazy = try BareConnection(cluster.listeners[0]!)
-        for _ in 0..<28 { lazy.read([255]) }
-        try await eventually {
-            lazy.read([])
-            return (try? lazy.stream.flush()) == nil
+        let (greedy, modest) = (try BareConnection(cluster.listeners[0]!), try BareConnection(cluster.listeners[0]!))
+        for client in [greedy, modest] { #expect(try await client.exchange { _ in true }) }
+        for (client, reads) in [(greedy, 31), (modest, 15)] {
+            for _ in 0..<reads { client.read([255]) }
+            try client.stream.flush()
         }
+        try await eventually {
+            greedy.read([0])
+            return (try? greedy.stream.flush()) == nil
+        }
+        var replies = 0
+        let isOpen = try await modest.exchange { message in
+            if case .replies(_, _, _, let items) = message { replies += items.count }
+            return replies == 15
+        }
+        #expect(isOpen)
         #expect(tally(try await RemoteCluster(cluster.settings).submit([])) == 1)
     }
 
