@@ -53,7 +53,9 @@ private struct Counter: StateMachine, Sendable {
     }
     private static func follow(reading replica: Replica, at other: Replica) async throws {
         func number(_ bytes: [UInt8]) -> UInt64 { bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) } }
-        for _ in 0..<100 {
+        // Under a sanitizer, all turns could take longer than the test's time limit.
+        let end = ContinuousClock.now + .seconds(60)
+        for _ in 0..<100 where .now < end {
             let (answer, position) = try await replica.readWithPosition([0])
             var events = other.events(after: FeedPosition(position)).makeAsyncIterator()
             let first = try #require(try await events.next())
