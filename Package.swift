@@ -320,9 +320,10 @@ if Context.environment["TRIREME_RACES"] != nil {
         }
     }
     let slowPaths = ["9_lockSlowyys6UInt32VF", "11_unlockSlowyyF"].map { "$s15Synchronization12_MutexHandleV" + $0 }
+    let wrapped = slowPaths + ["swift_release", "swift_release_n", "swift_isUniquelyReferenced_nonNull_native"]
     package.targets.append(
         .target(
             name: "CMutexRaces", path: "Tests/CMutexRaces",
-            linkerSettings: [.unsafeFlags(slowPaths.flatMap { ["-Xlinker", "--wrap=" + $0] })]))
+            linkerSettings: [.unsafeFlags(wrapped.flatMap { ["-Xlinker", "--wrap=" + $0] })]))
     for target in package.targets where target.isTest { target.dependencies.append("CMutexRaces") }
 }
