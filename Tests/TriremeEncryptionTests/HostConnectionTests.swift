@@ -21,7 +21,7 @@ import TriremeEncryption
     }
     /// What both sides say when each proves that it holds its token.
     ///
-    /// They wait for each other, which the threads of tasks must not do. Both start at once, since a task may wait minutes for its turn.
+    /// Each side blocks until the other answers, so each gets its own thread. No task starts a side, since a task may wait minutes for its turn.
     private func meet(daemon: BenchToken, controller: BenchToken) async -> (daemon: String, controller: String) {
         let (one, other) = socketPair()
         let served = onThreadOfItsOwn {

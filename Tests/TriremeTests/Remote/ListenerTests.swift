@@ -47,7 +47,7 @@ import TriremeServer
         let (lazy, remote) = (try BareConnection(cluster.listeners[0]!), try await RemoteCluster(cluster.settings))
         for _ in 0..<4_000 { lazy.read([255]) }
         #expect(try await lazy.exchange { _ in true })
-        // A client that reads nothing for 60 s is closed, so a slow machine takes fewer turns.
+        // The listener closes a client that reads nothing for 60 s, so this loop must end sooner on a slow machine.
         let end = ContinuousClock.now + .seconds(10)
         var count: UInt64 = 0
         repeat {
