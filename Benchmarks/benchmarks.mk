@@ -1,5 +1,6 @@
 # Measurements beyond `make bench`; see Benchmarks/README.md. Included by the top Makefile.
-#   make bench-network [ARGS="…"]   replicas in network namespaces with shaped links (root)
+#   make bench-network [ROWS="…"]   the transport under loss, shallow queues and rate limits, beside TCP (root)
+#   make bench-network ARGS="…"     one run of replicas in network namespaces with shaped links (root)
 #   make bench-hosts [ARGS="…"]     the same through a daemon on each, as on real hosts, beside bench-network (root)
 #   make bench-moves [ARGS="…"]     what a move between shards costs their writers, and a transaction beside a command
 #   make bench-sites [ARGS="…"]     latency from each of some distant sites, in each ordering (root)
@@ -28,7 +29,7 @@
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-check bench-block-requests bench-compression
 bench-network: build
-	Benchmarks/network/run $(ARGS)
+	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
 bench-hosts: build
 	Benchmarks/network/hosts $(ARGS)

@@ -32,7 +32,7 @@ REGULAR: list[Stage] = [
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
     Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
-    *scripts("chaos network daemons faults strangers sites", "networks"),
+    *scripts("chaos network switch daemons faults strangers sites", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing shards moves comparing c-library operable container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
@@ -47,6 +47,7 @@ LONG: list[Stage] = [
     slow("upgrade", "Tests/EndToEnd/upgrade.sh", "build"),
     # Only from this release does the cluster version rise.
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
+    slow("lossy-upgrade", "Tests/EndToEnd/switch.sh 44b896a4", "build"),
     slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),

@@ -11,7 +11,7 @@ import TriremeStorage
 import TriremeTransport
 
 enum FuzzedDecoder: String, CaseIterable {
-    case datagram, resp, record, snapshot, commands
+    case datagram, receipts, resp, record, snapshot, commands
     case clusterFile = "cluster-file"
     case encryptedBackup = "encrypted-backup"
     case encryptedDatagram = "encrypted-datagram"
@@ -28,6 +28,7 @@ enum FuzzedDecoder: String, CaseIterable {
     var examples: [[UInt8]] {
         switch self {
         case .datagram: exampleDatagrams()
+        case .receipts: [exampleReceiptSteps]
         case .resp: [Array((array("SET", "key", "1") + array("INCR", "key") + "GET key\r\n").utf8)]
         case .respLogin:
             [Array((array("AUTH", "read", "wrong") + "HELLO 3 AUTH a b SETNAME c\r\nRESET\r\nSET a 1\n").utf8)]
@@ -59,6 +60,7 @@ enum FuzzedDecoder: String, CaseIterable {
     func take(_ bytes: [UInt8]) {
         switch self {
         case .datagram: takeDatagrams(bytes)
+        case .receipts: takeReceiptSteps(bytes)
         case .compressedBatch: takeCompressedBatch(bytes)
         case .clientMessages: takeClientMessages(bytes)
         case .replicaMessages: takeReplicaMessages(bytes)

@@ -82,7 +82,7 @@ final class EncryptingMember {
             switch framing.receive(bytes, from: source, free: &free, counters: &counters).message {
             case .control(_, _, let body): return .control(Array(body))
             case .batch(let batch): return .batch(Array(bytes[Limits.headerBytes..<batch.frameBytes]))
-            case .fragment(_, let (batch, buffer)?):
+            case .fragment(_, let (batch, buffer)?, _):
                 free.push(buffer)
                 return .batch(
                     Array(

@@ -91,7 +91,7 @@ private final class Link {
             #expect(from == ReplicaID(1))
             return .control(kind, body: Array(body))
         case .batch(let batch): return result(batch, start)
-        case .fragment(_, let (batch, buffer)?): return result(batch, buffer.address)
+        case .fragment(_, let (batch, buffer)?, _): return result(batch, buffer.address)
         case .fragment: return .incomplete
         case .greeting: return .incomplete
         case .unknownSender(let member, let membership):

@@ -112,6 +112,7 @@ final class Node {
                 seen.append(.sent(token))
             }
         }
+        network.endSending()
         return arrivals
     }
 

@@ -76,6 +76,8 @@ struct Simulate: ParsableCommand {
     var linkSets = false
     @Flag(help: "Count the one-way delays of a command from each origin, per quorum system and kind of round.")
     var delays = false
+    @Flag(help: "Measure the throughput on simulated switches of 10 and 100 Gbit/s.")
+    var switches: Bool = false
     @Option(help: ArgumentHelp("With --crash-points: try every n-th boundary (default: 1).", valueName: "n"))
     var every = 1
     @Option(help: ArgumentHelp("Run new seeds for so long, then say which situations were met.", valueName: "seconds"))
@@ -110,8 +112,8 @@ struct Simulate: ParsableCommand {
 
     func run() throws {
         if crashPoints { throw ExitCode(searchCrashPoints()) }
-        if delays {
-            for line in MessageDelays.lines() { Terminal.say(line) }
+        if delays || switches {
+            for line in delays ? MessageDelays.lines() : try SwitchTrial.lines() { Terminal.say(line) }
             return
         }
         if linkSets { throw ExitCode(searchLinkSets()) }

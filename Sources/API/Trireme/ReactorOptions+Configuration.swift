@@ -94,9 +94,6 @@ extension ReactorOptions {
         engine.acceptsLossyRestore = configuration.acceptsLossyRestore
         engine.readmits = configuration.readmission == .automatic
         engine.refuseAfterNanoseconds = UInt64(configuration.refuseAfterMilliseconds) * 1_000_000
-        if let rate = InterfaceRate.bytesPerSecond(of: configuration.interface) {
-            engine.catchUpLinkBytesPerSecond = rate
-        }
         let origin = DatagramOrigin(
             cluster: DatagramCluster(low: configuration.clusterID.low, high: configuration.clusterID.high),
             group: 0, me: ReplicaID(replica))
@@ -115,6 +112,10 @@ extension ReactorOptions {
         let network = UDPNetworkOptions(
             origin: origin, members: addresses, interface: configuration.interface,
             multicastAddress: try Self.address(configuration.group.address), port: configuration.group.port)
+        if let link = HostLink(network) {
+            if let rate = link.bytesPerSecond { engine.catchUpLinkBytesPerSecond = rate }
+            if !link.isLoopback { engine.spanHosts(followsPath: configuration.windowBatches == nil) }
+        }
         // Where only their number is known, a host has members that follow each other.
         let neighbours =
             replicasHere.map { count in Array(0..<count).map { replica / count * count + $0 } }

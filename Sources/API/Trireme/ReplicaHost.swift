@@ -155,7 +155,7 @@ package final class ReplicaHost: Sendable {
                             gateway: source)
                     }
                     let gateway = ClientGateway(
-                        pool: pool, windowBatches: options.engine.windowBatches,
+                        pool: pool, windowBatches: options.engine.inFlightMaximum,
                         retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
                     gateway.budget = budget
                     gateway.refusals = schemas.board.map { RefusalFilter($0.types) }

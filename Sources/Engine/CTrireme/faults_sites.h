@@ -24,6 +24,7 @@
     SITE(socket_connect) SITE(socket_receive_granted) SITE(socket_send_granted) SITE(socket_name)    \
     SITE(socket_drops) SITE(interface_list) SITE(interface_socket) SITE(interface_mtu)               \
     SITE(interface_speed) SITE(socket_leave)                                                         \
+    SITE(route_socket) SITE(route_question) SITE(route_answer)                                       \
     SITE(namespace_open) SITE(namespace_enter)                                                       \
     /* the machine: host.c, host_memory.c, host_threads.c, uring_explain.c */                        \
     SITE(event_create) SITE(event_signal) SITE(event_drain) SITE(resident_open) SITE(resident_read)  \

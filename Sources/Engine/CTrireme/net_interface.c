@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <linux/ethtool.h>
+#include <linux/rtnetlink.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <netinet/in.h>
@@ -61,6 +62,54 @@ static int ask_driver(trm_interface *out) {
     }
     close(descriptor);
     return mtu < 0 ? mtu : 0;
+}
+
+/// The attribute of this type among `length` bytes of them, or NULL.
+static const struct rtattr *attribute(const struct rtattr *next, size_t length, unsigned short type) {
+    for (long left = (long)length; RTA_OK(next, left); next = RTA_NEXT(next, left))
+        if (next->rta_type == type) return next;
+    return NULL;
+}
+
+static uint32_t word_of(const struct rtattr *found) {
+    uint32_t word = 0;
+    if (found && RTA_PAYLOAD(found) >= sizeof word) memcpy(&word, RTA_DATA(found), sizeof word);
+    return word;
+}
+
+int trm_route_find(uint32_t source, uint32_t destination, trm_interface *out) {
+    memset(out, 0, sizeof *out);
+    union {
+        struct {
+            struct nlmsghdr header;
+            struct rtmsg route;
+            struct { struct rtattr name; uint32_t address; } ends[2];
+        } as;
+        char room[2048];
+    } message = {.as = {
+        .header = {.nlmsg_len = sizeof message.as, .nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_REQUEST},
+        .route = {.rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_src_len = 32},
+        .ends = {{.name = {RTA_LENGTH(4), RTA_DST}, .address = htonl(destination)},
+                 {.name = {RTA_LENGTH(4), RTA_SRC}, .address = htonl(source)}}}};
+    int descriptor = TRM_CALL(route_socket, socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
+    if (descriptor < 0) return -errno;
+    // The kernel has answered when `send` returns.
+    ssize_t bytes = TRM_CALL(route_question, send(descriptor, &message.as, sizeof message.as, 0));
+    if (bytes >= 0) bytes = TRM_CALL(route_answer, recv(descriptor, message.room, sizeof message.room, 0));
+    int error = bytes < 0 ? -errno : 0;
+    close(descriptor);
+    if (error != 0) return error;
+    if (!NLMSG_OK(&message.as.header, bytes) || message.as.header.nlmsg_type != RTM_NEWROUTE) return -ENETUNREACH;
+    const struct rtattr *all = (const void *)(message.room + NLMSG_SPACE(sizeof message.as.route));
+    size_t length = RTM_PAYLOAD(&message.as.header);
+    out->index = word_of(attribute(all, length, RTA_OIF));
+    out->loopback = message.as.route.rtm_type == RTN_LOCAL;
+    if (!if_indextoname(out->index, out->name)) return -errno;
+    error = ask_driver(out);
+    const struct rtattr *metrics = attribute(all, length, RTA_METRICS);
+    uint32_t mtu = metrics ? word_of(attribute(RTA_DATA(metrics), RTA_PAYLOAD(metrics), RTAX_MTU)) : 0;
+    if (mtu != 0 && mtu < out->mtu_bytes) out->mtu_bytes = mtu;
+    return error;
 }
 
 int trm_interface_find(const char *name_or_address, trm_interface *out, char *message,

@@ -211,16 +211,16 @@ int trm_udp_granted(int descriptor, trm_udp_buffers *out) {
     return 0;
 }
 
+void trm_udp_leave(int descriptor, uint32_t group, uint32_t interface_index) {
+    struct ip_mreqn membership = {.imr_multiaddr = {.s_addr = htonl(group)}, .imr_ifindex = (int)interface_index};
+    // Refused where the interface took the membership with it: then there is nothing to leave.
+    (void)TRM_CALL(socket_leave, setsockopt(descriptor, IPPROTO_IP, IP_DROP_MEMBERSHIP, &membership, sizeof membership));
+}
+
 int trm_udp_rejoin(int descriptor, const trm_udp_options *options, uint32_t former_index, char *message,
                    size_t message_capacity) {
     refusal r = {message, message_capacity};
-    for (uint32_t i = 0; i < options->group_count; i++) {
-        struct ip_mreqn membership = {.imr_multiaddr = {.s_addr = htonl(options->groups[i])},
-                                      .imr_ifindex = (int)former_index};
-        // Refused where the interface took the membership with it: then there is nothing to leave.
-        (void)TRM_CALL(socket_leave, setsockopt(descriptor, IPPROTO_IP, IP_DROP_MEMBERSHIP, &membership,
-                                                sizeof membership));
-    }
+    for (uint32_t i = 0; i < options->group_count; i++) trm_udp_leave(descriptor, options->groups[i], former_index);
     int error = join(descriptor, options, r);
     return error < 0 ? error : send_through(descriptor, options, r);
 }

@@ -39,6 +39,7 @@ protocol CoreView: ~Copyable {
     // The order and its execution.
     var sequencer: ReplicaID? { get }
     var election: Election { get }
+    var awaitsVotes: Bool { get }
     var fast: FastRound { get }
     var proposers: MemberSet { get }
     var nextBatchDue: BatchDue { get }

@@ -15,6 +15,10 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case introduction = 8
     /// Proves that its sender holds a secret, and that it runs now. It is always encrypted.
     case greeting = 9
+    /// Which of a sender's packets have arrived.
+    case receipt = 10
+    /// The members that the sender has taken out of its multicast, since their links are too slow.
+    case slowLinks = 11
     case status = 16
     case propose = 17
     case prepare = 18
@@ -65,6 +69,8 @@ public enum Event {
     case message(DatagramKind, from: ReplicaID, body: UnsafeRawBufferPointer)
     /// The log is durable up to this index.
     case durable(LogIndex)
+    /// A decision takes longer than usual, so its cut or a vote may be lost.
+    case decisionOverdue
     /// A snapshot of this slot, whose `C(slot)` is `cut`, is durable and named by the superblock.
     indirect case snapshotDurable(slot: UInt64, cut: Cut)
     /// The same of one that came from another replica: whatever lies up to its slot counts as known and executed.

@@ -19,6 +19,8 @@ public enum Fact {
     case hasWork
     /// How long a member's disk takes.
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)
+    /// The other members whose links are too slow for the load. They count as slow members.
+    case slowLinks(MemberSet)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.
     case rejectsState(Bool)
     /// Whether the state machine is taking an installed snapshot. Nothing is executed meanwhile.
@@ -38,6 +40,8 @@ public enum Fact {
     case executionAwaits(ReplicaID, Generation, through: UInt64)
     /// Execution lacks a batch of this decided slot.
     case lacksBatch(slot: UInt64)
+    /// A decided batch has arrived, so the requests for batches get answers.
+    case decidedBatchArrived
     /// Batches were executed. `isCalm` says that their senders are far from their limit.
     case executedBatches(isCalm: Bool)
 

@@ -157,6 +157,7 @@ public struct ReplicaCore: ~Copyable {
         case .hasWork: rest.noteWork()
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
+        case .slowLinks(let members): timeouts.slowLinks = members
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
         case .writesLargeSnapshot(let isWriting): reports.writesLargeSnapshot = isWriting
@@ -166,6 +167,7 @@ public struct ReplicaCore: ~Copyable {
         case .batchExists(let lane, let generation, let sequence): noteWanted(lane, generation, sequence)
         case .executionAwaits(let lane, let generation, let last): noteNeeded(lane, generation, through: last)
         case .lacksBatch(let slot): considerStranded(slot: slot)
+        case .decidedBatchArrived: learner.batchWait.stop()
         case .executedBatches(let isCalm): noteReleased(isCalm: isCalm)
         case .releasedSlots(let slot): learner.oldestEntry = max(learner.oldestEntry, slot)
         case .carriedBatch: appended += 1
@@ -196,6 +198,7 @@ public struct ReplicaCore: ~Copyable {
         case .durable(let index):
             advanceDurable(index)
             decide()
+        case .decisionOverdue: probeTail(into: &effects)
         case .snapshotDurable(let slot, let cut):
             tookSnapshot(slot: slot, cut: cut, into: &effects)
         case .snapshotInstalled(let slot, let cut, let members):
@@ -309,7 +312,8 @@ public struct ReplicaCore: ~Copyable {
             election.calmUntil = 0
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
-            .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece:
+            .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece, .receipt,
+            .slowLinks:
             break
         }
     }

@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, the version of the state machine, and the capability to compress. Four bytes; all only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 15
+    public static let newestLevel: UInt8 = 16
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -47,6 +47,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static var dueLevel: UInt8 { 15 }
     /// From this level on a sequencer may give its slots to several proposers in turn (PROTOCOL §7).
     public static var rotationLevel: UInt8 { 15 }
+    /// From this level on the packets of batches have numbers, and receivers send receipts (PROTOCOL §3.6).
+    public static var receiptLevel: UInt8 { 16 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

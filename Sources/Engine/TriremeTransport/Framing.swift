@@ -13,7 +13,16 @@ public struct Framing: ~Copyable {
         public let from: ReplicaID
         /// The sender's clock, in nanoseconds since 1970; 0 if it was not stamped.
         public let sentAt: UInt64
+        public let tag: PacketTag?
         public var frameBytes: Int { Limits.headerBytes + Int(descriptor.payloadBytes) }
+
+        fileprivate init(_ descriptor: BatchDescriptor, from: ReplicaID, header: RawSpan) {
+            (self.descriptor, self.from) = (descriptor, from)
+            let word = BatchHeader.sentAt(header)
+            (sentAt, tag) =
+                header.byte(4) < Versions.receiptLevel
+                ? (word, nil) : (0, PacketTag(word: UInt32(truncatingIfNeeded: word)))
+        }
     }
 
     public enum Message {
@@ -22,7 +31,7 @@ public struct Framing: ~Copyable {
         /// Its frame is at the start of the bytes that were passed in.
         case batch(Batch)
         /// The fragment that completes a batch carries it, and the buffer then belongs to the caller.
-        case fragment(from: ReplicaID, completes: (batch: Batch, buffer: ProvidedBuffer)?)
+        case fragment(from: ReplicaID, completes: (batch: Batch, buffer: ProvidedBuffer)?, header: FragmentHeader)
         /// It concerns the encryption alone. The caller sends the answer to where the greeting came from.
         case greeting(answer: DueGreeting?)
         /// Names a member, but does not come from its address. Only an intact membership is passed on, since it may
@@ -38,10 +47,16 @@ public struct Framing: ~Copyable {
     package var encryption: DatagramEncryption?
     private var origin: DatagramOrigin
     private var verifier: DatagramVerifier
-    private var assembler = FragmentAssembler()
+    private var assembler: FragmentAssembler
 
-    /// - Parameter members: bit i is set if replica i is a member.
-    public init(origin: DatagramOrigin, members: UInt16, addresses: MemberAddresses, plan: FragmentPlan) {
+    /// - Parameters:
+    ///   - members: bit i is set if replica i is a member.
+    ///   - awaitsRepeats: whether senders repeat single packets, so that a whole window of batches may be incomplete.
+    public init(
+        origin: DatagramOrigin, members: UInt16, addresses: MemberAddresses, plan: FragmentPlan,
+        awaitsRepeats: Bool = false
+    ) {
+        assembler = awaitsRepeats ? FragmentAssembler(slotsPerLane: HeldFrames.keptMaximum) : FragmentAssembler()
         self.origin = origin
         self.plan = plan
         verifier = DatagramVerifier(
@@ -97,13 +112,15 @@ public struct Framing: ~Copyable {
     /// - Parameters:
     ///   - offset: bytes of the frame that were sent; advanced. The batch is done when it reaches the frame's length.
     ///   - fragmentHeaders: room for the headers of ``FragmentPlan/fragmentsPerSend`` fragments, in use until they are sent.
+    ///   - run: gives the fragments their numbers, and says where they end.
     /// - Returns: the bytes that were appended, and the number of fragments: 0 for a whole frame.
     public func cut(
         _ batch: BatchDescriptor, header: UnsafeRawPointer, payload: UnsafeRawPointer, offset: inout Int,
-        fragmentHeaders: UnsafeMutableRawPointer, append: (UnsafeRawPointer, Int) -> Void
+        fragmentHeaders: UnsafeMutableRawPointer, run: PacketRun? = nil, append: (UnsafeRawPointer, Int) -> Void
     ) -> (bytes: Int, fragments: Int) {
         let frameBytes = Limits.headerBytes + Int(batch.payloadBytes)
-        guard !plan.fitsWhole(frameBytes: frameBytes) else {
+        let end = run?.range.upperBound ?? frameBytes
+        if run?.isWhole ?? plan.fitsWhole(frameBytes: frameBytes) {
             append(header, Limits.headerBytes)
             if batch.payloadBytes > 0 { append(payload, Int(batch.payloadBytes)) }
             offset = frameBytes
@@ -111,10 +128,11 @@ public struct Framing: ~Copyable {
         }
         var bytes = 0
         var fragments = 0
-        while offset < frameBytes, fragments < plan.fragmentsPerSend {
-            let slice = min(plan.sliceBytes, frameBytes - offset)
+        while offset < end, fragments < plan.fragmentsPerSend {
+            let slice = min(plan.sliceBytes, end - offset)
             let prefix = fragmentHeaders + fragments * WireFormat.fragmentHeaderBytes
-            writeHeader(ofFragment: batch, offset: offset, sliceBytes: slice, to: prefix)
+            writeHeader(
+                ofFragment: batch, offset: offset, sliceBytes: slice, tag: run?.tag(ofPacket: fragments), to: prefix)
             append(prefix, WireFormat.fragmentHeaderBytes)
             let ofHeader = max(0, min(Limits.headerBytes - offset, slice))
             if ofHeader > 0 { append(header + offset, ofHeader) }
@@ -126,11 +144,13 @@ public struct Framing: ~Copyable {
         return (bytes, fragments)
     }
 
-    func writeHeader(ofFragment batch: BatchDescriptor, offset: Int, sliceBytes: Int, to bytes: UnsafeMutableRawPointer)
-    {
+    func writeHeader(
+        ofFragment batch: BatchDescriptor, offset: Int, sliceBytes: Int, tag: PacketTag?,
+        to bytes: UnsafeMutableRawPointer
+    ) {
         FragmentHeader(
             lane: batch.lane, generation: batch.generation, sequence: batch.sequence, offset: offset,
-            sliceBytes: sliceBytes, frameBytes: Limits.headerBytes + Int(batch.payloadBytes)
+            sliceBytes: sliceBytes, frameBytes: Limits.headerBytes + Int(batch.payloadBytes), tag: tag
         ).write(to: bytes, from: origin)
     }
 
@@ -200,11 +220,11 @@ public struct Framing: ~Copyable {
             let body = UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)
             return (.control(kind, from: from, body: body), count)
         case .batch(let batch, let from):
-            return (.batch(Batch(descriptor: batch, from: from, sentAt: BatchHeader.sentAt(view.bytes))), count)
+            return (.batch(Batch(batch, from: from, header: view.bytes)), count)
         case .fragment(let fragment, let from):
             if let spare { free.push(spare) }
             let whole = assemble(fragment, isPlaced ? nil : bytes + WireFormat.fragmentHeaderBytes, &free, &counters)
-            return (.fragment(from: from, completes: whole), count)
+            return (.fragment(from: from, completes: whole, header: fragment), count)
         case .refused(.address):
             let sender = ReplicaID(DatagramHeader.sender(view.bytes))
             return (.unknownSender(claims: sender, membership: membership(in: bytes, count)), count)
@@ -228,6 +248,11 @@ public struct Framing: ~Copyable {
         return assembler.place(for: fragment, bytes: bytes, free: &free, counters: &counters)
     }
 
+    /// Frees the buffers of batches that nobody completes. Call it in each turn.
+    public mutating func expireAssemblies(now: UInt64, free: inout BufferStack, counters: inout TransportCounters) {
+        assembler.expire(now: now, free: &free, counters: &counters)
+    }
+
     private func membership(in bytes: UnsafeMutableRawPointer, _ count: Int) -> UnsafeRawBufferPointer? {
         // The length comes first, so that an unknown sender's batches cost no checksum.
         guard count <= Limits.datagramHeaderBytes + Limits.controlBodyBytes,
@@ -248,7 +273,7 @@ public struct Framing: ~Copyable {
         where batch.lane == fragment.lane && batch.generation == fragment.generation
             && batch.sequence == fragment.sequence:
             let frame = UnsafeRawBufferPointer(start: buffer.address, count: frameBytes)
-            return (Batch(descriptor: batch, from: from, sentAt: BatchHeader.sentAt(frame.bytes)), buffer)
+            return (Batch(batch, from: from, header: frame.bytes), buffer)
         case .refused(let reason):
             counters[reason] &+= 1
         default:

@@ -46,8 +46,14 @@ public protocol Network: ~Copyable {
 
     /// Tells the machine that the cluster file has as member 0 who the members are, if that member is elsewhere now.
     mutating func callFormerFounder(_ body: UnsafeRawBufferPointer)
-    /// Only these members' links may slow this replica's batches down.
-    mutating func pace(for members: MemberSet)
+    /// Says whose links may slow this replica's batches down.
+    mutating func pace(by terms: PacingTerms)
+    /// Set while this network repairs and paces single packets: from ``Versions/receiptLevel`` on, between hosts.
+    var packets: PacketTransport? { get }
+    /// Sends a batch to the next member of a ring. Unlike a repair, it does not give way to other batches.
+    mutating func pass(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32)
+    /// The turn has sent its batches and its status. Receipts join that status, and catch-up gets what is free.
+    mutating func endSending()
     /// Lets everything leave that was sent since the last call, and log writes with it where they share a ring. Else that happens at the end
     /// of a turn.
     mutating func flush()
@@ -61,7 +67,12 @@ extension Network where Self: ~Copyable {
     public var linkBytesPerSecond: UInt64 { 0 }
     public var unicastMembers: UInt16 { 0 }
     public mutating func flush() {}
-    public mutating func pace(for members: MemberSet) {}
+    public mutating func pace(by terms: PacingTerms) {}
+    public var packets: PacketTransport? { nil }
+    public mutating func pass(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32) {
+        send(batch, payload: payload, to: to, token: token)
+    }
+    public mutating func endSending() {}
     public mutating func callFormerFounder(_ body: UnsafeRawBufferPointer) {}
     public mutating func move(_ member: ReplicaID, to address: UInt32) {}
     public mutating func follow(members: MemberSet, seats: Int) {}

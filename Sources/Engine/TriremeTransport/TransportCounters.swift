@@ -108,6 +108,13 @@ public struct TransportCounters: Sendable {
     public var controlKernelDrops: UInt64 = 0
     /// Times that this replica told senders a rate because the link to it was full.
     public var advicesSent: UInt64 = 0
+    /// Packets that were sent again, their bytes, and the packets that were declared lost and had only been late.
+    public var packetsRepeated: UInt64 = 0
+    public var bytesRepeated: UInt64 = 0
+    public var needlessRepeats: UInt64 = 0
+    public var receiptsSent: UInt64 = 0
+    /// Sockets that got another source port, since their packets were lost.
+    public var sourcePortChanges: UInt64 = 0
     public var probesSent: UInt64 = 0
     public var probeRepliesSent: UInt64 = 0
     /// Times that a member stopped to hear this replica's multicast and was sent its own copies instead.

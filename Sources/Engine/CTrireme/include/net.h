@@ -42,6 +42,10 @@ int trm_interface_find(const char *name_or_address, trm_interface *out, char *me
 /// The MTU that the interface of this name has now, asked through any socket; or -errno.
 int trm_interface_mtu(int descriptor, const char *name);
 
+/// Describes the interface through which the kernel routes from `source` to `destination`, without its address. `mtu_bytes` is the
+/// route's where that is smaller, also if a router has reported it. `loopback` says that the destination is this host. Returns 0 or -errno.
+int trm_route_find(uint32_t source, uint32_t destination, trm_interface *out);
+
 /// Moves the calling thread, and those that it starts afterwards, into the network namespace at this
 /// path, such as /run/netns/NAME. Returns 0, or -errno and one sentence.
 int trm_network_namespace_enter(const char *path, char *message, size_t message_capacity);
@@ -88,6 +92,9 @@ int trm_udp_granted(int descriptor, trm_udp_buffers *out);
 /// -errno and one sentence.
 int trm_udp_rejoin(int descriptor, const trm_udp_options *options, uint32_t former_index, char *message,
                    size_t message_capacity);
+
+/// Leaves a group that the socket has joined on that interface, if it has.
+void trm_udp_leave(int descriptor, uint32_t group, uint32_t interface_index);
 
 /// Changes `segment_bytes` of an open socket; 0: what is sent is one datagram. Returns 0 or -errno.
 int trm_udp_cut(int descriptor, uint16_t segment_bytes);

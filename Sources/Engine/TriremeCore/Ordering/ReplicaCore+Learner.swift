@@ -332,20 +332,35 @@ extension ReplicaCore {
         if election.isRotating { rotation.noteRequest(for: request.first) }
         let most = effects.count + 64
         for _ in 0..<32 where slot <= last && effects.count < most {
-            let proposal = acceptor.proposals[slot]
-            if proposal.slot == slot, proposal.ballot == election.currentBallot, election.proposedFirst <= slot {
-                effects.add(
-                    .immediate(
-                        .propose(
-                            Propose(
-                                ballot: proposal.ballot, slot: slot, first: election.proposedFirst,
-                                entry: proposal.entry)),
-                        .one(from)))
-            }
+            repeatProposal(of: slot, to: .one(from), into: &effects)
             giveFast(slot, to: from, into: &effects)
             slot += 1
         }
     }
+
+    private func repeatProposal(of slot: UInt64, to destination: Destination, into effects: inout Effects) {
+        let proposal = acceptor.proposals[slot]
+        if proposal.slot == slot, proposal.ballot == election.currentBallot, election.proposedFirst <= slot {
+            let again = Propose(
+                ballot: proposal.ballot, slot: slot, first: election.proposedFirst, entry: proposal.entry)
+            effects.add(.immediate(.propose(again), destination))
+        }
+    }
+
+    /// Nothing follows a lone command's cut or vote that would show its loss. The sequencer repeats the cut, a follower requests it, and both ask
+    /// for the statuses that repeat the votes (PROTOCOL §3.4).
+    mutating func probeTail(into effects: inout Effects) {
+        guard let sequencer else { return }
+        let slot = learner.commitIndex + 1
+        if sequencer == me {
+            repeatProposal(of: slot, to: .all, into: &effects)
+        } else if !holdsProposal(slot) {
+            effects.add(.immediate(.entryRequest(EntryRequest(first: slot, last: slot)), .one(sequencer)))
+        }
+        note(.wantsEchoes)
+    }
+    /// Whether this replica has proposed a slot that is not decided yet.
+    public var awaitsVotes: Bool { election.role == .sequencer && election.proposedLast > learner.commitIndex }
 
     /// How many of these decided entries go into one datagram.
     private func entriesThatFit(_ slots: ClosedRange<UInt64>) -> Int {

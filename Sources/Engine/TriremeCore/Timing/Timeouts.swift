@@ -17,6 +17,7 @@ public struct Timeouts: ~Copyable {
     private var roundTrips: RoundTrips
     private var lateness: Lateness
     private var slow: SlowMembers
+    var slowLinks: MemberSet = MemberSet()
     private var disks = InlineArray<16, UInt64>(repeating: 0)
     private var writing = MemberSet()
     /// Ballots seen, and sequencers found stuck, since ordering last worked.
@@ -78,8 +79,8 @@ public struct Timeouts: ~Copyable {
 
     /// 0 until it is measured.
     public func roundTrip(to member: ReplicaID) -> UInt64 { roundTrips[member.index] }
-    /// Members that pause all the time, or whose disks are far slower than the others'.
-    public var slowMembers: MemberSet { slow.members }
+    /// Members that pause all the time, or whose disks or links are far slower than the others'.
+    public var slowMembers: MemberSet { slow.members.union(slowLinks) }
     /// Whether a member was suspected of silence as the sequencer, or said that it ends, and has not spoken since.
     public func isGone(_ member: ReplicaID) -> Bool { lateness.gone.contains(member) }
     /// How long a member has been silent while this replica ran; `.max`: it has never spoken.

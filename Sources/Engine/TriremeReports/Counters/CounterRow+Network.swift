@@ -71,9 +71,20 @@ extension CounterRow {
         },
         CounterRow(
             "repairsPutOff",
-            "Requests for lost batches that were cut short, because `catchUpPercent` of the link was used."
+            "Requests for lost batches that were cut short, because the link had no room."
         ) {
             $0.engine.repairsPutOff
+        },
+        CounterRow("packetsRepeated", "Packets of batches sent again, since no receipt confirmed them.") {
+            $0.network.packetsRepeated
+        },
+        CounterRow("bytesRepeated", "Bytes of the packets sent again.") { $0.network.bytesRepeated },
+        CounterRow("needlessRepeats", "Packets that counted as lost, and were only late.") {
+            $0.network.needlessRepeats
+        },
+        CounterRow("receiptsSent", "Receipts for packets sent.") { $0.network.receiptsSent },
+        CounterRow("decisionProbes", "Times that this replica asked for an overdue cut or vote.") {
+            $0.engine.decisionProbes
         },
         CounterRow("duplicates", "Batches that arrived more than once.") { $0.engine.duplicates },
         CounterRow("earlyBatches", "Batches that arrived before their predecessor in the lane.") { $0.engine.early },
@@ -118,6 +129,9 @@ extension CounterRow {
         },
         CounterRow("multicastLosses", "Times that a member stopped hearing this replica's multicast.") {
             $0.network.multicastLosses
+        },
+        CounterRow("sourcePortChanges", "Times that lossy batches got another source port.") {
+            $0.network.sourcePortChanges
         },
         CounterRow("groupsRejoined", "Times that this replica joined the multicast groups again.") {
             $0.network.groupsRejoined

@@ -36,7 +36,7 @@ extension CounterRow {
             $0.engine.malformedBatches
         },
         CounterRow("ownBatchesInFlight", "Own batches that are not executed yet.", .gauge) { $0.ownInFlight },
-        CounterRow("ownWindow", "Own batches that may be in flight now; at most windowBatches.", .gauge) {
+        CounterRow("ownWindow", "Own batches that may be in flight now.", .gauge) {
             $0.ownWindow
         },
         CounterRow("batchesAwaitingCopies", "Executed batches whose replies wait until more members hold them.", .gauge)

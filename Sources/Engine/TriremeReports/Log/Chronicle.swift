@@ -164,7 +164,11 @@ public struct Chronicle {
     private mutating func noteSpeed(_ state: ReplicaReport.Member, of member: Int, _ now: UInt64) {
         switch slow[member].note(state.isSlow, now: now, after: 4 * Self.pauseNanoseconds) {
         case .begun:
-            say(.slow, now, .warning("member: replica \(member) is slow; check its CPUs and its disk"))
+            say(
+                .slow, now,
+                .warning(
+                    "member: replica \(member) is slow; check \(state.isLinkSlow ? "its link" : "its CPUs and its disk")"
+                ))
         case .ended where state.silentNanoseconds < Self.pauseNanoseconds / 5:
             say(.slow, now, .info("member: replica \(member) keeps up again"))
         case .ended, .unchanged: break

@@ -33,6 +33,10 @@ package struct BatchRepair {
     private static var requestsPerLane: Int { 4 }
     /// A gap shows only once news of the batch has arrived, so this wait covers reordering and not distance.
     private static var firstWaitNanoseconds: UInt64 { 400_000 }
+    /// The longest usual pause between two packets of a batch.
+    private static var arrivingNanoseconds: UInt64 { 5_000_000 }
+    /// A member counts as sending for so long after its last packet.
+    private static var sendingNanoseconds: UInt64 { 100_000_000 }
 
     private let me: ReplicaID
     private let generation: Generation
@@ -41,6 +45,8 @@ package struct BatchRepair {
     /// The lanes whose ``asks`` are running.
     private var asking = MemberSet()
     private var share: LinkShare
+    /// The member from which each lane's last batch came in order.
+    private var suppliers: InlineArray<16, ReplicaID?> = InlineArray(repeating: nil)
 
     package init(_ settings: EngineSettings) {
         (me, generation) = (settings.core.me, settings.generation)
@@ -65,6 +71,11 @@ package struct BatchRepair {
         if asks[batch.lane.index].dueAt != nil, batch.generation == oldestGap(batch.lane, core) { restart(batch.lane) }
     }
 
+    mutating func noteSupplier(_ member: ReplicaID, of batch: BatchDescriptor, core: borrowing ReplicaCore) {
+        guard batch.sequence == (core.lanes.track(batch.lane, batch.generation)?.appended ?? 0) + 1 else { return }
+        suppliers[batch.lane.index] = member
+    }
+
     package mutating func askForMissing<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         now: UInt64, cursor: ExecutionCursor, ring: borrowing Ring, batches: borrowing BatchCache,
         log: borrowing Log<Device>,
@@ -82,9 +93,19 @@ package struct BatchRepair {
                 after: Self.firstWaitNanoseconds + core.randomWait(Self.firstWaitNanoseconds)
                     + network.patienceNanoseconds)
             guard let due = asks[index].dueAt, due <= now else { continue }
+            // The batch is arriving, and its sender repeats what gets lost of it.
+            if let last = network.packets?.lastFragment(of: lane),
+                last.sequence - min(last.sequence, 1) == core.lanes.track(lane, gap)?.appended,
+                now < last.at + Self.arrivingNanoseconds
+            {
+                asks[index].putOff(until: last.at + Self.arrivingNanoseconds)
+                continue
+            }
             let (attempt, isAlongRing) = (asks[index].attempts, ring.carries(lane, core: core, now: now))
             if attempt == 0, isAlongRing,
-                ring.isOnItsWay(lane, gap, since: asks[index].startedAt, early: batches.early, core: core, now: now)
+                ring.isOnItsWay(
+                    lane, gap, since: asks[index].startedAt, early: batches.early, core: core,
+                    hasReceipts: network.packets != nil, now: now)
             {
                 asks[index].putOff(until: now + retryNanoseconds)
                 continue
@@ -169,11 +190,12 @@ package struct BatchRepair {
         core: borrowing ReplicaCore, network: inout Wire, tally: inout Tally
     ) -> UInt64 {
         guard !core.membership.isAlone else { return 0 }
-        let target = holder(of: request, attempt: attempt, cursor: cursor, ring, core, now)
+        let sender = likelySender(of: request, attempt: attempt, network.packets, cursor: cursor, ring, core, now)
+        let target = sender ?? holder(of: request, attempt: attempt, cursor: cursor, ring, core, now)
         tally.counters.repairsAsked += 1
         network.send(.repair, to: target) { request.encode(into: &$0) }
         // The slots of a fast round collide until the batch is here, and its owner may have died while it sent it.
-        if attempt == 0, core.election.currentBallot.kind == .fast,
+        if attempt == 0, sender == nil, core.election.currentBallot.kind == .fast,
             let second = core.membership.others.circle(after: me).first(where: {
                 $0 != target && isHeard($0, core, now) && reports($0, request, core)
             })
@@ -183,6 +205,43 @@ package struct BatchRepair {
         }
         return core.timeouts.roundTrip(to: target)
     }
+
+    /// The member that probably sends the batch already. It knows what is on its way and ignores that part of a request, while any other member
+    /// would send the batch a second time over a link that is full.
+    private func likelySender(
+        of request: BatchRequest, attempt: UInt32, _ packets: PacketTransport?, cursor: ExecutionCursor,
+        _ ring: borrowing Ring,
+        _ core: borrowing ReplicaCore, _ now: UInt64
+    ) -> ReplicaID? {
+        let lane = request.lane
+        guard let packets, asking.contains(lane), now - asks[lane.index].startedAt < core.timeouts.stuck / 2 else {
+            return nil
+        }
+        let isAwaited = cursor.awaits(lane, request.generation, request.first)
+        func holds(_ member: ReplicaID) -> Bool {
+            core.membership.others.contains(member) && !core.timeouts.isGone(member)
+                && core.timeouts.silence(of: member, now: now) < core.timeouts.absence
+                && (member == lane
+                    ? core.status(of: member).pointee.number.generation == request.generation
+                    : reports(member, request, core))
+                && (!isAwaited || core.status(of: member).pointee.oldestEntry <= cursor.slot)
+        }
+        func sends(_ member: ReplicaID) -> Bool {
+            holds(member) && now < packets.lastPacketAt(from: member) + Self.sendingNanoseconds
+        }
+        let supplier = suppliers[lane.index].flatMap { $0 != lane && sends($0) ? $0 : nil }
+        // The owner's link is full of new batches, so a slow member catches up from somebody else.
+        if packets.excludingOrigins.contains(lane), supplier == nil,
+            let other = core.membership.others.subtracting(packets.excludingOrigins).circle(after: me).first(where: {
+                attempt < 2 ? holds($0) : sends($0)
+            })
+        {
+            return other
+        }
+        guard supplier == nil, !ring.carries(lane, core: core, now: now) else { return supplier }
+        return sends(lane) || (attempt == 0 && holds(lane) && isHeard(lane, core, now)) ? lane : nil
+    }
+
     private func reports(_ member: ReplicaID, _ request: BatchRequest, _ core: borrowing ReplicaCore) -> Bool {
         let held = core.status(of: member).received(request.lane.index)
         return held.generation == request.generation && held.sequence >= request.first
@@ -243,23 +302,43 @@ package struct BatchRepair {
         _ request: BatchRequest, to member: ReplicaID, now: UInt64, batches: inout BatchCache, log: inout Log<Device>,
         network: inout Wire, tally: inout Tally
     ) {
+        let isPaced = network.packets != nil
         share.refill(now: now, network, tally.counters)
         let last = request.first + min(request.last - request.first, Self.batchesPerRequest - 1)
         for sequence in request.first...last {
             guard let stored = batches.store.cell(request.lane, request.generation, sequence)?.pointee else { return }
+            if let packets = network.packets {
+                if packets.isDelivering(stored.batch, to: member)
+                    || batches.reads.isReading(offset: stored.offset, for: member)
+                {
+                    continue
+                }
+                guard hasRoom(for: member, readsBack: stored.buffer == nil, packets, batches) else {
+                    tally.counters.repairsPutOff += 1
+                    return
+                }
+            }
             if let buffer = stored.buffer {
                 // Changed bytes would be refused there, again and again, while the log has the right ones. Whether they have changed costs a
                 // checksum, so the share is asked first.
-                guard mayGive(stored.batch, &tally), batches.isStillWhole(stored.batch, in: buffer, tally: &tally)
+                guard isPaced || mayGive(stored.batch, &tally),
+                    batches.isStillWhole(stored.batch, in: buffer, tally: &tally)
                 else { return }
                 send(stored.batch, buffer: buffer, to: member, pool: batches.pool, network: &network, tally: &tally)
             } else if !stored.isDamaged {
                 guard batches.isReadable(stored, log: log), batches.pool.freeCount(.reserve) > 0,
-                    mayGive(stored.batch, &tally)
+                    isPaced || mayGive(stored.batch, &tally)
                 else { return }
                 batches.startRead(stored, for: .repair(member), log: &log, tally: &tally)
             }
         }
+    }
+    /// Answers keep their buffers until they are confirmed. They must leave some for this replica's own execution.
+    private func hasRoom(
+        for member: ReplicaID, readsBack: Bool, _ packets: PacketTransport, _ batches: borrowing BatchCache
+    ) -> Bool {
+        packets.backlog(of: member) < PacketTransport.catchUpBatches
+            && (!readsBack || batches.pool.freeCount(.reserve) > EngineSettings.reserveBuffers / 4)
     }
     private mutating func mayGive(_ batch: BatchDescriptor, _ tally: inout Tally) -> Bool {
         let may = share.take(Limits.headerBytes + Int(batch.payloadBytes))

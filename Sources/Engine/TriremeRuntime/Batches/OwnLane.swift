@@ -12,6 +12,7 @@ public struct OwnLane: ~Copyable {
     private let settings: EngineSettings
     private var laggards: Laggards
     var sizer: WindowSizer
+    private(set) var path: PathWindow
     private let isDurable: Bool
     private(set) var sealed: UInt64 = 0
     /// The last batch without commands.
@@ -25,6 +26,7 @@ public struct OwnLane: ~Copyable {
     public init(_ settings: EngineSettings, isDurable: Bool) {
         self.settings = settings
         laggards = Laggards(settings, isDurable: isDurable)
+        path = PathWindow(most: settings.pathBatches)
         sizer = WindowSizer(whole: settings.windowBatches)
         self.isDurable = isDurable
     }
@@ -91,6 +93,9 @@ public struct OwnLane: ~Copyable {
     /// Once per turn, before anything is sealed.
     mutating func review(core: borrowing ReplicaCore, now: UInt64) {
         laggards.review(sealed: sealed, core: core, now: now)
+        if path.isDue(now: now), core.versions.level >= Versions.receiptLevel {
+            path.review(executed: executed, roundTrip: core.decisionRoundTrip, now: now)
+        }
     }
 
     /// Tells the sizer when a well filled batch has closed the window. A cluster in memory keeps the whole window, which saves its CPUs turns.
@@ -114,7 +119,7 @@ public struct OwnLane: ~Copyable {
     func isWindowOpen(recordsWaiting: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64)
         -> Bool
     {
-        inFlight < UInt64(window(recordsWaiting: recordsWaiting))
+        inFlight < UInt64(window(recordsWaiting: recordsWaiting) + path.batches)
             && laggards.allowNext(after: sealed, sealedAt: sealedAt, core: core, store: store, now: now)
     }
 

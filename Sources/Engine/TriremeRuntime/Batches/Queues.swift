@@ -87,6 +87,10 @@ struct PendingReads: ~Copyable {
         }
         return false
     }
+    func isReading(offset: UInt64, for member: ReplicaID) -> Bool {
+        for i in 0..<count where base[i].offset == offset { if case .repair(member) = base[i].purpose { return true } }
+        return false
+    }
     mutating func remove(buffer: UInt32) -> PendingRead? {
         for i in 0..<count where base[i].buffer == buffer {
             defer {

@@ -8,6 +8,8 @@ package struct Ring: ~Copyable {
     private static var timeoutNanoseconds: UInt64 { 100_000_000 }
     /// A member that has lacked a batch for longer than this and a round trip is slow itself: a full link alone delays by less.
     private static var delayNanoseconds: UInt64 { 50_000_000 }
+    /// Takes the place of that timeout where each hop repairs its own packets. It is shorter than the stuck timeout.
+    private static var queuedNanoseconds: UInt64 { 400_000_000 }
     /// How long an answer may take beyond its round trip: it waits for the same links.
     static var answerNanoseconds: UInt64 { 25_000_000 }
     /// Without a batch for so long the link from the member before this one is idle. Distance shifts batches, and does not space them.
@@ -80,6 +82,8 @@ package struct Ring: ~Copyable {
     struct Receivers {
         fileprivate(set) var members = InlineArray<16, ReplicaID>(repeating: ReplicaID(0))
         fileprivate(set) var count = 0
+        /// The members that the ring goes past because they lag.
+        fileprivate(set) var behind: MemberSet = MemberSet()
 
         /// Adds a member unless it reports the batch. Returns how far it holds the batch's generation.
         @discardableResult
@@ -97,7 +101,8 @@ package struct Ring: ~Copyable {
 
     /// A batch goes to the next member that is heard and hears. The last one before its owner keeps it.
     func nextMembers(
-        for batch: BatchDescriptor, core: borrowing ReplicaCore, store: borrowing BatchStore, now: UInt64
+        for batch: BatchDescriptor, core: borrowing ReplicaCore, store: borrowing BatchStore,
+        packets: PacketTransport? = nil, now: UInt64
     ) -> Receivers {
         var receivers = Receivers()
         if let skipped = skippedMember(core, now), skipped != batch.lane { receivers.add(skipped, for: batch, core) }
@@ -110,11 +115,16 @@ package struct Ring: ~Copyable {
             guard next != batch.lane else { break }
             guard isReached(next, core, now) || isAlone else { continue }
             let has = receivers.add(next, for: batch, core)
-            guard core.membership.acceptors.contains(next) else { continue }
+            // While receipts come, the batches that it lacks may only wait for a full link. Its status is a little older than they are.
+            let isQueued = packets.map { batch.sequence <= has + 1 + 2 * UInt64($0.batchesOnHop(to: next)) } ?? false
             // One that has fallen behind gets its batches beside the ring: the next one does not wait for it.
-            guard let lacking = store.cell(batch.lane, batch.generation, has + 1),
+            if !isQueued, let lacking = store.cell(batch.lane, batch.generation, has + 1),
                 now - min(now, lacking.pointee.sealedAt) > Self.delayNanoseconds + core.timeouts.roundTrip(to: next)
-            else { break }
+            {
+                receivers.behind.insert(next)
+            } else if core.membership.acceptors.contains(next) {
+                break
+            }
         }
         return receivers
     }
@@ -149,9 +159,9 @@ package struct Ring: ~Copyable {
     /// Whether the next batch of a lane's oldest gap may still come by itself.
     func isOnItsWay(
         _ lane: ReplicaID, _ generation: Generation, since: UInt64, early: borrowing EarlyBatches,
-        core: borrowing ReplicaCore, now: UInt64
+        core: borrowing ReplicaCore, hasReceipts: Bool = false, now: UInt64
     ) -> Bool {
-        var timeout = Self.timeoutNanoseconds
+        var timeout = hasReceipts ? Self.queuedNanoseconds : Self.timeoutNanoseconds
         for member in core.membership.acceptors { timeout += core.timeouts.roundTrip(to: member) }
         guard now - since < timeout, let track = core.lanes.track(lane, generation) else { return false }
         // Batches come one after another: once a later one is here, this one was lost.

@@ -153,12 +153,19 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func passOn(_ batch: BatchDescriptor, buffer: UInt32) {
         guard ring.carries(batch.lane, core: core, now: now) else { return }
         let (pool, isOwn) = (pool, batch.lane == settings.core.me)
-        let next = ring.nextMembers(for: batch, core: core, store: batches.store, now: now)
+        let next = ring.nextMembers(for: batch, core: core, store: batches.store, packets: network.packets, now: now)
         for place in 0..<next.count {
+            let (member, token) = (next.members[place], SendToken.buffer(buffer).word)
+            let isBehind = next.behind.contains(member)
+            // A member that cannot keep up requests the rest.
+            if isBehind, network.packets?.backlog(of: member) ?? 0 >= PacketTransport.catchUpBatches { continue }
             pool.holdForSend(buffer)
             tally.counters.batchesPassedOn += isOwn ? 0 : 1
-            network.send(
-                batch, payload: pool.payload(buffer), to: next.members[place], token: SendToken.buffer(buffer).word)
+            if isBehind {
+                network.send(batch, payload: pool.payload(buffer), to: member, token: token)
+            } else {
+                network.pass(batch, payload: pool.payload(buffer), to: member, token: token)
+            }
         }
     }
 
@@ -238,6 +245,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return false
         }
         repair.noteArrival(batch, core: core)
+        if network.packets != nil, batch.position <= core.learner.committed[batch.lane.index] {
+            core.note(.decidedBatchArrived)
+        }
         append(batch, buffer: buffer, keeping: admission == .buffered)
         passOn(batch, buffer: buffer)
         return true

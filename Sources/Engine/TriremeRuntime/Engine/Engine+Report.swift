@@ -116,6 +116,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private mutating func member(_ member: Int, decided: UInt64, _ unicastMembers: UInt16) -> ReplicaReport.Member {
         var told = ReplicaReport.Member()
+        told.isLinkSlow = slowLinks.behind.contains(ReplicaID(member))
         guard member != settings.core.me.index else {
             told.silentNanoseconds = 0
             told.knows = settings.core.offers
@@ -124,7 +125,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             told.isVoting =
                 core.membership.isAcceptor && core.recalling.isProven && !core.isForgetful && !core.isStranded
                 && !told.isDiskStill
-                && !progress.diskIsFull
+                && !progress.diskIsFull && !told.isLinkSlow
             return told
         }
         let id = ReplicaID(member)
@@ -134,6 +135,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.knows = core.status(of: id).pointee.knows
         told.isByUnicast = unicastMembers & 1 << UInt16(member) != 0
         told.roundTripNanoseconds = core.timeouts.roundTrip(to: id)
+        told.link = network.packets?.report(of: id) ?? LinkReport()
         told.isSlow = core.timeouts.slowMembers.contains(id) && told.silentNanoseconds < Self.pauseNanoseconds
         // Until a member may vote, it only names the incarnations that it has heard of.
         let isUnconfirmed = core.status(of: id).echo(of: settings.core.me) == StatusNumber(settings.generation, 0)
@@ -155,7 +157,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             && !status.pointee.flags.contains(.stranded)
         told.isVoting =
             core.membership.acceptors.contains(id) && told.isPresent && !told.isDeaf && !told.isDiskStill
-            && !told.isNotExecuting
+            && !told.isNotExecuting && !told.isLinkSlow
             && !status.pointee.isLast && status.pointee.flags.isDisjoint(with: [.observes, .stranded])
         return told
     }

@@ -39,6 +39,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         core.note(.logIsAlone(log.isAlone))
         considerLoss()
         considerStandstill()
+        if let packets = network.packets { slowLinks.review(packets, core: &core, now: now) }
         ring.review(isByClock: rounds.isByClock, now: now, counters: tally.counters, network: network, core: &core)
     }
 

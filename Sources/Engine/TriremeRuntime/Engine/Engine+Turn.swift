@@ -68,7 +68,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // This replica's own vote has decided its last batch. The next one leaves in the same datagram as that vote.
         if !couldSeal, maySealPartial, gateway.pendingSince != nil { sealAndOrder() }
         if reads.isActive, reads.ask(core: core) { core.note(.wantsEchoes) }
+        let packets = network.packets
+        if let packets { probeTail(packets) }
         sendStatus()
+        network.endSending()
         stages.end(.order, work: 0)
         turnState.quickNanosecondsLeft = Self.quickNanoseconds
         executeInStage()
@@ -88,6 +91,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             serveReads()
             stages.end(.execute, work: 0)
         }
+        if packets != nil { network.endSending() }
         reviewTimers()
         timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
@@ -107,6 +111,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private func pause(before next: UInt64) -> UInt64 {
         let slack = settings.core.timing.heartbeatNanoseconds / 5
         return next - min(next, max(turnState.dueAt, now)) > slack ? next - now - slack : 0
+    }
+
+    private mutating func probeTail(_ packets: PacketTransport) {
+        let isWaiting =
+            own.inFlight <= OwnLane.fewBatches && (core.awaitsVotes || !own.isDecided(core: core))
+            && packets.linkBytesPerSecond == 0
+        guard tail.review(isWaiting: isWaiting, commitIndex: core.learner.commitIndex, now: now) else { return }
+        tally.counters.decisionProbes += 1
+        step(.decisionOverdue)
     }
 
     private mutating func sealAndOrder() {
@@ -205,6 +218,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
-        return min(due, repair.dueAt(), application.nextTurnAt)
+        return min(due, repair.dueAt(), tail.dueAt, application.nextTurnAt)
     }
 }

@@ -32,6 +32,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var batches: BatchCache
     var repair: BatchRepair
     var ring: Ring
+    var tail: TailProbe = TailProbe()
+    var slowLinks: SlowLinkWatch = SlowLinkWatch()
     var compressor: BatchCompressor
     var expander: BatchExpander
 
@@ -101,7 +103,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         self.application = application
         self.gateway = gateway
         turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
-        outbox = Outbox()
+        outbox = Outbox(
+            terms: PacingTerms(
+                waitsForSlowMembers: settings.waitsForSlowMembers, catchUpPercent: settings.catchUpPercent))
         schemas = SchemaDesk(application.schemaKeeper)
         feeds = FeedDesk(application.feedKeeper)
         reads = Reads(gateway, refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
@@ -221,6 +225,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 receive(SnapshotPiece(batch), bytes: Int(batch.payloadBytes), frame: frame)
                 giveBack(buffer)
             } else {
+                if network.packets != nil { repair.noteSupplier(from, of: batch, core: core) }
                 receive(batch, buffer: buffer, frame: frame)
             }
         case .sent(let token):

@@ -1,5 +1,6 @@
 // What an engine is told once, and what it counts.
 import TriremeCore
+import TriremeTransport
 
 public struct EngineSettings: Sendable {
     public var core: CoreConfiguration
@@ -11,6 +12,10 @@ public struct EngineSettings: Sendable {
     public var way = ReplicaReport.Way.multicast
     /// Own batches that may be sealed and not executed here; others may lag by `stragglerFactor` windows.
     public var windowBatches: Int
+    /// Own batches that may be in flight beyond the window, as long as the round trip alone explains them.
+    public var pathBatches: Int = 0
+    /// Whether the network keeps the buffers of batches until their receipts come.
+    public var holdsSentBatches: Bool = false
     /// Own batches that a receiver may not have executed and stored, at most: what fits into its socket and its share of buffers.
     public var unacknowledgedBatches: Int
     /// How long a partial batch may wait while another one of this replica's is under way, in nanoseconds.
@@ -94,17 +99,28 @@ public struct EngineSettings: Sendable {
         self.seed = seed
     }
 
+    /// Prepares for members on other hosts.
+    ///
+    /// - Parameter followsPath: whether the window grows with the round trip.
+    public mutating func spanHosts(followsPath: Bool) {
+        holdsSentBatches = true
+        pathBatches = followsPath ? max(0, PacketTransport.heldBatches - windowBatches) : 0
+    }
+    public var inFlightMaximum: Int { windowBatches + pathBatches }
+    /// They also cover ``pathBatches``, since the newest batches are the ones that are held.
+    private var heldBuffers: Int { holdsSentBatches ? PacketTransport.heldBatches + PacketTransport.catchUpBatches : 0 }
+
     package var retainedOwn: Int { retainedBatches / bufferedLanes }
     var retainedReceived: Int { retainedBatches - retainedOwn }
     /// Own buffers: a window, what is being filled, what the log or the network still holds of the last window, those retained, one
     /// for each client.
-    public var ownBuffers: Int { windowBatches * 2 + 8 + retainedOwn + clients + handedBuffers }
+    public var ownBuffers: Int { windowBatches * 2 + 8 + retainedOwn + clients + handedBuffers + heldBuffers }
     /// Received batches of one lane that may wait here for execution: what its owner's window allows, and one window more. Each
     /// lane has its share, so that a backlog of one never takes the room of the batch that another one lacks.
-    public var laneShare: Int { windowBatches * (Self.stragglerFactor + 1) }
+    public var laneShare: Int { windowBatches * (Self.stragglerFactor + 1) + pathBatches }
     /// Buffers to receive into: every lane's share (its own too, for an earlier generation's), those retained, those for repair.
     public var receiveBuffers: Int {
-        bufferedLanes * laneShare + retainedReceived + Self.repairBuffers + handedBuffers
+        bufferedLanes * laneShare + retainedReceived + Self.repairBuffers + handedBuffers + heldBuffers
     }
     public static let reserveBuffers = 32
     /// Receive buffers that repair by unicast may fill before any comes back: one request's batches.
@@ -137,6 +153,7 @@ public struct EngineCounters: Sendable {
     public var batchesPassedOn: UInt64 = 0
     public var repairedBytes: UInt64 = 0
     public var repairsPutOff: UInt64 = 0
+    public var decisionProbes: UInt64 = 0
     public var readBacks: UInt64 = 0
     /// Own snapshots that became durable (in memory: that were taken), and those of others that took their place here.
     public var snapshots: UInt64 = 0

@@ -11,10 +11,12 @@ struct Outbox: ~Copyable {
     /// The members of this epoch are reached at their addresses.
     private var addressed = Membership(epoch: 0)
     private var followed: (members: MemberSet, width: Int) = (MemberSet(), 0)
-    private var acceptors: MemberSet = MemberSet()
+    private var terms: PacingTerms
+    private var pacedEpoch: UInt32?
     private var callAt: UInt64 = 0
 
-    init() {
+    init(terms: PacingTerms = PacingTerms()) {
+        self.terms = terms
         message = .allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
     }
     deinit { message.deallocate() }
@@ -25,9 +27,10 @@ struct Outbox: ~Copyable {
             followed = (core.membership.all, core.membership.width)
             network.follow(members: followed.members, seats: followed.width)
         }
-        if core.membership.acceptors != acceptors {
-            acceptors = core.membership.acceptors
-            network.pace(for: acceptors)
+        if core.membership.acceptors != terms.acceptors || core.epochs.current.epoch != pacedEpoch {
+            (terms.acceptors, terms.quorums) = (core.membership.acceptors, core.membership.quorums)
+            pacedEpoch = core.epochs.current.epoch
+            network.pace(by: terms)
         }
         // A replica that catches up reads epochs that are older than its file.
         guard core.epochs.newestEpoch != addressed.epoch, core.epochs.newestEpoch >= core.configuration.listed.epoch

@@ -74,7 +74,7 @@ public struct CounterSample {
         isStranded = engine.core.isStranded
         snapshotSlot = engine.core.snapshot.slot
         ownInFlight = engine.ownInFlight
-        ownWindow = UInt64(engine.own.sizer.window)
+        ownWindow = UInt64(engine.own.sizer.window + engine.own.path.batches)
         awaitingCopies = UInt64(engine.gateway.batchesAwaitingCopies)
         isStoppedByDamage = engine.loss.isStopped
         skippedBatches = engine.loss.skippedBatches
@@ -83,7 +83,7 @@ public struct CounterSample {
         durableIndex = engine.log.durableIndex
         logEnd = engine.log.endOffset
         logFree = engine.log.freeBytes
-        paceBytesPerSecond = engine.network.pacer.bytesPerSecond
+        paceBytesPerSecond = engine.network.paceBytesPerSecond
         mtuBytes = UInt64(engine.network.mtuBytes)
         membersByUnicast = UInt64(engine.network.unicastMembers.nonzeroBitCount)
         guard let last = engine.network.strangers.last else { return }

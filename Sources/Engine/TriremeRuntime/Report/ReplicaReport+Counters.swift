@@ -13,7 +13,8 @@ extension ReplicaReport {
             "SilentNanoseconds", "SlotsBehind", "DiskNanoseconds", "IsByUnicast", "Level", "StateMachineVersion",
             "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
             "IsVoting", "IsOfOtherCluster", "Secret", "OldestSecret", "NewestSecret", "RequiresEncryption",
-            "KeyTrouble", "TroubledSecret", "OffersCompression", "Role", "NextRole",
+            "KeyTrouble", "TroubledSecret", "OffersCompression", "Role", "NextRole", "LossPerMillion",
+            "PacketRoundTripNanoseconds", "WindowBytes", "IsMulticastLossy", "IsLinkSlow",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -55,7 +56,10 @@ extension ReplicaReport {
             "Newest version of the state machine that the member has; 1 while cluster version 1 is in force."
         ),
         ("member0RoundTripNanoseconds", "Shortest recent round trip to the member; 0: not measured."),
-        ("member0IsSlow", "1 while the member pauses all the time, or its disk is far slower than the others'."),
+        (
+            "member0IsSlow",
+            "1 while the member pauses all the time, or its disk or link is far slower than the others'."
+        ),
         ("member0IsDeaf", "1 while this replica hears the member, and the member does not hear this replica."),
         (
             "member0ClockOffsetNanoseconds",
@@ -95,6 +99,14 @@ extension ReplicaReport {
             "member0NextRole",
             "The role that the member gets once it has joined, or 0 while it leaves; otherwise its role."
         ),
+        ("member0LossPerMillion", "Share of the latest packets to the member that was lost, in millionths."),
+        (
+            "member0PacketRoundTripNanoseconds",
+            "Round trip of packets to the member, with their queues; 0: not measured."
+        ),
+        ("member0WindowBytes", "Bytes that may be in flight to the member; 0: not measured."),
+        ("member0IsMulticastLossy", "1 while the member gets unicast because multicast loses too much."),
+        ("member0IsLinkSlow", "1 while the member is behind because its link is too slow."),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
@@ -145,6 +157,11 @@ extension ReplicaReport {
             body(member.knows.compresses ? 1 : 0)
             body(UInt64(member.role.rawValue))
             body(UInt64(member.nextRole.rawValue))
+            body(member.link.lossPerMillion)
+            body(member.link.roundTripNanoseconds)
+            body(member.link.windowBytes)
+            body(member.link.isMulticastLossy ? 1 : 0)
+            body(member.isLinkSlow ? 1 : 0)
         }
     }
 
@@ -205,10 +222,15 @@ extension ReplicaReport {
                 KeyTrouble($0, secret: UInt16(clamping: found[19]))
             }
             // Earlier releases have voters only.
-            let roles = Self.names(ofMember: member)[21...].map { name in
+            let roles = Self.names(ofMember: member)[21...22].map { name in
                 values[name].flatMap { SeatRole(rawValue: UInt8(clamping: $0)) } ?? .voter
             }
             (members[member].role, members[member].nextRole) = (roles[0], roles[1])
+            members[member].link.lossPerMillion = found[23]
+            members[member].link.roundTripNanoseconds = found[24]
+            members[member].link.windowBytes = found[25]
+            members[member].link.isMulticastLossy = found[26] == 1
+            members[member].isLinkSlow = found[27] == 1
             if found[0] == 0 { me = member }
         }
         if count > 0, members[me].role == .learner { role = .observer }

@@ -30,8 +30,11 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isByUnicast = false
         /// The shortest recent round trip to it; 0: not measured.
         public var roundTripNanoseconds: UInt64 = 0
-        /// It pauses all the time, or its disk is far slower than the others'.
+        /// It pauses all the time, or its disk or link is far slower than the others'.
         public var isSlow = false
+        /// An origin has left it behind for its slow link, and it has not caught up.
+        public var isLinkSlow: Bool = false
+        public var link: LinkReport = LinkReport()
         /// It is heard here, and does not hear this replica.
         public var isDeaf = false
         /// How far its wall clock is ahead of the members' median, or behind it; `nil`: not known.
@@ -221,7 +224,12 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Which way batches take, and why.
     public var waySentence: String {
         let deaf = members.indices.filter { members[$0].isByUnicast }
+        let lossy = members.indices.filter { members[$0].link.isMulticastLossy }.map(String.init)
         switch way {
+        case .multicast where !lossy.isEmpty, .ringForRoom where !lossy.isEmpty:
+            let how = way == .multicast ? "in copies of their own to \(deaf.count) of the replicas" : "along a ring"
+            return
+                "batches go \(how), since multicast loses too many packets on the way to replica \(lossy.joined(separator: ", "))"
         case .unicast: return "batches go by unicast, as it is configured"
         case .ring: return "batches go along a ring, as it is configured"
         case .ringForRoom:

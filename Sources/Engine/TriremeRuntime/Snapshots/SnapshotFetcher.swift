@@ -314,6 +314,10 @@ struct SnapshotFetcher: ~Copyable {
         // The receiver's disk sets the pace where it is the slowest, and has its pauses.
         guard log.snapshotBlock != nil, !asked.isEmpty || now >= resumeAt else { return }
         if pieces.firstMissing(in: asked) != nil {
+            // On a slow link a piece takes longer than the timeout.
+            if let packets = network.packets {
+                dueAt = max(dueAt, packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + pullTimeout(core))
+            }
             guard dueAt <= now else { return }
             attempts += 1
             window.noteLoss()

@@ -33,7 +33,8 @@ struct SnapshotServer: ~Copyable {
     }
     private let pinned = Pinned()
     private let settings: EngineSettings
-    private var blocks: InlineArray<2, Block> = [Block(), Block()]
+    /// A block stays until its pieces are confirmed. Between hosts, there are enough blocks for the largest window.
+    private var blocks: [Block]
     private var jobs = InlineArray<16, Job>(repeating: Job())
     private var active = 0
     /// Whether another replica is being given a snapshot.
@@ -61,21 +62,24 @@ struct SnapshotServer: ~Copyable {
         self.settings = settings
         self.blockBytes = blockBytes
         share = LinkShare(settings, burstBytes: 256 << 10)
-        memory = .allocate(byteCount: 2 * blockBytes, alignment: Limits.pageBytes)
+        blocks = Array(repeating: Block(), count: settings.holdsSentBatches ? 6 : 2)
+        memory = .allocate(byteCount: blocks.count * blockBytes, alignment: Limits.pageBytes)
     }
     /// Memory that the disk may still write into is never freed.
-    deinit { if !blocks[0].isReading, !blocks[1].isReading { memory.deallocate() } }
+    deinit { if !isReading { memory.deallocate() } }
 
     private func base(_ i: Int) -> UnsafeMutableRawPointer { memory + i * blockBytes }
-    private var isReading: Bool { blocks[0].isReading || blocks[1].isReading }
+    private var isReading: Bool { blocks.contains(where: \.isReading) }
 
     /// The place of a block, if it is here or on its way.
     private func place(_ name: SnapshotName, _ number: UInt64) -> Int? {
-        (0..<2).first { blocks[$0].name == name && blocks[$0].number == number }
+        blocks.indices.first { blocks[$0].name == name && blocks[$0].number == number }
     }
     /// A place for another block: nobody reads from it, and it was used longest ago.
     private func victim() -> Int? {
-        (0..<2).filter { !blocks[$0].isReading && blocks[$0].sends == 0 }.min { blocks[$0].usedAt < blocks[$1].usedAt }
+        blocks.indices.filter { !blocks[$0].isReading && blocks[$0].sends == 0 }.min {
+            blocks[$0].usedAt < blocks[$1].usedAt
+        }
     }
     private mutating func end(_ member: Int) {
         if jobs[member].isActive { active -= 1 }
@@ -151,7 +155,7 @@ struct SnapshotServer: ~Copyable {
         dueAt = .max
         guard active > 0 else { return }
         share.refill(now: now, network, counters, isWhole: isUrgent)
-        if isUrgent { resumeAt = now }
+        if isUrgent || (network.packets != nil && log.isIdle) { resumeAt = now }
         for member in members where jobs[member.index].isActive {
             let job = jobs[member.index]
             guard let file = log.snapshot(named: job.name) else {
@@ -187,20 +191,22 @@ struct SnapshotServer: ~Copyable {
         let total = file.bytes(jobs[member].block)
         while jobs[member].offset < min(total, jobs[member].end) {
             let job = jobs[member]
+            // Each piece that ends brings another turn.
+            guard network.packets?.backlog(of: ReplicaID(member)) ?? 0 < 2 * PacketTransport.heldBatches else { return }
             let bytes = min(settings.pieceBytes, min(total, job.end) - job.offset)
-            guard share.take(bytes) else {
+            guard network.packets != nil || share.take(bytes) else {
                 dueAt = min(dueAt, now + share.wait(for: bytes))
                 return
             }
             let payload = base(i) + job.offset
             let piece = SnapshotPiece(tag: job.name.tag, block: job.block, offset: UInt32(job.offset))
-            blocks[i].sends += 1
+            let frame = piece.frame(payloadBytes: bytes, checksum: trm_crc32c(0, payload, bytes))
             jobs[member].offset += bytes
+            if network.packets?.isDelivering(frame, to: ReplicaID(member)) == true { continue }
+            blocks[i].sends += 1
             counters.snapshotPiecesSent += 1
             counters.snapshotBytesSent += UInt64(bytes)
-            network.send(
-                piece.frame(payloadBytes: bytes, checksum: trm_crc32c(0, payload, bytes)), payload: payload,
-                to: ReplicaID(member), token: SendToken.snapshotBlock(i).word)
+            network.send(frame, payload: payload, to: ReplicaID(member), token: SendToken.snapshotBlock(i).word)
         }
         guard jobs[member].end > total, jobs[member].block + 1 < file.blocks else { return end(member) }
         (jobs[member].block, jobs[member].offset, jobs[member].end) = (

@@ -68,17 +68,19 @@ extension Framing {
 
     /// Encrypts a batch, whole or in fragments, while ``encrypts`` holds. The cipher's pass is the only copy.
     ///
-    /// - Parameter buffer: of ``EncryptedFrame/bytesMaximum``.
+    /// - Parameters:
+    ///   - buffer: of ``EncryptedFrame/bytesMaximum``.
+    ///   - run: the part of the batch, and the numbers of its fragments.
     package func encrypt(
         _ batch: BatchDescriptor, header: UnsafeRawPointer, payload: UnsafeRawPointer, for recipients: UInt16,
-        into buffer: UnsafeMutableRawPointer
+        into buffer: UnsafeMutableRawPointer, run: PacketRun? = nil
     ) -> EncryptedFrame {
         let channel = encryption!.sending!
         let (common, text, headerBytes) = (
             EncryptedMessage.commonBytes, EncryptedMessage.textOffset, Limits.headerBytes
         )
         let frameBytes = headerBytes + Int(batch.payloadBytes)
-        guard !plan.fitsWhole(frameBytes: frameBytes) else {
+        if run?.isWhole ?? plan.fitsWhole(frameBytes: frameBytes) {
             buffer.copyMemory(from: header, byteCount: common)
             channel.encrypt(
                 EncryptedMessage(buffer, count: frameBytes), for: recipients,
@@ -87,11 +89,13 @@ extension Framing {
             return EncryptedFrame(
                 bytes: UnsafeMutableRawBufferPointer(start: buffer, count: frameBytes), plan: plan, isWhole: true)
         }
-        var (offset, next) = (0, buffer)
-        while offset < frameBytes {
-            let slice = min(plan.sliceBytes - EncryptedMessage.addedFragmentBytes, frameBytes - offset)
+        let range = run?.range ?? 0..<frameBytes
+        var (offset, next) = (range.lowerBound, buffer)
+        while offset < range.upperBound {
+            let tag = run?.tag(ofPacket: (next - buffer) / plan.segmentBytes)
+            let slice = min(plan.sliceBytes - EncryptedMessage.addedFragmentBytes, range.upperBound - offset)
             let rest = WireFormat.fragmentHeaderBytes - common
-            writeHeader(ofFragment: batch, offset: offset, sliceBytes: slice, to: next)
+            writeHeader(ofFragment: batch, offset: offset, sliceBytes: slice, tag: tag, to: next)
             (next + text).copyMemory(from: next + common, byteCount: rest)
             (next + text + rest).initializeMemory(as: UInt8.self, repeating: 0, count: headerBytes - text - rest)
             let ofHeader = max(0, min(headerBytes - offset, slice))

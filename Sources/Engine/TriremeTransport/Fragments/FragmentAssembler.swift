@@ -15,15 +15,26 @@ public struct FragmentAssembler: ~Copyable {
         var wasCopied: Bool = false
         var buffer: ProvidedBuffer
         var cells: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+
+        func holds(_ fragment: FragmentHeader) -> Bool {
+            sequence == fragment.sequence && generation == fragment.generation
+        }
     }
+    /// A lane may always have so many incomplete frames. More of them must leave some buffers free, which other lanes' repairs need.
+    public static var leastSlots: Int { 4 }
+    private static var reservedBuffers: Int { 16 }
+    /// Longer than a sender takes to repeat a packet.
+    private static var expiryNanoseconds: UInt64 { 1_000_000_000 }
 
     public let slotsPerLane: Int
     private let slots: UnsafeMutablePointer<Slot>
     private var clock: UInt64 = 0
+    /// The slot that each lane has used last.
+    private var latestOfLane: InlineArray<16, Int> = InlineArray(repeating: 0)
+    /// When frames expire next that got nothing after this reading of ``clock``.
+    private var expiry: (at: UInt64, clock: UInt64) = (0, 0)
 
-    /// Four frames of a lane may be incomplete at a time: fragments of one frame leave together, so more than two are
-    /// so only after a loss, and a loss is repaired as a whole.
-    public init(slotsPerLane: Int = 4) {
+    public init(slotsPerLane: Int = leastSlots) {
         self.slotsPerLane = slotsPerLane
         let count = (Limits.snapshotLane + 1) * slotsPerLane
         slots = .allocate(capacity: count)
@@ -95,21 +106,29 @@ public struct FragmentAssembler: ~Copyable {
         for fragment: FragmentHeader, free: inout BufferStack, counters: inout TransportCounters
     ) -> Int? {
         let first = fragment.lane.index * slotsPerLane
-        var chosen = first
+        let latest = first + latestOfLane[fragment.lane.index]
+        if slots[latest].inUse, slots[latest].holds(fragment) { return latest }
+        var (chosen, completed, incomplete) = (first, Int?.none, 0)
         for index in first..<first + slotsPerLane {
             let slot = slots + index
-            guard slot.pointee.inUse else {
-                if slots[chosen].inUse { chosen = index }
-                continue
+            if slot.pointee.holds(fragment) {
+                latestOfLane[fragment.lane.index] = index - first
+                if slot.pointee.inUse { return index }
+                if slot.pointee.cellsMissing == 0 { completed = index }
             }
-            if slot.pointee.sequence == fragment.sequence, slot.pointee.generation == fragment.generation {
-                return index
-            }
-            if slots[chosen].inUse, slot.pointee.touched < slots[chosen].touched { chosen = index }
+            if slot.pointee.inUse { incomplete += 1 }
+            let isAlike = slot.pointee.inUse == slots[chosen].inUse
+            if isAlike ? slot.pointee.touched < slots[chosen].touched : !slot.pointee.inUse { chosen = index }
         }
+        // A needless repeat would otherwise begin a frame that never ends. A batch that was requested again is not marked as a repeat.
+        if let completed, fragment.tag?.isRepeat == true { return completed }
         if slots[chosen].inUse { abandon(chosen, free: &free, counters: &counters) }
-        if free.count == 0, let oldest = oldest() { abandon(oldest, free: &free, counters: &counters) }
+        if free.count == 0 || (incomplete > Self.leastSlots && free.count < Self.reservedBuffers), let oldest = oldest()
+        {
+            abandon(oldest, free: &free, counters: &counters)
+        }
         guard let buffer = free.pop() else { return nil }
+        latestOfLane[fragment.lane.index] = chosen - first
         slots[chosen].inUse = true
         slots[chosen].generation = fragment.generation
         slots[chosen].sequence = fragment.sequence
@@ -132,6 +151,15 @@ public struct FragmentAssembler: ~Copyable {
             slot.cells[word] |= mask
         }
         return new
+    }
+
+    mutating func expire(now: UInt64, free: inout BufferStack, counters: inout TransportCounters) {
+        guard now >= expiry.at else { return }
+        for index in 0..<(Limits.snapshotLane + 1) * slotsPerLane
+        where slots[index].inUse && slots[index].touched <= expiry.clock {
+            abandon(index, free: &free, counters: &counters)
+        }
+        expiry = (now + Self.expiryNanoseconds, clock)
     }
 
     private func oldest() -> Int? {

@@ -5,6 +5,12 @@ public enum PathChange: Equatable, Sendable {
     /// This member hears no multicast of this replica, and is sent its own copy of everything.
     case unicast(ReplicaID)
     case multicast(ReplicaID)
+    /// This member loses so much of the multicast, and not of unicast, that it gets copies of the batches.
+    case lossyMulticast(ReplicaID, lossPercent: Int)
+    /// This member loses so many packets that they leave from another source port.
+    case newPort(ReplicaID, ofMulticast: Bool, lossPercent: Int)
+    /// Batches no longer wait for this member, whose link carries only so much.
+    case slowLink(ReplicaID, bytesPerSecond: UInt64)
     /// Batches are cut for this MTU from now on. `narrowest` is the member on whose account, `before` the MTU until now.
     case mtu(Int, before: Int, narrowest: ReplicaID)
 }
@@ -18,10 +24,23 @@ public struct PathReport: Sendable {
     private var mtuBytes: Int
     private var latest: (mtuBytes: Int, since: UInt64)
     private var dueAt: UInt64 = 0
+    /// A way that stays lossy gets a new port each second. The log says so once a minute.
+    private static var portsNanoseconds: UInt64 { 60_000_000_000 }
+    private var portsQuietUntil: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+    private var added: [PathChange] = []
 
     public init(mtuBytes: Int) {
         self.mtuBytes = mtuBytes
         latest = (mtuBytes, 0)
+    }
+
+    /// Adds a change that the receipts have shown.
+    public mutating func add(_ change: PathChange, now: UInt64) {
+        if case .newPort(let member, _, _) = change {
+            guard now >= portsQuietUntil[member.index] else { return }
+            portsQuietUntil[member.index] = now + Self.portsNanoseconds
+        }
+        added.append(change)
     }
 
     /// The next change to tell, if any.
@@ -29,6 +48,7 @@ public struct PathReport: Sendable {
         now: UInt64, unicastMembers: @autoclosure () -> UInt16, mtuBytes found: @autoclosure () -> Int,
         narrowest: @autoclosure () -> ReplicaID
     ) -> PathChange? {
+        guard added.isEmpty else { return added.removeFirst() }
         guard now >= dueAt else { return nil }
         let present = unicastMembers()
         let changed = self.unicastMembers ^ present

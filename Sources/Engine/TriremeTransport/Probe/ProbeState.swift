@@ -70,6 +70,12 @@ public struct ProbeReply: Equatable, Sendable {
         bytes.store(boot, at: 0)
         for way in 0..<3 { bytes.store(heard[way], at: 8 + 8 * way) }
     }
+    var lacksUnicast: Bool {
+        let (multicast, unicast) = (
+            heard[Int(ProbeWay.controlMulticast.rawValue)], heard[Int(ProbeWay.unicast.rawValue)]
+        )
+        return multicast - min(multicast, unicast) >= ProbeState.lossesInRow
+    }
     public static func == (a: Self, b: Self) -> Bool {
         a.boot == b.boot && a.heard[0] == b.heard[0] && a.heard[1] == b.heard[1] && a.heard[2] == b.heard[2]
     }

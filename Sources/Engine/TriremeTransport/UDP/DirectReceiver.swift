@@ -148,7 +148,9 @@ struct DirectReceiver: ~Copyable {
             let bytes = UnsafeRawBufferPointer(datagram)
             var expected = first
             (expected.offset, expected.sliceBytes) = (first.offset + offset, bytes.count - Self.headerBytes)
-            if !FragmentHeader.isPlain(bytes.bytes) || FragmentHeader(reading: bytes.bytes) != expected {
+            let found = FragmentHeader(reading: bytes.bytes)
+            expected.tag = found.tag
+            if !FragmentHeader.isPlain(bytes.bytes) || found != expected {
                 isUnbroken = false
             }
         }

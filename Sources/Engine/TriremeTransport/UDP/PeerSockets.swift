@@ -22,6 +22,8 @@ struct PeerSockets: ~Copyable {
     private var heardAt = InlineArray<16, UInt64>(repeating: 0)
     private var confirmed = InlineArray<16, (number: UInt64, at: UInt64)>(repeating: (0, 0))
     private let firstFile: UInt32
+    /// The members for which the shared socket's port has lost packets.
+    private var unshared: MemberSet = MemberSet()
 
     /// - Parameter firstFile: of ``files`` places in the ring's registered files.
     init(
@@ -40,20 +42,21 @@ struct PeerSockets: ~Copyable {
         ring: OpaquePointer
     ) throws(TransportError) {
         for use in Use.allCases where descriptors[Self.place(member.index, use)] < 0 {
-            var socket = Sockets.sendOptions(options, interface: interface)
-            if use == .batches {
-                socket.segment_bytes = Sockets.segmentBytes(plan, offloads: options.segmentationOffload)
-            }
-            let place = Self.place(member.index, use)
-            let descriptor = try Sockets.open(socket, groups: [])
-            do {
-                try Sockets.register(descriptor, at: firstFile + UInt32(place), with: ring)
-            } catch {
-                close(descriptor)
-                throw error
-            }
-            descriptors[place] = descriptor
+            try renew(use, to: member, options, interface: interface, plan: plan, ring: ring)
         }
+    }
+    /// Opens one socket, with another source port than the one that it replaces.
+    mutating func renew(
+        _ use: Use, to member: ReplicaID, _ options: UDPNetworkOptions, interface: trm_interface, plan: FragmentPlan,
+        ring: OpaquePointer
+    ) throws(TransportError) {
+        let place = Self.place(member.index, use)
+        let socket =
+            use == .batches
+            ? Sockets.batchOptions(options, interface: interface, plan: plan)
+            : Sockets.sendOptions(options, interface: interface)
+        if use == .batches, descriptors[place] >= 0 { unshared.insert(member) }
+        try Sockets.replace(&descriptors[place], by: socket, at: firstFile + UInt32(place), with: ring)
     }
 
     deinit {
@@ -68,7 +71,11 @@ struct PeerSockets: ~Copyable {
     }
     static let flags = UInt32(MSG_DONTWAIT)
 
-    func isReached(_ member: Int, now: UInt64) -> Bool {
+    /// The registered file for a member's batches; `nil`: the shared one.
+    func fileForBatches(to member: Int, now: UInt64) -> UInt32? {
+        isReached(member, now: now) && !unshared.contains(ReplicaID(member)) ? nil : file(to: member, .batches)
+    }
+    private func isReached(_ member: Int, now: UInt64) -> Bool {
         now <= heardAt[member] + Self.silenceNanoseconds && now <= confirmed[member].at + Self.confirmationNanoseconds
     }
     mutating func heard(_ member: ReplicaID, now: UInt64) { heardAt[member.index] = now }

@@ -18,6 +18,8 @@ public struct Sockets: ~Copyable {
 
     public private(set) var descriptors: InlineArray<4, Int32> = InlineArray(repeating: -1)
     private(set) var interface: trm_interface
+    /// The lanes whose groups for batches this replica has left, since they would flood its link.
+    private(set) var leftLanes: MemberSet = MemberSet()
 
     public init(
         _ options: UDPNetworkOptions, interface: trm_interface, plan: FragmentPlan, joined: Bool, timed: Bool
@@ -58,10 +60,38 @@ public struct Sockets: ~Copyable {
         unicast.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
         descriptors[Role.unicast.rawValue] = try Self.open(unicast, groups: []) { Self.absence(of: member, $0) }
 
-        var transmit = Self.sendOptions(options, interface: interface)
-        // Own batches may fit one datagram each, and those of others not, which are sent for repair.
-        transmit.segment_bytes = Self.segmentBytes(plan, offloads: options.segmentationOffload)
+        let transmit = Self.batchOptions(options, interface: interface, plan: plan)
         descriptors[Role.transmit.rawValue] = try Self.open(transmit, groups: [])
+    }
+
+    static func batchOptions(_ options: UDPNetworkOptions, interface: trm_interface, plan: FragmentPlan)
+        -> trm_udp_options
+    {
+        var socket = sendOptions(options, interface: interface)
+        // Own batches may fit one datagram each, and those of others not, which are sent for repair.
+        socket.segment_bytes = segmentBytes(plan, offloads: options.segmentationOffload)
+        // One lost IP fragment loses the whole datagram, and the rest fills the receiver's kernel for half a minute.
+        socket.dont_fragment = true
+        return socket
+    }
+
+    /// Gives multicast batches another source port. No send may wait for the present socket.
+    mutating func renewTransmit(_ options: UDPNetworkOptions, plan: FragmentPlan, ring: OpaquePointer)
+        throws(TransportError)
+    {
+        let (socket, place) = (Self.batchOptions(options, interface: interface, plan: plan), Role.transmit.rawValue)
+        try Self.replace(&descriptors[place], by: socket, at: options.firstFile + UInt32(place), with: ring)
+    }
+    /// Opens a socket in the place of another one, or of -1. The former one stays if that fails.
+    static func replace(
+        _ descriptor: inout Int32, by options: trm_udp_options, at place: UInt32, with ring: OpaquePointer
+    )
+        throws(TransportError)
+    {
+        var unused = try open(options, groups: [])
+        defer { if unused >= 0 { close(unused) } }
+        try register(unused, at: place, with: ring)
+        swap(&descriptor, &unused)
     }
 
     /// The options of a socket that only sends.
@@ -127,6 +157,15 @@ public struct Sockets: ~Copyable {
         _ = trm_udp_cut(self[.transmit], Self.segmentBytes(plan, offloads: offloads))
     }
 
+    /// Leaves the groups for these lanes' batches, and joins again those that it had left before.
+    mutating func leave(_ lanes: MemberSet, _ options: UDPNetworkOptions) {
+        for lane in lanes.subtracting(leftLanes) {
+            trm_udp_leave(self[.data], options.multicastAddress + UInt32(lane.index), interface.index)
+        }
+        let back = exchange(&leftLanes, with: lanes).subtracting(lanes)
+        if !back.isEmpty { _ = rejoin(options, lanes: back.bits & options.joinedLanes) }
+    }
+
     /// Joins the groups of some lanes anew, and multicasts through the interface as it is now. False while there is none.
     mutating func rejoin(_ options: UDPNetworkOptions, lanes: UInt16) -> Bool {
         guard let found = try? Self.find(interface: options.interface), found.up else { return false }
@@ -135,6 +174,7 @@ public struct Sockets: ~Copyable {
         for role in Role.allCases {
             let first = options.multicastAddress + (role == .control ? 16 : 0)
             let receives = role == .data || role == .control
+            let lanes = role == .data ? lanes & ~leftLanes.bits : lanes
             let joined = (0..<Limits.members).filter { receives && lanes & 1 << UInt16($0) != 0 }
             let groups = joined.map { first + UInt32($0) }
             groups.withUnsafeBufferPointer { list in

@@ -11,6 +11,7 @@ public enum TransportToken {
         case sendBatch = 2
         /// A socket that ``DirectReceiver`` reads has a datagram.
         case readable = 3
+        case sendRun = 4
     }
 
     @inlinable public static func isOurs(_ token: UInt64) -> Bool { token >> 56 == ringClass }

@@ -22,10 +22,13 @@ extension UDPNetwork {
 
     mutating func sendControl(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to destinations: UInt16) {
         precondition(body.count <= Limits.controlBodyBytes)
+        if kind.rawValue >= DatagramKind.status.rawValue {
+            packetSends?.addressed.bits |= destinations & Transmission.multicastBit == 0 ? destinations : others
+        }
         guard !join(kind, body, destinations) else { return }
         var next = OpenDatagram(
             destinations: destinations, level: level, bytes: framing.controlHeaderBytes + body.count,
-            most: Self.sharedBytes)
+            most: min(Self.sharedBytes, plan.segmentBytes))
         var rest = destinations
         var first: Int?
         while rest != 0 {
@@ -63,7 +66,7 @@ extension UDPNetwork {
 
     /// Puts a message behind the one before, if that goes to the same members and the kernel has not taken it yet. All members have to
     /// know how to read that.
-    private mutating func join(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ destinations: UInt16) -> Bool {
+    mutating func join(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ destinations: UInt16) -> Bool {
         let (start, count) = (lastControl.bytes, framing.controlHeaderBytes + body.count)
         guard destinations != 0, lastControl.destinations == destinations, lastControl.level == level,
             start + count <= lastControl.most, probes.singly == 0, trm_ring_is_open(ring, lastControl.mark)

@@ -11,12 +11,14 @@ extension UDPNetwork {
     private static var interfaceCheckNanoseconds: UInt64 { 1_000_000_000 }
 
     /// Loopback carries what its interface says.
-    var asksPaths: Bool { !sockets.interface.loopback }
+    var asksPaths: Bool { packetSends != nil }
     /// Bytes that the next datagrams may have, IP's header included.
     public var mtuBytes: Int { paths.mtuBytes }
 
     /// Members that are sent their own copies, one bit each.
-    public var unicastMembers: UInt16 { options.unicastOnly ? others : probes.unicastMembers }
+    public var unicastMembers: UInt16 {
+        options.unicastOnly ? others : probes.unicastMembers | (packets?.lossyMembers.bits ?? 0)
+    }
 
     public mutating func move(_ member: ReplicaID, to address: UInt32) {
         // A replica that runs keeps the address that its sockets have.
@@ -40,14 +42,13 @@ extension UDPNetwork {
         others = next
         probes.follow(others: next, now: now)
         paths.keepOnly(next)
+        packetSends?.transport.follow(others: MemberSet(bits: next))
         framing.encryption?.follow(others: next)
         watchAt = now
         guard added != 0 else { return }
         // Without its own sockets a member is sent to through the shared ones. Without its groups it is heard by unicast, and they are joined again.
-        var current = options
-        current.segmentationOffload = offloads
         for member in MemberSet(bits: added) {
-            try? peerSockets.open(to: member, current, interface: sockets.interface, plan: plan, ring: ring)
+            try? peerSockets.open(to: member, options, interface: sockets.interface, plan: plan, ring: ring)
         }
         _ = sockets.rejoin(options, lanes: added & options.joinedLanes)
     }
@@ -110,7 +111,7 @@ extension UDPNetwork {
     // MARK: How long a datagram may be
 
     private mutating func askPaths() {
-        readInterface()
+        readInterface(isRefused: false)
         guard let round = paths.begin(now: now) else { return }
         for peer in 0..<Limits.members where others & 1 << UInt16(peer) != 0 {
             var sizes = paths.questions(to: ReplicaID(peer))
@@ -133,13 +134,20 @@ extension UDPNetwork {
         }
     }
 
-    private mutating func readInterface() {
-        guard let mtu = sockets.interfaceMTU() else { return }
-        paths.limit(to: min(mtu, options.mtuBytes ?? .max), now: now)
+    /// Reading the routes takes several system calls for each member, so it waits for a sign that they carry less than the interface.
+    private mutating func readInterface(isRefused: Bool) {
+        guard var mtu = sockets.interfaceMTU().map({ min($0, options.mtuBytes ?? .max) }) else { return }
+        if isRefused || mtu != paths.ceiling {
+            var interface = sockets.interface
+            interface.mtu_bytes = UInt32(mtu)
+            mtu = HostLink(options, interface: interface).mtuBytes
+        }
+        paths.limit(to: mtu, now: now)
     }
 
     /// Cuts frames for what the paths carry, if that has changed.
     mutating func cutForPaths() {
+        let offloads = options.segmentationOffload
         let next = FragmentPlan(mtuBytes: mtuBytes, segmentationOffload: offloads)
         guard next != plan else { return }
         // What was made for the kernel to cut has to be with it before the socket cuts otherwise.
@@ -156,15 +164,15 @@ extension UDPNetwork {
         // The local kernel also refuses frames that were in flight when the plan changed.
         guard cutAt == 0 || now > cutAt + 10_000_000 else { return }
         let before = paths.ceiling
-        readInterface()
+        readInterface(isRefused: true)
         watchAt = min(watchAt, paths.deadline)
         if paths.ceiling < before { cutForPaths() } else { stopOffloading() }
     }
 
     /// Cuts frames here from now on. While the socket has a segment size the kernel refuses single datagrams, too. It costs speed only.
     public mutating func stopOffloading() {
-        guard offloads, plan.fragmentsPerSend > 1 else { return }
-        offloads = false
+        guard options.segmentationOffload, plan.fragmentsPerSend > 1 else { return }
+        options.segmentationOffload = false
         counters.segmentationOffloadsRefused &+= 1
         cutForPaths()
     }

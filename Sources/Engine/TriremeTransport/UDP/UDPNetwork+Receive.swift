@@ -58,7 +58,8 @@ extension UDPNetwork {
             if let buffer = received.pop() {
                 open(buffer)
             } else if !pieces || !readDirectly() {
-                return nil
+                guard let sends = packetSends, let token = endReceiving(sends.transport) else { return nil }
+                return .sent(token: token)
             }
         }
     }
@@ -123,6 +124,7 @@ extension UDPNetwork {
         let (message, count) = framing.receive(
             open.datagram, from: open.source, free: &free, spare: spare, isPlaced: open.isPlaced, counters: &counters)
         current!.pass(count)
+        packetSends?.transport.note(message, arrivedAt: open.arrivedAt)
         switch message {
         case .unknownSender(let sender, let membership):
             if isFirst {
@@ -165,7 +167,7 @@ extension UDPNetwork {
             addresses.heard(batch.from, from: open.source)
             counters.batchDatagramsReceived &+= 1
             counters.batchBytesReceived &+= UInt64(count)
-            noteArrival(batch, open.arrivedAt)
+            advised.note(batch, arrivedAt: open.arrivedAt, now: now)
             if isProvided {
                 keepRest()
                 return hand(up: ProvidedBuffer(number: UInt32(open.number), address: open.payload), batch)
@@ -177,7 +179,7 @@ extension UDPNetwork {
             counters.batchesCopied &+= 1
             buffer.address.copyMemory(from: open.payload, byteCount: count)
             return hand(up: buffer, batch)
-        case .fragment(let from, let whole):
+        case .fragment(let from, let whole, _):
             addresses.heard(from, from: open.source)
             counters.batchDatagramsReceived &+= 1
             counters.batchBytesReceived &+= UInt64(count)
@@ -185,7 +187,7 @@ extension UDPNetwork {
             // The spare buffer was taken, and must not go back to the kernel.
             if spare != nil { current = nil }
             guard let (batch, buffer) = whole else { return nil }
-            noteArrival(batch, open.arrivedAt)
+            advised.note(batch, arrivedAt: open.arrivedAt, now: now)
             return hand(up: buffer, batch)
         }
     }
@@ -214,13 +216,6 @@ extension UDPNetwork {
         counters[reason] &+= 1
     }
 
-    private mutating func noteArrival(_ batch: Framing.Batch, _ arrivedAt: UInt64) {
-        guard paces else { return }
-        let isShort = batch.descriptor.due.isSet && batch.sentAt > 0
-        let sentAt = isShort ? BatchHeader.wholeTime(batch.sentAt, near: arrivedAt) : batch.sentAt
-        advisor.arrived(from: batch.from, bytes: batch.frameBytes, sentAt: sentAt, arrivedAt: arrivedAt, now: now)
-    }
-
     private mutating func hand(up buffer: ProvidedBuffer, _ batch: Framing.Batch) -> Arrival {
         provided[Int(buffer.number)] = nil
         return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
@@ -229,7 +224,9 @@ extension UDPNetwork {
     private mutating func answer(
         _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ from: ReplicaID, messageBytes: Int
     ) {
-        if kind == .probe, let probe = Probe(reading: body.bytes) {
+        if kind == .receipt || kind == .slowLinks {
+            packetSends?.transport.take(kind, body, from: from, counters: &counters)
+        } else if kind == .probe, let probe = Probe(reading: body.bytes) {
             counters.probesReceived &+= 1
             probes.received(probe, from: from, now: now)
             if probe.answersPaths, asksPaths { paths.met(from, boot: probe.boot, now: now) }
@@ -237,9 +234,11 @@ extension UDPNetwork {
             probes.received(reply, from: from, now: now)
             if reply.boot == probes.boot {
                 peerSockets.noteReply(of: from, unicastProbe: reply.heard[Int(ProbeWay.unicast.rawValue)], now: now)
+                // Multicast arrives and this socket's flow does not, so the member misses its receipts. Another port may take another link.
+                if packets != nil, reply.lacksUnicast { renewSocket(.control, to: from) }
             }
         } else if kind == .rateAdvice, let advice = RateAdvice(reading: body.bytes) {
-            pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)
+            advised.pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)
         } else if kind == .pathQuestion, let question = PathQuestion(reading: body.bytes),
             messageBytes >= question.datagramBytes
         {

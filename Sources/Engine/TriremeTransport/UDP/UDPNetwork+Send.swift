@@ -33,11 +33,17 @@ extension UDPNetwork {
     }
 
     public mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32) {
+        guard !add(batch, payload, token, to: .group) else { return }
         begin(batch, payload, token, to: destinations)
     }
 
     public mutating func send(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to peer: ReplicaID, token: UInt32) {
+        guard !add(batch, payload, token, to: .catchUp(peer)) else { return }
         begin(batch, payload, token, to: others & 1 << UInt16(peer.rawValue), isAwaited: true)
+    }
+
+    public mutating func pass(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to peer: ReplicaID, token: UInt32) {
+        if !add(batch, payload, token, to: .hop(peer)) { send(batch, payload: payload, to: peer, token: token) }
     }
 
     /// Where "all other members" are: the group, if anybody hears it, and those by name that do not.
@@ -78,7 +84,7 @@ extension UDPNetwork {
     mutating func pump() {
         while let index = transmissions.waiting.first {
             // Only between frames: a frame's fragments arrive together or not at all.
-            guard transmissions[index].offset > 0 || pacer.mayLeave(now: now) else { return }
+            guard transmissions[index].offset > 0 || advised.pacer.mayLeave(now: now) else { return }
             guard issueOne(index) else { return }
             if transmissions[index].destinations == 0 { _ = transmissions.waiting.pop() }
         }
@@ -90,11 +96,9 @@ extension UDPNetwork {
         var transmission = transmissions[index]
         let bit = transmission.destinations.trailingZeroBitCount
         let byMulticast = 1 << UInt16(bit) == Transmission.multicastBit
-        if transmission.offset == 0 {
-            transmission.address =
-                byMulticast ? options.multicastAddress + UInt32(options.origin.me.index) : addresses.next(for: bit)
-        }
-        let port = byMulticast ? options.port : options.port + 2 + UInt16(bit)
+        let member = byMulticast ? nil : bit
+        if transmission.offset == 0 { transmission.address = nextBatchAddress(of: member) }
+        let port = batchPort(of: member)
         guard let slot = batchSlots.take(to: transmission.address, port: port, note: index) else { return false }
         let (bytes, fragments) =
             if let encrypted = transmission.encrypted {
@@ -105,39 +109,54 @@ extension UDPNetwork {
                     offset: &transmission.offset, fragmentHeaders: batchSlots.bytes(slot)
                 ) { batchSlots.append(slot, $0, $1) }
             }
-        let own = byMulticast || peerSockets.isReached(bit, now: now) ? nil : peerSockets.file(to: bit, .batches)
-        let (file, flags) =
-            own.map { ($0, PeerSockets.flags) } ?? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
-        let token = TransportToken.make(.sendBatch, slot)
-        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, token) == 0 else {
-            batchSlots.release(slot)
-            return false
-        }
+        guard submit(batchSlot: slot, to: member, as: .sendBatch) else { return false }
         if transmission.isAtEnd, transmission.destinations.nonzeroBitCount == 1 {
-            pacer.left(bytes: transmission.frameBytes, to: transmission.receivers, now: now)
+            advised.pacer.left(bytes: transmission.frameBytes, to: transmission.receivers, now: now)
         }
         if byMulticast, fragments == 0 { openBehind(bytes, slot: slot) }
         transmission.inFlight += 1
         let destination = transmission.destinations & (0 &- transmission.destinations)
-        let meant = UInt64(max(fragments, 1)) * copies(of: destination)
-        counters.copiesSent &+= meant
-        counters.batchDeliveriesMeant &+= meant
+        count(bytes: bytes, fragments: fragments, receivers: copies(of: destination))
         if transmission.isAtEnd {
             transmission.destinations &= transmission.destinations - 1
             transmission.offset = 0
         }
         transmissions[index] = transmission
+        return true
+    }
+
+    /// `nil` stands for this replica's multicast group.
+    mutating func nextBatchAddress(of member: Int?) -> UInt32 {
+        member.map { addresses.next(for: $0) } ?? options.multicastAddress + UInt32(options.origin.me.index)
+    }
+    func batchPort(of member: Int?) -> UInt16 { member.map { options.port + 2 + UInt16($0) } ?? options.port }
+
+    /// Releases the slot if the ring is full.
+    mutating func submit(batchSlot slot: Int, to member: Int?, as kind: TransportToken.Kind) -> Bool {
+        let own = member.flatMap { peerSockets.fileForBatches(to: $0, now: now) }
+        let (file, flags) =
+            own.map { ($0, PeerSockets.flags) } ?? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
+        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, TransportToken.make(kind, slot)) != 0 else {
+            return true
+        }
+        batchSlots.release(slot)
+        return false
+    }
+
+    mutating func count(bytes: Int, fragments: Int, receivers: UInt64) {
+        let meant = UInt64(max(fragments, 1)) * receivers
+        counters.copiesSent &+= meant
+        counters.batchDeliveriesMeant &+= meant
         counters.batchDatagramsSent &+= UInt64(max(fragments, 1))
         counters.fragmentsSent &+= UInt64(fragments)
         counters.batchBytesSent &+= UInt64(bytes)
-        return true
     }
 
     /// Stamps and encrypts a frame before its first send. False if that has to wait for a completion.
     private mutating func prepare(_ index: Int) -> Bool {
         var transmission = transmissions[index]
         defer { transmissions[index] = transmission }
-        if paces, !transmission.isStamped {
+        if packetSends != nil, !transmission.isStamped {
             // Later copies of the frame carry the time of the first: the kernel may be reading it.
             framing.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
             transmission.isStamped = true
@@ -178,7 +197,10 @@ extension UDPNetwork {
 
     // MARK: pacing
 
-    public mutating func pace(for members: MemberSet) { pacer.heed(members, now: now) }
+    public mutating func pace(by terms: PacingTerms) {
+        advised.pacer.heed(terms.acceptors, now: now)
+        packetSends?.transport.follow(terms)
+    }
 
     mutating func send(_ advice: RateAdvice) {
         counters.advicesSent &+= 1
@@ -204,7 +226,11 @@ extension UDPNetwork {
             }
             announceName(boot: boot)
         }
-        while let (peer, reply) = probes.replyDue(now: now, isLate: isLate) {
+        while case (let peer, var reply)? = probes.replyDue(now: now, isLate: isLate) {
+            // A group that this replica has left is not a fault of the network.
+            if sockets.leftLanes.contains(peer) {
+                reply.heard[Int(ProbeWay.dataMulticast.rawValue)] = reply.heard[Int(ProbeWay.controlMulticast.rawValue)]
+            }
             counters.probeRepliesSent &+= 1
             withUnsafeTemporaryAllocation(byteCount: ProbeReply.bytes, alignment: 8) { body in
                 reply.write(to: body.baseAddress!)

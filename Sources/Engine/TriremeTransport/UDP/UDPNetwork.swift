@@ -28,10 +28,9 @@ public struct UDPNetwork: Network, ~Copyable {
     public let pieces: Bool
     public internal(set) var counters = TransportCounters()
     public internal(set) var probes: ProbeState
-    /// Whether waits on the way are measured, and so links that are full noticed.
-    public let paces: Bool
-    public internal(set) var pacer: Pacer
-    var advisor: RateAdvisor
+    /// `nil` on loopback, which has no queues and loses no single packets.
+    let packetSends: PacketSends?
+    package internal(set) var advised: AdvisedPacing
 
     let ring: OpaquePointer
     var sockets: Sockets
@@ -53,8 +52,6 @@ public struct UDPNetwork: Network, ~Copyable {
     public internal(set) var paths: PathSizes
     var hearing = Hearing()
     var pathReport: PathReport
-    /// Whether the kernel cuts frames into fragments.
-    var offloads: Bool
     /// When ``plan`` changed last.
     var cutAt: UInt64 = 0
     /// When groups are joined anew if members are still heard by unicast only, and how long the wait was.
@@ -105,7 +102,8 @@ public struct UDPNetwork: Network, ~Copyable {
             throw TransportError(
                 .interface, "interface: \(options.interface) is down; `ip link set \(options.interface) up`")
         }
-        let mtu = min(Int(interface.mtu_bytes), options.mtuBytes ?? .max)
+        let link = HostLink(options, interface: interface)
+        let mtu = min(link.mtuBytes, options.mtuBytes ?? .max)
         guard mtu >= FragmentPlan.mtuBytesMinimum else {
             throw TransportError(
                 .interface,
@@ -114,7 +112,7 @@ public struct UDPNetwork: Network, ~Copyable {
         }
         let plan = FragmentPlan(mtuBytes: mtu, segmentationOffload: options.segmentationOffload)
         let pieces = !plan.fitsWhole(frameBytes: options.batchBytes)
-        let paces = options.paces ?? !interface.loopback
+        let paces = options.paces ?? !link.isLoopback
         let joined = pieces && options.receiveOffload
         let sockets = try Sockets(options, interface: interface, plan: plan, joined: joined, timed: paces)
         if let refusal = SocketAccounting.refusal(
@@ -151,18 +149,18 @@ public struct UDPNetwork: Network, ~Copyable {
         self.options = options
         founderAddress = options.members.first { $0.id == ReplicaID(0) }?.address
         self.pieces = pieces
-        self.paces = paces
-        pacer = Pacer(ramps: paces)
-        advisor = RateAdvisor(now: now)
+        advised = AdvisedPacing(ramps: paces, now: now)
         self.ring = ring
         self.now = now
         let me = options.origin.me
-        framing = options.makeFraming(plan: plan)
-        others = options.memberBits & ~(1 << UInt16(me.rawValue))
+        framing = options.makeFraming(plan: plan, awaitsRepeats: paces)
+        let peers = MemberSet(bits: options.memberBits).subtracting(MemberSet(only: me))
+        others = peers.bits
+        packetSends =
+            paces ? PacketSends(PacketTransport(me: me, others: peers, seed: boot), capacity: options.batchSends) : nil
         addresses = UnicastAddresses(options.addresses)
         paths = PathSizes(ceiling: mtu)
         pathReport = PathReport(mtuBytes: mtu)
-        offloads = options.segmentationOffload
         probes = ProbeState(me: me, members: options.memberBits, boot: boot, now: now)
         received = BoundedQueue(capacity: dataRing.capacity + controlRing.capacity + unicastRing.capacity)
         provided = .allocate(capacity: options.providedBuffers)
@@ -176,7 +174,7 @@ public struct UDPNetwork: Network, ~Copyable {
             count: options.controlSends, vectors: 2, bytes: Framing.controlBytesMaximum)
         batchSlots = SendSlots(
             count: options.batchSends, vectors: 2 * FragmentPlan.segmentsMaximum + 1,
-            bytes: FragmentPlan.segmentsMaximum * WireFormat.fragmentHeaderBytes)
+            bytes: Framing.runHeaderBytes)
         transmissions = Transmissions(capacity: options.batchQueue)
         // Each transmission with a copy has a send in flight, but for the oldest one that waits.
         encryptedCopies = EncryptedCopies(count: options.keys == nil ? 0 : options.batchSends + 1)
@@ -262,10 +260,11 @@ public struct UDPNetwork: Network, ~Copyable {
             account(sendResult: completion.result)
             controlSlots.release(index)
             return false
-        case .sendBatch:
+        case .sendBatch, .sendRun:
             account(sendResult: completion.result)
             let error = -completion.result
             if error == EIO || error == EINVAL || error == EMSGSIZE { cuttingRefused() }
+            if TransportToken.kind(of: completion.token) == .sendRun { return finishRun(slot: index) }
             let isAwaited = finishSend(slot: index)
             pump()
             return isAwaited
@@ -284,12 +283,14 @@ public struct UDPNetwork: Network, ~Copyable {
 
     /// When ``tick(now:)`` has something to do. At rest, probes and their replies wait for the next heartbeat.
     public var deadline: UInt64 {
-        min(isResting ? .max : watchAt, advisor.deadline, pacer.mayLeave(now: now) ? .max : pacer.deadline)
+        min(isResting ? .max : watchAt, advised.deadline(now: now), packetSends?.transport.deadline ?? .max)
     }
 
-    public var isBackedUp: Bool { !pacer.mayLeave(now: now) }
-    public var patienceNanoseconds: UInt64 { advisor.patienceNanoseconds }
-    public var linkBytesPerSecond: UInt64 { pacer.advice }
+    public var isBackedUp: Bool { packets?.isBackedUp ?? !advised.pacer.mayLeave(now: now) }
+    public var patienceNanoseconds: UInt64 { advised.advisor.patienceNanoseconds }
+    public var linkBytesPerSecond: UInt64 { packets?.linkBytesPerSecond ?? advised.pacer.advice }
+    /// The rate to which this replica keeps; 0: no limit.
+    public var paceBytesPerSecond: UInt64 { packets?.linkBytesPerSecond ?? advised.pacer.bytesPerSecond }
 
     /// Looks after the paths, sends probes and replies that are due, and tries again what a full submission ring or an error held up. Every
     /// turn: it costs a few comparisons when there is nothing.
@@ -300,7 +301,13 @@ public struct UDPNetwork: Network, ~Copyable {
         dataRing.arm()
         controlRing.arm()
         unicastRing.arm()
-        pacer.tick(now: now)
+        if let transport = packetSends?.transport {
+            transport.beginTurn(now: now)
+            changeWays(transport)
+            if let advice = advised.tick(now: now) { send(advice) }
+        } else {
+            advised.pacer.tick(now: now)
+        }
         // Greetings need no deadline: a status is due more often.
         while let due = framing.encryption?.greetingDue(now: now) {
             send(due, to: addresses.next(for: due.member.index))
@@ -311,7 +318,6 @@ public struct UDPNetwork: Network, ~Copyable {
             sendProbes()
             watchAt = pathDeadline
         }
-        if paces, let advice = advisor.tick(now: now) { send(advice) }
     }
 
     /// Which secrets a member holds, and what is wrong with its datagrams.

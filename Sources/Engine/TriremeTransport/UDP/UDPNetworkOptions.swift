@@ -43,7 +43,7 @@ public struct UDPNetworkOptions: Sendable {
     public var mtuBytes: Int?
     /// Every member is sent its own copy of everything, where a network has no multicast.
     public var unicastOnly = false
-    /// Batches are spread over time where a link is full. Nil: on every interface but loopback, which has no queue.
+    /// Batches are spread over time where a link is full. Nil: wherever a member is on another host, since loopback has no queue.
     public var paces: Bool?
     /// GSO and GRO, where fragments are needed.
     public var segmentationOffload = true
@@ -92,8 +92,9 @@ public struct UDPNetworkOptions: Sendable {
     }
 
     /// Each call draws new salts.
-    func makeFraming(plan: FragmentPlan) -> Framing {
-        var framing = Framing(origin: origin, members: memberBits, addresses: addresses, plan: plan)
+    func makeFraming(plan: FragmentPlan, awaitsRepeats: Bool = false) -> Framing {
+        var framing = Framing(
+            origin: origin, members: memberBits, addresses: addresses, plan: plan, awaitsRepeats: awaitsRepeats)
         framing.encryption = keys.map {
             DatagramEncryption($0, origin: origin, address: addresses[origin.me], members: memberBits)
         }

@@ -6,6 +6,8 @@ import TriremeCore
 ///     0 … 39 as every datagram | 40 generation u64 | 48 sequence u64 | 56 count u32 | 60 stride u32 | 64 digest u64
 ///     72 when it was sent u64, 0 where nobody measures | 80 … 127 zero: room for encryption
 ///
+/// From ``Versions/receiptLevel`` on, a batch that is one packet has its ``PacketTag`` in the place of the time.
+///
 /// With a ``BatchDue``, the upper half of the count has its lead, and the upper 24 bits of the word at 72 have its time.
 public enum BatchHeader {
     /// Writes all 128 bytes, sealed. `lane` may be another's: any holder repairs with the same bytes.
@@ -57,7 +59,8 @@ public enum BatchHeader {
 
 /// One slice of a frame (header and payload) that is longer than the path's MTU allows.
 ///
-///     0 … 39 as every datagram; payload bytes are the slice's | 40 generation u64 | 48 sequence u64 | 56 offset u32
+///     0 … 39 as every datagram; payload bytes are the slice's, and 36 has the ``PacketTag`` or 0
+///     40 generation u64 | 48 sequence u64 | 56 offset u32
 ///     60 frame bytes u32 | 64 … slice
 ///
 /// The header checksum covers these 64 bytes only: the frame carries two checksums of its own, which are verified
@@ -69,10 +72,13 @@ public struct FragmentHeader: Equatable, Sendable {
     public var offset: Int
     public var sliceBytes: Int
     public var frameBytes: Int
+    public var tag: PacketTag?
 
     public init(
-        lane: ReplicaID, generation: Generation, sequence: UInt64, offset: Int, sliceBytes: Int, frameBytes: Int
+        lane: ReplicaID, generation: Generation, sequence: UInt64, offset: Int, sliceBytes: Int, frameBytes: Int,
+        tag: PacketTag? = nil
     ) {
+        self.tag = tag
         self.lane = lane
         self.generation = generation
         self.sequence = sequence
@@ -89,6 +95,7 @@ public struct FragmentHeader: Equatable, Sendable {
         offset = Int(bytes.word32(56))
         sliceBytes = Int(bytes.word32(28))
         frameBytes = Int(bytes.word32(60))
+        tag = PacketTag(word: bytes.word32(36))
     }
 
     /// Whether a datagram claims to be a fragment that is not encrypted. Nothing is verified.
@@ -100,6 +107,7 @@ public struct FragmentHeader: Equatable, Sendable {
     /// Writes all 64 bytes, sealed.
     public func write(to bytes: UnsafeMutableRawPointer, from origin: DatagramOrigin) {
         DatagramHeader.write(to: bytes, .fragment, from: origin, lane: lane, payloadBytes: sliceBytes)
+        bytes.store(tag?.word ?? 0, at: 36)
         bytes.store(generation.rawValue, at: 40)
         bytes.store(sequence, at: 48)
         bytes.store(UInt32(truncatingIfNeeded: offset), at: 56)

@@ -17,6 +17,7 @@ package enum ReportText {
         lines.append("  " + report.waySentence)
         lines += (KeyAdvice.lines(report) + troubles(report) + timeouts(report)).map { "  " + $0 }
         lines.append("  " + versions(report))
+        lines += links(report).map { "  " + $0 }
         lines += schema(report).map { "  " + $0 }
         if let obstacle = compressionObstacle(report) { lines.append("  compression is not in force: " + obstacle) }
         return lines
@@ -45,10 +46,26 @@ package enum ReportText {
         alarms(report)
             + report.members.enumerated().flatMap { id, member in
                 (member.isDeaf ? ["replica \(id) does not hear this replica: check the link from here to it"] : [])
-                    + (member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : [])
+                    + slowness(of: member, id)
                     + (member.isAcceptor && member.isHeard && !member.isDeaf && !member.isVoting && id != report.me
                         ? ["the votes of replica \(id) do not count at present"] : [])
             }
+    }
+
+    private static func slowness(of member: ReplicaReport.Member, _ id: Int) -> [String] {
+        if member.isLinkSlow {
+            return ["replica \(id) is behind, since its link is too slow for the load: check its port and cable"]
+        }
+        return member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : []
+    }
+
+    /// One line for each member that has confirmed packets of this replica.
+    private static func links(_ report: ReplicaReport) -> [String] {
+        report.ids.filter { report.members[$0].link.windowBytes > 0 }.map { id in
+            let link = report.members[id].link
+            return "packets to replica \(id): \(Format.fixed(Double(link.lossPerMillion) / 1e4, 1)) % lost, round trip "
+                + "\(duration(link.roundTripNanoseconds)) with queues, window \(Format.grouped(link.windowBytes)) bytes"
+        }
     }
 
     /// Empty where an earlier release wrote the page.
@@ -156,6 +173,10 @@ package enum ReportText {
                 "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
                 "isDeaf": .bool(member.isDeaf), "isVoting": .bool(member.isVoting),
                 "clockOffsetNanoseconds": clockOffset,
+                "lossPerMillion": .unsigned(member.link.lossPerMillion),
+                "windowBytes": .unsigned(member.link.windowBytes),
+                "packetRoundTripNanoseconds": .unsigned(member.link.roundTripNanoseconds),
+                "isMulticastLossy": .bool(member.link.isMulticastLossy), "isLinkSlow": .bool(member.isLinkSlow),
                 "lastEqualSlot": .unsigned(member.state.lastEqualSlot),
                 "firstUnequalSlot": .unsigned(member.state.firstUnequalSlot),
                 "secret": integer(member.keys.inUse), "oldestSecret": integer(member.keys.oldest),

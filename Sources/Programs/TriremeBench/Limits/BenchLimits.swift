@@ -33,13 +33,15 @@ package struct BenchLimit: Sendable {
 
 package struct BenchLimits: Sendable {
     package var limits: [BenchLimit]
+    private let paths: PathFigures
     /// A closed loop asks for as much as there is; in an open loop nothing need bind.
     private let isOpenLoop: Bool
 
     /// Below this part of every limit something else binds.
     private static let binding = 0.7
 
-    package init(_ limits: [BenchLimit], isOpenLoop: Bool) {
+    package init(_ limits: [BenchLimit], paths: PathFigures = PathFigures(), isOpenLoop: Bool) {
+        self.paths = paths
         self.limits = limits
         self.isOpenLoop = isOpenLoop
     }
@@ -54,6 +56,7 @@ package struct BenchLimits: Sendable {
             return
                 "\(binds.name) \(binds.name.hasSuffix("s") ? "are" : "is") the bottleneck: \(Format.fixed(binds.share * 100, 0)) % of what there is"
         }
+        if let path = paths.bottleneck { return path }
         let closest = limits.max { $0.share < $1.share }
         let most = closest.map { "; closest is \($0.name) with \(Format.fixed($0.share * 100, 0)) %" } ?? ""
         return isOpenLoop
@@ -71,7 +74,7 @@ package struct BenchLimits: Sendable {
                 Format.fixed(limit.share * 100, 1) + " %", limit.note,
             ])
         }
-        return Format.named(rows) + [verdict]
+        return Format.named(rows) + paths.lines + [verdict]
     }
 
     package var json: JSON {
@@ -83,6 +86,7 @@ package struct BenchLimits: Sendable {
             .init(name: "share", value: .object(limits.map { .init(name: $0.key, value: number($0.share)) })))
         members.append(.init(name: "binds", value: binds.map { .string($0.key) } ?? .null))
         members.append(.init(name: "verdict", value: .string(verdict)))
+        if !paths.lines.isEmpty { members.append(.init(name: "paths", value: paths.json)) }
         return .object(members)
     }
 }

@@ -25,7 +25,7 @@ extension BenchRun {
         if options.encrypts { limits.append(cipherLimit(result, machine)) }
         limits.append(wakeUpLimit(result, machine))
         try checkInterrupted()
-        let found = BenchLimits(limits, isOpenLoop: options.commandsPerSecond != nil)
+        let found = BenchLimits(limits, paths: result.paths, isOpenLoop: options.commandsPerSecond != nil)
         Terminal.say("")
         for line in found.lines { Terminal.say(line) }
         return found

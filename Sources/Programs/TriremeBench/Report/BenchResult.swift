@@ -89,6 +89,7 @@ package struct BenchResult: Sendable {
     package var hosts: [Host] = []
     package var processors: ProcessorUse { MachineUse.together(hosts.map(\.use)).processors }
     package var standstill: MachineStandstill { MachineUse.together(hosts.map(\.use)).standstill }
+    package var paths: PathFigures = PathFigures()
     package var network: NetworkFigures?
     package var payload: PayloadFigures
 
@@ -221,7 +222,9 @@ package struct BenchResult: Sendable {
             lines.append("the latency leaves out the clients of replica \(slowReplica), which was made slow")
         }
         if let line = standstill.line(seconds: seconds) { lines.append(line) }
-        if let network { lines.append(network.line(repairedBytes: counters["repairedBytes"])) }
+        if let network {
+            lines.append(network.line(repairedBytes: counters["repairedBytes"] + counters["bytesRepeated"]))
+        }
         lines += behindLines
         lines.append(
             agrees
@@ -247,7 +250,7 @@ package struct BenchResult: Sendable {
         return [
             "for a thousand \(unit): " + costs.joined(separator: ", ")
                 + "; datagrams lost \(Format.grouped(datagramsLost)), "
-                + "repaired \(Format.grouped(counters["repairedBytes"])) bytes; longest gap "
+                + "repaired \(Format.grouped(counters["repairedBytes"] + counters["bytesRepeated"])) bytes; longest gap "
                 + Format.duration(microseconds: longestGapMilliseconds * 1_000),
             "",
         ]

@@ -59,6 +59,7 @@ extension BenchRun {
         result.counters = CountersSum(self).counted(since: before, by: alive)
         let cpuAfter = children.map(\.cpuNanoseconds)
         let allocatedAfter = pages.map(\.allocations)
+        result.paths = PathFigures(replicas: alive) { counters[$0][$1] }
         result.hosts = try hostResults(meter)
         result.seconds = last.seconds(since: first)
         result.commands = last.commands(since: first)

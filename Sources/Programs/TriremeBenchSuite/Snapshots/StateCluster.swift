@@ -141,7 +141,7 @@ package final class StateCluster {
     /// of the disk, whichever is the slower. The replicas have ended: what their logs hold is overwritten.
     package func allowedSeconds() throws -> Double {
         let disk = try DiskLimit.measure([path(0)], configuration.logGeometry, batchBytes: configuration.batchBytes)
-        let link = InterfaceRate.bytesPerSecond(of: configuration.interface).map { Double($0) } ?? disk
+        let link = HostLink(interface: configuration.interface)?.bytesPerSecond.map { Double($0) } ?? disk
         let share = min(disk, link) * Double(options.catchUpPercent) / 100
         return Double(options.stateMebibytes << 20) / max(1, share)
     }

@@ -105,7 +105,7 @@ final class EncryptingProcess {
             case .control(let kind, let from, let body):
                 return .message(kind, from: from, batch: .none, bytes: Array(body))
             case .batch(let batch): return outcome(batch, at: bytes.baseAddress!)
-            case .fragment(_, let (batch, buffer)?):
+            case .fragment(_, let (batch, buffer)?, _):
                 free.push(buffer)
                 return outcome(batch, at: buffer.address)
             case .fragment: return .part

@@ -13,10 +13,12 @@ package struct Datagram {
     package var batch: BatchDescriptor
     /// The version that its header names.
     package var level: UInt8 = 1
+    /// The machines to which the switch forwards it.
+    var receivers: MemberSet = MemberSet()
 
-    /// The header, which is stored just before ``bytes``, and the bytes.
+    /// The header, which is stored just before ``bytes``, and the bytes. A packet has its header among its bytes.
     var message: UnsafeMutableRawBufferPointer {
-        let header = kind == .batch ? Limits.headerBytes : Limits.datagramHeaderBytes
+        let header = kind == .batch ? Limits.headerBytes : kind == .fragment ? 0 : Limits.datagramHeaderBytes
         return UnsafeMutableRawBufferPointer(start: bytes - header, count: header + length)
     }
 }

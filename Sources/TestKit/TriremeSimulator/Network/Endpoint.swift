@@ -5,12 +5,13 @@ import TriremeTransport
 
 package final class Endpoint {
     struct Item {
-        enum Kind { case control, batch, sent }
+        enum Kind { case control, batch, packet, sent }
         var kind: Kind
         /// The datagram, or the token of what has left.
         var index: UInt32
         /// What the receiver's framing made of the datagram.
         var arrival: Arrival? = nil
+        var arrivedAt: UInt64 = 0
     }
     package let replica: ReplicaID
     package let incarnation: Int
@@ -18,6 +19,8 @@ package final class Endpoint {
     /// In the encrypted mix.
     let process: EncryptingProcess?
     let link: PacedLink?
+    /// Where batches travel as packets.
+    @exclusivity(unchecked) private(set) var port: PacketPort?
     /// Bytes of a batch's payload that its buffers hold.
     var payloadRoom = Int.max
     /// The level of the datagrams that it sends, and the highest that its program reads.
@@ -46,6 +49,9 @@ package final class Endpoint {
         link = wire.paces ? PacedLink(now: wire.queue.now) : nil
         // Notes about what has left are never lost, so there is room for many beyond the datagrams.
         items = .allocate(capacity: Self.capacity * 4)
+        if !wire.packetMTUs.isEmpty {
+            port = PacketPort(self, mtuBytes: wire.packetMTUs[replica.index % wire.packetMTUs.count])
+        }
     }
     deinit {
         close()
@@ -67,7 +73,11 @@ package final class Endpoint {
 
     func provide(_ buffer: UInt32, at address: UnsafeMutableRawPointer) {
         wire.demand(Int(bitPattern: address) % Limits.pageBytes == 0, "replica \(replica) provides an unaligned buffer")
-        empty.append((buffer, address))
+        if let port {
+            port.free.push(ProvidedBuffer(number: buffer, address: address))
+        } else {
+            empty.append((buffer, address))
+        }
         handed?.removeAll { $0.frame == address }
     }
     /// From now on it is known which frames hold batches.
@@ -77,7 +87,7 @@ package final class Endpoint {
         self.image = image
     }
     private var image: DiskImage?
-    var wantsBuffers: Bool { empty.count < 4 }
+    var wantsBuffers: Bool { (port?.free.count ?? empty.count) < 4 }
     /// Puts an arriving datagram into the inbox. False where it is lost for want of room.
     func accept(_ index: UInt32) -> Bool {
         guard count < Self.capacity else { return false }
@@ -85,9 +95,14 @@ package final class Endpoint {
             wire.counts.refused[Refusal.version.rawValue] += 1
             return false
         }
+        guard wire.pool[index].kind != .fragment else {
+            append(Item(kind: .packet, index: index, arrivedAt: wire.queue.now))
+            return true
+        }
         guard wire.pool[index].kind == .batch else {
             return append(.control, index, wire.framings.receiveControl(wire.pool[index], at: replica))
         }
+        if empty.isEmpty, let spare = port?.free.pop() { empty.append((spare.number, spare.address)) }
         guard !empty.isEmpty else { return false }
         // A datagram that is longer than its buffer is cut off, and refused for it.
         guard wire.pool[index].length <= payloadRoom else {
@@ -120,22 +135,34 @@ package final class Endpoint {
         count += 1
     }
     func next() -> Arrival? {
-        if let given { wire.pool.release(given) }
-        given = nil
-        guard count > 0 else { return nil }
-        let item = items[head]
+        while true {
+            if let given { wire.pool.release(given) }
+            given = nil
+            guard count > 0 else { return port?.endReceiving().map { .sent(token: $0) } }
+            if let arrival = takeFirst() { return arrival }
+        }
+    }
+    /// `nil` if the first item is not for the engine.
+    private func takeFirst() -> Arrival? {
+        var item = items[head]
         head = (head + 1) % (Self.capacity * 4)
         count -= 1
         if item.kind == .sent { return .sent(token: item.index) }
         given = item.index
+        if item.kind == .packet { item.arrival = port?.receive(wire.pool[item.index], arrivedAt: item.arrivedAt) }
         if handed != nil, case .batch(let batch, _, _, let frame) = item.arrival {
             handed!.append((frame, Int(batch.payloadBytes)))
             image?.writtenFrames?.remove(frame)
         }
-        return link?.passes(item.arrival, at: self) == false ? next() : item.arrival
+        return link?.passes(item.arrival, at: self) == false || port?.passes(item.arrival) == false ? nil : item.arrival
     }
 
-    func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, to member: ReplicaID?, token: UInt32) {
+    func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, on route: Route, token: UInt32) {
+        let member = route.member
+        if let port, level >= Versions.receiptLevel {
+            wire.watch(batch, payload, from: self, to: member)
+            return port.send(batch, payload, on: route, token: token)
+        }
         guard let link else { return wire.send(batch, payload, from: self, to: member, token: token) }
         link.send(PacedLink.Frame(batch: batch, payload: payload, receiver: member, token: token), from: self)
     }
@@ -156,32 +183,48 @@ package struct SimulatedNetwork: Network, ~Copyable {
     }
     package var unicastMembers: UInt16 {
         endpoint.wire.isMulticastSilent
-            ? .max >> UInt16(16 - endpoint.wire.members) & ~(1 << UInt16(endpoint.replica.rawValue)) : 0
+            ? .max >> UInt16(16 - endpoint.wire.members) & ~(1 << UInt16(endpoint.replica.rawValue))
+            : packets?.lossyMembers.bits ?? 0
     }
     /// Whenever there is no multicast the links are full.
-    package var linkBytesPerSecond: UInt64 { endpoint.wire.isMulticastSilent ? 1 : endpoint.link?.pacer.advice ?? 0 }
-    package var isBackedUp: Bool { endpoint.link?.pacer.mayLeave(now: endpoint.wire.queue.now) == false }
-    package var patienceNanoseconds: UInt64 { endpoint.link?.advisor.patienceNanoseconds ?? 0 }
+    package var linkBytesPerSecond: UInt64 {
+        endpoint.wire.isMulticastSilent ? 1 : packets?.linkBytesPerSecond ?? endpoint.link?.advised.pacer.advice ?? 0
+    }
+    package var isBackedUp: Bool {
+        packets?.isBackedUp ?? (endpoint.link?.advised.pacer.mayLeave(now: endpoint.wire.queue.now) == false)
+    }
+    package var packets: PacketTransport? { level >= Versions.receiptLevel ? endpoint.port?.transport : nil }
+    package mutating func endSending() { endpoint.port?.endSending() }
+    package var patienceNanoseconds: UInt64 { endpoint.link?.advised.advisor.patienceNanoseconds ?? 0 }
     package mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
+        endpoint.port?.addressed = endpoint.others
         endpoint.wire.send(kind, body, from: endpoint, to: nil)
     }
     package mutating func send(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, to: ReplicaID) {
         if kind == .members, !endpoint.others.contains(to) {
             endpoint.wire.encryption?.greet(former: to, from: endpoint)
         }
+        endpoint.port?.addressed.insert(to)
         endpoint.wire.send(kind, body, from: endpoint, to: to)
     }
     package mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32) {
-        endpoint.send(batch, payload, to: nil, token: token)
+        endpoint.send(batch, payload, on: .group, token: token)
     }
     package mutating func send(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32) {
-        endpoint.send(batch, payload, to: to, token: token)
+        endpoint.send(batch, payload, on: .catchUp(to), token: token)
+    }
+    package mutating func pass(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32) {
+        endpoint.send(batch, payload, on: .hop(to), token: token)
     }
     package mutating func follow(members: MemberSet, seats: Int) {
         endpoint.others = members.subtracting(MemberSet([endpoint.replica.index]))
         endpoint.process?.follow(others: endpoint.others)
+        endpoint.port?.transport.follow(others: endpoint.others)
         if endpoint.others.isEmpty { endpoint.wire.names.isAlone(endpoint.replica) }
     }
-    package mutating func pace(for members: MemberSet) { endpoint.link?.heed(members, now: endpoint.wire.queue.now) }
+    package mutating func pace(by terms: PacingTerms) {
+        endpoint.link?.heed(terms.acceptors, now: endpoint.wire.queue.now)
+        endpoint.port?.transport.follow(terms)
+    }
     package mutating func next() -> Arrival? { endpoint.next() }
 }

@@ -76,7 +76,7 @@ final class Framings {
             case .batch(let batch):
                 buffer.address.copyMemory(from: scratch, byteCount: count)
                 return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
-            case .fragment(_, let (batch, buffer)?):
+            case .fragment(_, let (batch, buffer)?, _):
                 return .batch(batch.descriptor, from: batch.from, buffer: buffer.number, frame: buffer.address)
             case .fragment: continue
             case .control, .greeting, .unknownSender, .refused: return nil

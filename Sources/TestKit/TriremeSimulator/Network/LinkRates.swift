@@ -33,19 +33,18 @@ final class PacedLink {
         var token: UInt32
     }
 
-    private(set) var pacer: Pacer = Pacer()
-    private(set) var advisor: RateAdvisor
+    private(set) var advised: AdvisedPacing
     private var waiting: ArraySlice<Frame> = []
     /// What each member has advised last.
-    private var advised: [UInt64] = Array(repeating: 0, count: Limits.members)
+    private var rates: [UInt64] = Array(repeating: 0, count: Limits.members)
 
-    init(now: UInt64) { advisor = RateAdvisor(now: now) }
+    init(now: UInt64) { advised = AdvisedPacing(ramps: true, now: now) }
 
-    func dueAt(now: UInt64) -> UInt64 { min(advisor.deadline, pacer.mayLeave(now: now) ? .max : pacer.deadline) }
+    func dueAt(now: UInt64) -> UInt64 { advised.deadline(now: now) }
     /// The members whose advice is the rate in force.
-    var brakes: MemberSet { MemberSet(advised.indices.filter { advised[$0] > 0 && advised[$0] == pacer.advice }) }
+    var brakes: MemberSet { MemberSet(rates.indices.filter { rates[$0] > 0 && rates[$0] == advised.pacer.advice }) }
 
-    func heed(_ members: MemberSet, now: UInt64) { pacer.heed(members, now: now) }
+    func heed(_ members: MemberSet, now: UInt64) { advised.pacer.heed(members, now: now) }
 
     func send(_ frame: Frame, from endpoint: Endpoint) {
         waiting.append(frame)
@@ -55,9 +54,9 @@ final class PacedLink {
     /// Before each turn.
     func tick(_ endpoint: Endpoint) {
         let now = endpoint.wire.queue.now
-        pacer.tick(now: now)
+        let advice = advised.tick(now: now)
         pump(endpoint)
-        guard let advice = advisor.tick(now: now) else { return }
+        guard let advice else { return }
         withUnsafeTemporaryAllocation(byteCount: RateAdvice.bytes, alignment: 8) { body in
             advice.write(to: body.baseAddress!)
             endpoint.wire.send(.rateAdvice, UnsafeRawBufferPointer(body), from: endpoint, to: nil)
@@ -68,21 +67,21 @@ final class PacedLink {
     func passes(_ arrival: Arrival?, at endpoint: Endpoint) -> Bool {
         guard case .control(.rateAdvice, let from, let body) = arrival else { return true }
         guard endpoint.others.contains(from), let advice = RateAdvice(reading: body.bytes) else { return false }
-        advised[from.index] = advice.rates[endpoint.replica.index]
-        pacer.advised(advised[from.index], by: from, now: endpoint.wire.queue.now)
+        rates[from.index] = advice.rates[endpoint.replica.index]
+        advised.pacer.advised(rates[from.index], by: from, now: endpoint.wire.queue.now)
         return false
     }
 
     func noteBatch(_ datagram: Datagram, sentAt: UInt64, now: UInt64) {
-        advisor.arrived(
+        advised.advisor.arrived(
             from: datagram.from, bytes: Limits.headerBytes + datagram.length, sentAt: sentAt, arrivedAt: now, now: now)
     }
 
     private func pump(_ endpoint: Endpoint) {
         let now = endpoint.wire.queue.now
-        while pacer.mayLeave(now: now), let frame = waiting.popFirst() {
+        while advised.pacer.mayLeave(now: now), let frame = waiting.popFirst() {
             endpoint.wire.send(frame.batch, frame.payload, from: endpoint, to: frame.receiver, token: frame.token)
-            pacer.left(
+            advised.pacer.left(
                 bytes: Limits.headerBytes + Int(frame.batch.payloadBytes),
                 to: frame.receiver.map { 1 << UInt16($0.rawValue) } ?? .max, now: now)
         }
@@ -102,7 +101,7 @@ extension Scenario {
 extension World {
     /// After each turn of a replica that paces. `epoch` is the one in which that turn began.
     func checkPace(of node: Node, _ link: PacedLink, epoch: UInt32) {
-        guard link.pacer.advice > 0 else { return }
+        guard link.advised.pacer.advice > 0 else { return }
         situations.pacedTurns += 1
         referee.demand(
             !link.brakes.intersection(epochs[epoch].shape.acceptors).isEmpty,

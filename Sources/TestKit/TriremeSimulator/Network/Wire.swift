@@ -46,6 +46,8 @@ package final class Wire {
         package var swallowed = 0
         /// Batches that did not fit into what their receiver had for them.
         package var tooLarge = 0
+        package var packets: Int = 0
+        package var repeatedPackets: Int = 0
         package init() {}
     }
     let queue: EventQueue
@@ -76,6 +78,13 @@ package final class Wire {
     var encryption: EncryptedWire?
     var paces: Bool = false
     var rates: LinkRates?
+    /// The MTUs that the senders take in turn. Empty: batches travel whole, as on loopback.
+    var packetMTUs: [Int] = []
+    @exclusivity(unchecked) var packetSwitch: PacketSwitch?
+    /// By machine: the origins whose multicast of packets the switch does not give it.
+    @exclusivity(unchecked) var leftGroups: InlineArray<16, MemberSet> = InlineArray(repeating: MemberSet())
+    /// For tests: says which datagram is lost on the way to which machine.
+    var drops: ((Datagram, Int) -> Bool)?
     /// Where replicas pace: when each batch in the pool was sent.
     private var sentAt: [UInt32: UInt64] = [:]
     /// Another cluster in the same multicast group (Wire+Strangers.swift); whether this one hears it.
@@ -137,7 +146,7 @@ package final class Wire {
             body.count <= Limits.controlBodyBytes,
             "replica \(from.replica) sends a \(kind) of \(body.count) bytes; \(Limits.controlBodyBytes) fit")
         demand(
-            kind.rawValue >= 16 || kind == .rateAdvice,
+            kind.rawValue >= 16 || kind == .rateAdvice || kind == .receipt || kind == .slowLinks,
             "replica \(from.replica) sends a \(kind), which is the transport's")
         kinds[Int(kind.rawValue)] += 1
         if from.isSuperseded {
@@ -165,7 +174,17 @@ package final class Wire {
         if archive != nil { keep(index, incarnation: from.incarnation) }
         pool.release(index)
     }
-    func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, from: Endpoint, to: ReplicaID?, token: UInt32) {
+    /// Sends a datagram as the framing has made it.
+    func send(packet: UnsafeRawBufferPointer, from: Endpoint, to: ReplicaID?) {
+        let index = pool.take(.fragment, from: from.replica, batch: .none, level: from.level, copying: packet)
+        counts.packets += 1
+        dispatch(index, from: from, to: to)
+        if archive != nil { keep(index, incarnation: from.incarnation) }
+        pool.release(index)
+    }
+    /// Shows the checkers a batch that is sent. Returns whether its payload fits its checksum.
+    @discardableResult
+    func watch(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, from: Endpoint, to: ReplicaID?) -> Bool {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
         let isWhole = !checksPayloads || Self.checksum(payload, bytes: bytes.count) == batch.payloadChecksum
         if batch.lane.index == Limits.snapshotLane {
@@ -175,9 +194,14 @@ package final class Wire {
             if isWhole, isWatched { names.sent(batch, bytes, from: from.replica, again: to != nil) }
             if to != nil { counts.repairs += 1 }
         }
+        trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
+        return isWhole
+    }
+    func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, from: Endpoint, to: ReplicaID?, token: UInt32) {
+        let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
+        let isWhole = watch(batch, payload, from: from, to: to)
         let index = pool.take(.batch, from: from.replica, batch: batch, level: from.level, copying: bytes)
         framings.writeHeader(of: pool[index])
-        trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
         if paces { sentAt[index] = queue.now }
         if isWhole {
             encryption?.note(index, from: from.process!, to: to)
@@ -216,18 +240,54 @@ package final class Wire {
             }
             // As the transport does: a machine that has left is only told who the members are.
             if sender.others.contains(to) || [.members, .greeting].contains(pool[index].kind) {
-                deliver(index, from: from, to: to.index)
+                carry(index, to: MemberSet(only: to), isMulticast: false)
             }
         } else {
-            for member in (isMulticast ? .first(members) : sender.others).subtracting(absent) where member.index != from
+            var receivers = (isMulticast ? .first(members) : sender.others).subtracting(absent)
+            for member in receivers
+            where member.index == from
+                || (pool[index].kind == .fragment && leftGroups[member.index].contains(sender.replica))
             {
-                deliver(index, from: from, to: member.index)
+                receivers.remove(member)
             }
+            carry(index, to: receivers, isMulticast: isMulticast)
             neighbour?.overhear(pool[index], from: addresses[ReplicaID(from)], at: queue.now)
         }
     }
-    private func deliver(_ index: UInt32, from: Int, to: Int) {
-        if !isOpen(from: from, to: to) || random.chance(conditions.lossPerMillion) {
+    /// Whole batches of older cluster versions go past the switch.
+    private func carry(_ index: UInt32, to receivers: MemberSet, isMulticast: Bool) {
+        let from = pool[index].from.index
+        guard packetSwitch != nil, pool[index].kind != .batch else {
+            for member in receivers { deliver(index, from: from, to: member.index) }
+            return
+        }
+        guard
+            let time = packetSwitch?.enter(
+                bytes: pool[index].message.count, from: from, isMulticast: isMulticast, now: queue.now)
+        else {
+            counts.overflowed += 1
+            return
+        }
+        pool.hold(index)
+        pool[index].receivers = receivers
+        queue.schedule(WorldEvent(.switched, at: time, index: index))
+    }
+    /// A datagram has reached the switch.
+    func forward(_ index: UInt32) {
+        let (datagram, now) = (pool[index], queue.now)
+        for member in datagram.receivers {
+            if let time = packetSwitch == nil
+                ? now : packetSwitch?.leave(bytes: datagram.message.count, to: member.index, now: now)
+            {
+                deliver(index, from: datagram.from.index, to: member.index, after: time - now)
+            } else {
+                counts.overflowed += 1
+            }
+        }
+        pool.release(index)
+    }
+    private func deliver(_ index: UInt32, from: Int, to: Int, after queued: UInt64 = 0) {
+        if !isOpen(from: from, to: to) || random.chance(conditions.lossPerMillion) || drops?(pool[index], to) == true {
             counts.lost += 1
             return
         }
@@ -236,7 +296,7 @@ package final class Wire {
         counts.duplicated += copies - 1
         for _ in 0..<copies {
             if conditions.flipPerMillion > 0, random.chance(conditions.flipPerMillion) {
-                mangle(index, to: to)
+                if pool[index].kind == .fragment { counts.lost += 1 } else { mangle(index, to: to) }
                 continue
             }
             var delay = conditions.isExact ? conditions.delayNanoseconds : random.tailed(conditions.delayNanoseconds)
@@ -251,7 +311,7 @@ package final class Wire {
                 delay += wait
             }
             pool.hold(index)
-            queue.schedule(WorldEvent(.delivery, at: queue.now + delay, replica: to, index: index))
+            queue.schedule(WorldEvent(.delivery, at: queue.now + queued + delay, replica: to, index: index))
         }
     }
 

@@ -25,6 +25,8 @@ package struct WorldEvent {
         case stranger
         /// The operator who changes the members acts.
         case change
+        /// Datagram `index` reaches the switch.
+        case switched
     }
     package var time: UInt64
     package var order: UInt64 = 0

@@ -30,7 +30,7 @@ package final class EngineParticipant: Participant {
             reserve: EngineSettings.reserveBuffers)
         birth.endpoint.payloadRoom = pool.batchBytes - Limits.headerBytes
         clients = birth.clients
-        gateway = clients.connect(to: birth.application, pool: pool, windowBatches: settings.windowBatches)
+        gateway = clients.connect(to: birth.application, pool: pool, windowBatches: settings.inFlightMaximum)
         var hidesVersions = false
         engine = try Engine.open(
             settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: application,
@@ -210,6 +210,7 @@ extension Scenario {
         settings.refuseAfterNanoseconds = refuseAfterNanoseconds
         settings.refusesWhenDiverged = refusesWhenDiverged
         settings.waitsForSlowMembers = waitsForSlowMembers
+        if packetSwitch != nil { settings.spanHosts(followsPath: seed % 2 == 0) }
         if ring ?? usesRing { settings.way = .ring }
         return settings
     }

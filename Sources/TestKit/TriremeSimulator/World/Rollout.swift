@@ -52,6 +52,7 @@ extension Scenario {
         guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix.changesMembers ? .newest : .older }
+        guard packetSwitch == nil || seed % 4 == 1 else { return .newest }
         guard seed % 4 > 0 || incarnation > 1, ![.combined, .distant, .changing].contains(mix) || seed % 4 == 1 else {
             return .newest
         }

@@ -45,6 +45,7 @@ package enum Mix: String, CaseIterable, Sendable {
             Circumstance.drawn(seed: seed, in: self).map { self.scenario(seed: seed, under: $0) } ?? story(seed: seed)
         if self == .combined, seed % 3 == 2 { scenario.drawChanges() }
         if changesMembers { scenario.drawLinkRates() }
+        if self != .standard { scenario.drawSwitch() }
         // Whoever hears too few of the others cannot come back from a restart.
         scenario.isUpgraded = self != .standard && scenario.circumstance != .bridgedMember
         // Half of the runs get down to the shortest suspicion timeouts, and measure and place their sequencers meanwhile.

@@ -42,6 +42,8 @@ package struct Scenario: Sendable {
     package var links = LinkConditions()
     /// Bytes a second of the link into each machine, or 0 for no limit. Without any, nobody paces.
     package var linkRates: [UInt64] = []
+    /// With a switch, batches travel as numbered packets from cluster version 16 on.
+    package var packetSwitch: PacketSwitch?
     package var diskLatencyNanoseconds: UInt64 = 50_000
     package var faults: [Fault] = []
     /// Typical time between two faults.
@@ -195,7 +197,8 @@ package struct Scenario: Sendable {
             wallClockOffsets[i] = Int64(random.below(2 * tenYears)) - Int64(tenYears)
         }
     }
-    package var summary: String {
+    package var summary: String { story + (packetSwitch.map { ", \($0)" } ?? "") }
+    private var story: String {
         "n = \(members), quorums \(quorums), log \(segments) × \(segmentBytes), "
             + "faults [\(faults.map { "\($0)" }.joined(separator: " "))]"
             + (frail.bits == 0 ? "" : ", frail \(frail) [\(damage.map { "\($0)" }.joined(separator: " "))]")

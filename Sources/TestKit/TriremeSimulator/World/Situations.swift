@@ -106,6 +106,7 @@ package struct Situations: Sendable {
     package var excuses: [Excuse: Int] = [:]
     /// Turns in which a receiver's advice limited a lane.
     package var pacedTurns: Int = 0
+    package var repeatedPackets: Int = 0
     /// Of fast rounds.
     package var fast = FastCounts()
     /// Sequencers of fast rounds that crashed, or were cut off, while a slot with votes for two entries was undecided.
@@ -192,6 +193,7 @@ package struct Situations: Sendable {
         ("starts with a later file", \.changes.startsWithLaterFile),
         ("witnesses elected", \.changes.witnessElections),
         ("snapshots copied by witnesses", \.changes.witnessSnapshots), ("paced turns", \.pacedTurns),
+        ("repeated packets", \.repeatedPackets),
     ]
     /// Of the sharded mix.
     package nonisolated(unsafe) static let ofShards: [(name: String, count: WritableKeyPath<Situations, Int>)] = [

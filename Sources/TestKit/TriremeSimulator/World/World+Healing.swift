@@ -65,7 +65,7 @@ extension World {
         settle()
     }
     private func calmLinks() {
-        (wire.conditions, wire.rates) = (LinkConditions(), nil)
+        (wire.conditions, wire.rates, wire.packetSwitch) = (LinkConditions(), nil, nil)
         wire.conditions.delayNanoseconds = scenario.links.delayNanoseconds
         if scenario.circumstance == .lastingLoss { wire.conditions = scenario.links }
     }

@@ -79,6 +79,9 @@ package final class World {
         wire.witness.epochs = epochs
         wire.conditions = scenario.links
         if !scenario.linkRates.isEmpty { (wire.paces, wire.rates) = (true, LinkRates(scenario.linkRates)) }
+        if let packetSwitch = scenario.packetSwitch {
+            (wire.packetSwitch, wire.packetMTUs) = (packetSwitch, [1_500, 576])
+        }
         wire.believesStrangers = scenario.believesStrangers
         wire.witness.frail = scenario.frail
         let printed = trace.isPrinting ? trace : nil
@@ -177,6 +180,7 @@ package final class World {
             guard node.image.finish(event.index, incarnation: Int(event.incarnation)) else { return }
             guard !countsDown(node) else { return }
             wake(node, after: turnDelay())
+        case .switched: wire.forward(event.index)
         case .fault: nextFault()
         case .start: start(node)
         case .nothing: break
@@ -210,7 +214,10 @@ package final class World {
         if let encryption = wire.encryption { encryption.greet(from: node.endpoint!, now: node.local(queue.now)) }
         let (link, epoch) = (node.endpoint?.link, participant.epoch)
         link?.tick(node.endpoint!)
-        let due = participant.turn(now: node.local(queue.now), wallClock: node.wall(queue.now))
+        let port = node.endpoint?.port
+        port?.beginTurn(now: node.local(queue.now))
+        let due = min(
+            participant.turn(now: node.local(queue.now), wallClock: node.wall(queue.now)), port?.dueAt ?? .max)
         if node.frozenHears == nil { observe(node, participant) } else { observeThawed(node, participant) }
         guard node.isUp else { return }
         if let link {

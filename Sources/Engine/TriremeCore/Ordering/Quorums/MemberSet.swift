@@ -4,6 +4,7 @@
 public struct MemberSet: Hashable, Sendable, CustomStringConvertible {
     public var bits: UInt16
     @inlinable public init(bits: UInt16 = 0) { self.bits = bits }
+    @inlinable public init(only member: ReplicaID) { bits = 1 << member.rawValue }
     public init(_ members: some Sequence<Int>) {
         self.init()
         for member in members { insert(ReplicaID(member)) }

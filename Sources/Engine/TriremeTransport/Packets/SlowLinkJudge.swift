@@ -1,0 +1,110 @@
+// Finds the acceptors whose links are far slower than a quorum's (docs/internals/transport.md#slow-links). Pure: time is a value, in
+// nanoseconds.
+import TriremeCore
+
+/// A member that holds the group back is not always slow. With two origins among three members, the third one's port fills first, although all
+/// links are equal. So a short *trial* sends without waiting for the member. The member is slow if a quorum then takes twice as much as the
+/// member got from all senders together, in two trials in a row.
+package struct SlowLinkJudge {
+    /// Bytes since the start, by member: those of this sender, and those of all senders.
+    package struct Totals {
+        package var delivered: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+        package var inflow: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+        package init() {}
+    }
+    private static var periodNanoseconds: UInt64 { 400_000_000 }
+    /// A trial ends early enough that the sender can still repeat what the member has lost in it.
+    private static var trialBytes: UInt64 { UInt64(CongestionWindow.bytesMaximum / 2) }
+    private static var trialNanoseconds: UInt64 { 50_000_000 }
+    /// The wait after a trial that has found nobody. It doubles.
+    private static var pauseNanoseconds: ClosedRange<UInt64> { 500_000_000...32_000_000_000 }
+    /// A slow member is taken back once it has kept up for so long.
+    private static var probationNanoseconds: UInt64 { 1_000_000_000 }
+
+    package private(set) var slow: MemberSet = MemberSet()
+    /// The members that the present trial does not wait for.
+    package private(set) var onTrial: MemberSet = MemberSet()
+    /// The bytes per second that each suspect's link carried at most.
+    package private(set) var capacities: InlineArray<16, Double> = InlineArray(repeating: 0)
+
+    /// The members that have failed the last trial.
+    private var failed: MemberSet = MemberSet()
+    private var began: (at: UInt64, totals: Totals) = (0, Totals())
+    private var notedAt: UInt64 = 0
+    /// How long batches have waited in this period, and how long for each member alone.
+    private var waited: UInt64 = 0
+    private var braked: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+    private var pause: UInt64 = pauseNanoseconds.lowerBound
+    private var nextTrialAt: UInt64 = 0
+    private var behindAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+
+    package init() {}
+
+    /// Accounts for the time since the last call. Returns whether ``review(_:roundTrip:now:isQuorum:)`` is due.
+    package mutating func note(isWaiting: Bool, for brakes: MemberSet, now: UInt64) -> Bool {
+        if isWaiting {
+            waited += now - notedAt
+            for member in brakes { braked[member.index] += now - notedAt }
+        }
+        notedAt = now
+        return !onTrial.isEmpty || now >= began.at + Self.periodNanoseconds
+    }
+
+    /// - Parameters:
+    ///   - roundTrip: the longest one to the members that are not on trial.
+    ///   - isQuorum: whether these members decide together with the sender.
+    package mutating func review(_ totals: Totals, roundTrip: UInt64, now: UInt64, isQuorum: (MemberSet) -> Bool) {
+        let elapsed = max(1, now - began.at)
+        if onTrial.isEmpty {
+            beginTrial(totals, elapsed: elapsed, now: now, isQuorum)
+        } else {
+            let isFull = MemberSet.first(Limits.members).contains { delivered(to: $0, totals) >= Self.trialBytes }
+            guard isFull || elapsed >= Self.trialNanoseconds + 4 * roundTrip else { return }
+            endTrial(totals, elapsed: elapsed, now: now, isQuorum)
+        }
+        (began, waited, braked) = ((now, totals), 0, InlineArray(repeating: 0))
+    }
+    private func delivered(to member: ReplicaID, _ totals: Totals) -> UInt64 {
+        totals.delivered[member.index] - min(totals.delivered[member.index], began.totals.delivered[member.index])
+    }
+
+    private mutating func beginTrial(_ totals: Totals, elapsed: UInt64, now: UInt64, _ isQuorum: (MemberSet) -> Bool) {
+        var suspects = MemberSet()
+        for member in MemberSet.first(Limits.members) where 5 * braked[member.index] >= 2 * elapsed {
+            let inflow = totals.inflow[member.index] &- began.totals.inflow[member.index]
+            let capacity = Double(inflow) * 1e9 / Double(waited)
+            // The pause is for a link that has not changed.
+            if capacity < capacities[member.index] / 2 { nextTrialAt = now }
+            if now >= nextTrialAt { capacities[member.index] = capacity }
+            suspects.insert(member)
+        }
+        failed = failed.intersection(suspects)
+        if now >= nextTrialAt, isQuorum(suspects.union(slow).complement(Limits.members)) { onTrial = suspects }
+    }
+
+    private mutating func endTrial(_ totals: Totals, elapsed: UInt64, now: UInt64, _ isQuorum: (MemberSet) -> Bool) {
+        var outrun = MemberSet()
+        for suspect in onTrial {
+            let own = max(capacities[suspect.index] * Double(elapsed) / 1e9, Double(delivered(to: suspect, totals)))
+            var quick = MemberSet()
+            for member in onTrial.union(slow).complement(Limits.members)
+            where Double(delivered(to: member, totals)) > 2 * own {
+                quick.insert(member)
+            }
+            if !quick.isEmpty, isQuorum(quick) { outrun.insert(suspect) }
+            behindAt[suspect.index] = now
+        }
+        slow = slow.union(outrun.intersection(failed))
+        (failed, onTrial) = (outrun.subtracting(slow), MemberSet())
+        nextTrialAt = outrun.isEmpty ? now + pause : now
+        pause = outrun.isEmpty ? min(2 * pause, Self.pauseNanoseconds.upperBound) : Self.pauseNanoseconds.lowerBound
+    }
+
+    package mutating func note(caughtUp: MemberSet, now: UInt64) {
+        for member in slow {
+            if !caughtUp.contains(member) { behindAt[member.index] = now }
+            if now >= behindAt[member.index] + Self.probationNanoseconds { slow.remove(member) }
+        }
+    }
+    package mutating func takeBack(_ members: MemberSet) { slow = slow.subtracting(members) }
+}

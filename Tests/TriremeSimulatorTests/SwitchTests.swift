@@ -1,0 +1,176 @@
+// The production engine and packet transport on a simulated switch. All rates and times are virtual, so they repeat exactly.
+import Testing
+import TriremeCore
+import TriremeSimulator
+import TriremeTransport
+
+@Suite struct SwitchTests {
+    private func links(_ megabits: Double..., queueBytes: Int = 1_000_000) -> PacketSwitch {
+        PacketSwitch(megabits: megabits, queueBytes: queueBytes)
+    }
+    private func rate(_ cluster: SwitchedCluster, origins: Int = 1, after seconds: Double = 0.5) -> Double {
+        cluster.submit(at: 0..<origins)
+        cluster.run(seconds: seconds)
+        return cluster.megabits(seconds: 1)
+    }
+    private func settle(_ cluster: SwitchedCluster) {
+        cluster.submit(at: cluster.packetSwitch.megabits.indices, batches: 0)
+        cluster.run(seconds: 4)
+        #expect(cluster.areStatesEqual)
+    }
+
+    @Test(arguments: [(10_000, 41), (50_000, 37)] as [(UInt32, Double)])
+    func onlyLostPacketsAreSentAgain(lossPerMillion: UInt32, wanted: Double) throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50))
+        cluster.wire.conditions.lossPerMillion = lossPerMillion
+        #expect(rate(cluster) >= wanted)
+        #expect(cluster.sum(\.repairsSent) <= 2)
+        #expect(
+            (lossPerMillion / 2..<2 * lossPerMillion).contains(
+                UInt32(cluster.report(of: 0).members[1].link.lossPerMillion)))
+        settle(cluster)
+    }
+
+    @Test(arguments: [150_000, 16_000]) func fiveSendersShareShallowQueues(queueBytes: Int) throws {
+        let found = try SwitchTrial(members: 5, origins: 5, megabits: 50, queueBytes: queueBytes).run(megabytes: 10)
+        #expect(found.megabits >= 40 && found.elections == 0 && found.snapshots == 0, "\(found)")
+    }
+
+    @Test(arguments: [10_000.0, 100_000]) func fiveSendersFillFastLinks(megabits: Double) throws {
+        let found = try SwitchTrial(members: 5, origins: 5, megabits: megabits, queueBytes: 150_000, lossPercent: 0.1)
+            .run(megabytes: 80)
+        #expect(found.share >= 0.8 && found.elections == 0 && found.snapshots == 0, "\(found)")
+    }
+
+    @Test func theWindowFollowsThePath() throws {
+        let trial = SwitchTrial(
+            members: 3, origins: 1, megabits: 10_000, queueBytes: 1_000_000, roundTripMicroseconds: 1_000)
+        #expect(try trial.run(megabytes: 100).share >= 0.8)
+    }
+
+    @Test func aBatchPassesAQueueThatIsSmallerThanItself() throws {
+        let cluster = try SwitchedCluster(links(500, 50, 50, queueBytes: 16_000))
+        #expect(try #require(cluster.latency(at: 0, payloadBytes: 50_000)) < 30_000_000)
+        #expect(rate(cluster) >= 41)
+    }
+
+    @Test func limitedMulticastGivesWayToUnicastAndIsTriedAgain() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50))
+        cluster.packetSwitch.multicastLimitMegabits = 5
+        #expect(rate(cluster, after: 3) >= 21)
+        #expect(
+            cluster.report(of: 0).waySentence.contains("multicast loses too many packets on the way to replica 1, 2"))
+        cluster.packetSwitch.multicastLimitMegabits = nil
+        settle(cluster)
+        cluster.run(seconds: 26)
+        #expect(rate(cluster, after: 2) >= 41)
+        #expect(cluster.changes(at: 0).last == .multicast(ReplicaID(2)))
+    }
+
+    @Test func aPolicerLowersThePace() throws {
+        let cluster = try SwitchedCluster(links(1_000, 1_000, 1_000))
+        cluster.packetSwitch.limitMegabits = 100
+        #expect(rate(cluster) >= 60)
+        #expect(cluster.report(of: 0).members[1].link.lossPerMillion < 200_000)
+    }
+
+    @Test func aSlowVoterIsLeftBehindUntilItHasCaughtUp() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 10, queueBytes: 2_000_000))
+        #expect(rate(cluster, after: 2) >= 40)
+        for id in 0..<3 {
+            let slow = cluster.report(of: id).members[2]
+            #expect(slow.isLinkSlow && !slow.isVoting, "at replica \(id)")
+        }
+        #expect(cluster.counters(of: 1).repairsSent > 10, "the member that is not an origin supplies it")
+        cluster.packetSwitch.megabits[2] = 50
+        settle(cluster)
+        for id in 0..<3 { #expect(cluster.report(of: id).members.allSatisfy { $0.isVoting && !$0.isLinkSlow }) }
+    }
+
+    @Test func aQuorumThatNeedsTheSlowVoterTakesItBack() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 10))
+        #expect(rate(cluster, after: 1.5) >= 30)
+        cluster.drop { _, from, to in from == 1 || to == 1 }
+        #expect(rate(cluster, after: 15) >= 6)
+    }
+
+    @Test func theOperatorMayWaitForASlowVoter() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 10)) { $0.waitsForSlowMembers = true }
+        #expect((6..<10).contains(rate(cluster, after: 2)))
+        #expect(cluster.report(of: 0).members[2].isVoting)
+    }
+
+    /// The port of the only member without clients carries the most.
+    @Test func aFullPortAmongEqualOnesIsNotASlowLink() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50, queueBytes: 150_000))
+        #expect(rate(cluster, origins: 2, after: 5) >= 39)
+        #expect(cluster.changes(at: 0) + cluster.changes(at: 1) == [])
+    }
+
+    @Test func aMemberThatDiesHoldsNobodyBack() throws {
+        let cluster = try SwitchedCluster(links(1_000, 1_000, 1_000))
+        let follower = cluster.report(of: 0).sequencer == 2 ? 1 : 2
+        cluster.submit(at: [0])
+        cluster.run(seconds: 0.05)
+        cluster.drop { _, from, to in from == follower || to == follower }
+        #expect(cluster.megabits(seconds: 0.03) >= 500)
+    }
+
+    @Test func batchesGoOnWithoutReceipts() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50))
+        cluster.drop { kind, _, _ in kind == .receipt }
+        for _ in 0..<3 { #expect(cluster.latency(at: 0, payloadBytes: 50_000) != nil) }
+    }
+
+    @Test(arguments: [1, 5]) func theRingSendsEachBatchOnce(origins: Int) throws {
+        let five = links(50, 50, 50, 50, 50)
+        let ring = try SwitchedCluster(five) { $0.way = .ring }
+        #expect(try rate(ring, origins: origins) >= 0.85 * rate(SwitchedCluster(five), origins: origins))
+        #expect(20 * ring.sum(\.duplicates) < ring.sum(\.batchesPassedOn))
+    }
+
+    @Test(arguments: [0, 10_000] as [UInt32]) func aSnapshotTakesAnIdleLink(lossPerMillion: UInt32) throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50), snapshotBytes: 10_000_000) {
+            $0.catchUpLinkBytesPerSecond = 6_250_000
+        }
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.submit(at: [0], batches: 1_000, payloadBytes: 8)
+        cluster.run(seconds: 3)
+        cluster.drop(where: nil)
+        cluster.wire.conditions.lossPerMillion = lossPerMillion
+        try #require(cluster.run(seconds: 3) { cluster.counters(of: 2).snapshotPiecesReceived > 0 })
+        #expect(cluster.run(seconds: 80 / (0.8 * 50)) { cluster.counters(of: 2).snapshotsInstalled > 0 })
+    }
+
+    @Test(arguments: [DatagramKind.fragment, .propose, .status]) func aLoneLossCostsTwoRoundTrips(kind: DatagramKind)
+        throws
+    {
+        let cluster = try SwitchedCluster(links(1e4, 1e4, 1e4, 1e4, 1e4), delayNanoseconds: 25_000)
+        for origin in 0..<5 {
+            var usual: UInt64 = 0
+            for _ in 0..<30 {
+                usual = try #require(cluster.latency(at: origin, payloadBytes: 64))
+                cluster.run(seconds: 0.0023)
+            }
+            let end = cluster.now + usual
+            cluster.drop { [unowned cluster] found, _, _ in found == kind && cluster.now < end }
+            let slow = try #require(cluster.latency(at: origin, payloadBytes: 64))
+            #expect((usual + 20_000...usual + 2 * 50_000 + 200_000).contains(slow), "at replica \(origin)")
+        }
+    }
+
+    @Test func reorderingIsNotTakenForLoss() throws {
+        let cluster = try SwitchedCluster(links(200, 200, 200))
+        (cluster.wire.conditions.spikePerMillion, cluster.wire.conditions.spikeNanoseconds) = (50_000, 3_000_000)
+        cluster.wire.conditions.duplicatePerMillion = 10_000
+        #expect(rate(cluster) >= 160)
+        #expect(100 * cluster.wire.counts.repeatedPackets < cluster.wire.counts.packets)
+    }
+
+    @Test(arguments: [Mix.wide, .mixed, .combined, .changing, .distant]) func mixesDrawTheSwitch(mix: Mix) {
+        let scenarios = (1...100).lazy.map { mix.scenario(seed: $0) }.filter { $0.packetSwitch != nil }.prefix(3)
+        let runs = Array(scenarios).map { $0.run(factory: EngineParticipant.maker()) }
+        for run in runs { #expect(run.violation == nil) }
+        #expect(runs.contains { $0.situations.repeatedPackets > 0 })
+    }
+}
