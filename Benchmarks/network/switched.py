@@ -115,6 +115,8 @@ class Cluster:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-switch.", dir=os.environ.get("TMPDIR", "/var/tmp")))
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         switch.callback(self.end)
+        if members == 2:
+            settings["quorums"] = [2, 2, 2]
         if encrypts:
             subprocess.run([program, "keygen", self.folder / "key"], check=True, capture_output=True)
             settings |= {"encryption": "require", "keyFile": str(self.folder / "key")}

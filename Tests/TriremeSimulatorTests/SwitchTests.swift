@@ -116,6 +116,35 @@ import TriremeTransport
         #expect(cluster.megabits(seconds: 0.03) >= 500)
     }
 
+    @Test func strayLossesOfADistantVoterDelayNoNearQuorum() throws {
+        let cluster = try SwitchedCluster(links(1_000, 1_000, 1_000))
+        let distant = cluster.report(of: 0).sequencer == 2 ? 1 : 2
+        cluster.move(distant, awayByNanoseconds: 30_000_000)
+        cluster.run(seconds: 3)
+        var packets = 0
+        cluster.drop { kind, _, to in
+            guard kind == .fragment, to == distant else { return false }
+            packets += 1
+            return packets % 200 == 0
+        }
+        for command in 1...300 {
+            try #require(cluster.latency(at: 0, payloadBytes: command % 50 == 0 ? 60_000 : 1_000) ?? .max < 2_000_000)
+            cluster.run(seconds: 0.005)
+        }
+    }
+
+    /// Where votes are gathered, a follower's receipt for another follower waits for a heartbeat.
+    @Test func aSenderLearnsThatStatusesAreRare() throws {
+        let cluster = try SwitchedCluster(links(1e3, 1e3, 1e3, 1e3, 1e3)) { $0.core.gathersVotes = true }
+        let origin = cluster.report(of: 0).sequencer == 2 ? 1 : 2
+        _ = cluster.latency(at: origin, payloadBytes: 60_000)
+        for _ in 0..<200 {
+            _ = cluster.latency(at: origin, payloadBytes: 64)
+            cluster.run(seconds: 0.0071)
+        }
+        #expect(cluster.wire.counts.repeatedPackets < 100)
+    }
+
     @Test func batchesGoOnWithoutReceipts() throws {
         let cluster = try SwitchedCluster(links(50, 50, 50))
         cluster.drop { kind, _, _ in kind == .receipt }
@@ -140,6 +169,15 @@ import TriremeTransport
         cluster.wire.conditions.lossPerMillion = lossPerMillion
         try #require(cluster.run(seconds: 3) { cluster.counters(of: 2).snapshotPiecesReceived > 0 })
         #expect(cluster.run(seconds: 80 / (0.8 * 50)) { cluster.counters(of: 2).snapshotsInstalled > 0 })
+    }
+
+    @Test func aSnapshotInMemoryThatTakesSecondsIsKeptForItsReceiver() throws {
+        let cluster = try SwitchedCluster(links(1e4, 1e4, 1e4), snapshotBytes: 150_000_000)
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.submit(at: [0], batches: 1_000, payloadBytes: 8)
+        cluster.run(seconds: 3)
+        cluster.drop(where: nil)
+        #expect(cluster.run(seconds: 4) { cluster.counters(of: 2).snapshotsInstalled > 0 })
     }
 
     @Test(arguments: [DatagramKind.fragment, .propose, .status]) func aLoneLossCostsTwoRoundTrips(kind: DatagramKind)

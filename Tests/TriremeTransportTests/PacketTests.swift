@@ -69,3 +69,32 @@ import TriremeTransport
         #expect(!judge.needsUnicast)
     }
 }
+
+@Suite struct PacketTransportTests {
+    @Test func aSlowLearnerOnARingHoldsFewBuffers() {
+        let transport = PacketTransport(me: ReplicaID(0), others: MemberSet([1]), seed: 1)
+        var (terms, counters) = (PacingTerms(), TransportCounters())
+        terms.acceptors = MemberSet([0])
+        transport.follow(terms)
+        let batch = TestBatch(lane: 0, sequence: 1, bytes: 64)
+        for token in 0..<UInt32(200) {
+            transport.add(
+                batch.descriptor, payload: batch.pointer, token: token, to: .hop(ReplicaID(1)), counters: &counters)
+        }
+        #expect(Array(AnyIterator(transport.takeToken)).count == 200 - PacketTransport.catchUpBatches)
+        #expect(!transport.isBackedUp)
+        transport.follow(others: MemberSet())
+        #expect(Array(AnyIterator(transport.takeToken)).count == PacketTransport.catchUpBatches)
+    }
+
+    @Test func aRefusalThatNoRouteExplainsLowersTheMTUForAMinute() {
+        var ceiling = MTUCeiling(bytes: 1_500, interfaceBytes: 1_500, now: 0)
+        let falls = [nil, 1_500, 1_450].map {
+            ceiling.noteRefusal(interfaceBytes: 1_500, routeBytes: 1_500, tooLong: $0, now: 0)
+        }
+        ceiling.review(interfaceBytes: 1_500, now: 59_000_000_000) { 1_500 }
+        #expect(falls == [false, true, true] && ceiling.bytes == 1_400)
+        ceiling.review(interfaceBytes: 1_500, now: 60_000_000_000) { 1_500 }
+        #expect(ceiling.bytes == 1_500)
+    }
+}

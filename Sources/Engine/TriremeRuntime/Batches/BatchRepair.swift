@@ -298,8 +298,11 @@ package struct BatchRepair {
 
     /// Somebody lacks batches: those still in memory go at once, others are read back first. What goes beyond this replica's share of the
     /// link is not sent: whoever lacks it asks again, and another member.
+    ///
+    /// - Parameter reported: how far the member says that it has received the lane.
     package mutating func serve<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        _ request: BatchRequest, to member: ReplicaID, now: UInt64, batches: inout BatchCache, log: inout Log<Device>,
+        _ request: BatchRequest, to member: ReplicaID, reported: Position = .empty, now: UInt64,
+        batches: inout BatchCache, log: inout Log<Device>,
         network: inout Wire, tally: inout Tally
     ) {
         let isPaced = network.packets != nil
@@ -308,7 +311,7 @@ package struct BatchRepair {
         for sequence in request.first...last {
             guard let stored = batches.store.cell(request.lane, request.generation, sequence)?.pointee else { return }
             if let packets = network.packets {
-                if packets.isDelivering(stored.batch, to: member)
+                if isOutdated(stored, reported: reported, now: now) || packets.isDelivering(stored.batch, to: member)
                     || batches.reads.isReading(offset: stored.offset, for: member)
                 {
                     continue
@@ -332,6 +335,11 @@ package struct BatchRepair {
                 batches.startRead(stored, for: .repair(member), log: &log, tally: &tally)
             }
         }
+    }
+    /// A status, and the receipt with it, may overtake a request. An old batch that the member reports may still be damaged on its disk.
+    private func isOutdated(_ stored: StoredBatch, reported: Position, now: UInt64) -> Bool {
+        stored.batch.generation == reported.generation && stored.batch.sequence <= reported.sequence
+            && now < stored.sealedAt + Self.sendingNanoseconds
     }
     /// Answers keep their buffers until they are confirmed. They must leave some for this replica's own execution.
     private func hasRoom(

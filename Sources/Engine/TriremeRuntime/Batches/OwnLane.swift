@@ -94,7 +94,9 @@ public struct OwnLane: ~Copyable {
     mutating func review(core: borrowing ReplicaCore, now: UInt64) {
         laggards.review(sealed: sealed, core: core, now: now)
         if path.isDue(now: now), core.versions.level >= Versions.receiptLevel {
-            path.review(executed: executed, roundTrip: core.decisionRoundTrip, now: now)
+            // Even the sequencer may need two round trips, since its cut may wait for the reports of a quorum.
+            path.review(
+                executed: executed, roundTrip: max(core.decisionRoundTrip, 2 * core.timeouts.quorumRoundTrip), now: now)
         }
     }
 

@@ -4,6 +4,8 @@
 struct PathWindow {
     /// The rate is averaged over at least so long.
     private static var periodNanoseconds: UInt64 { 5_000_000 }
+    /// The usual window has room for so many. Within one building, more would only add latency.
+    private static var coveredBatches: Int { 4 }
 
     private let most: Int
     private var last: (at: UInt64, executed: UInt64) = (0, 0)
@@ -14,10 +16,10 @@ struct PathWindow {
 
     func isDue(now: UInt64) -> Bool { now >= dueAt }
 
-    /// - Parameter roundTrip: the least time from a batch to its decision. A cut may wait for the reports of a quorum, so it counts twice.
+    /// - Parameter roundTrip: the time from a batch to its decision, as far as distance explains it.
     mutating func review(executed: UInt64, roundTrip: UInt64, now: UInt64) {
-        let travelling = Double(executed - last.executed) * Double(2 * roundTrip) / Double(now - last.at + 1)
-        batches = max(Int(min(travelling, Double(most))), batches * 3 / 4)
-        (last, dueAt) = ((now, executed), now + max(Self.periodNanoseconds, 2 * roundTrip))
+        let travelling = Double(executed - last.executed) * Double(roundTrip) / Double(now - last.at + 1)
+        batches = max(Int(min(travelling, Double(most + Self.coveredBatches))) - Self.coveredBatches, batches * 3 / 4)
+        (last, dueAt) = ((now, executed), now + max(Self.periodNanoseconds, roundTrip))
     }
 }

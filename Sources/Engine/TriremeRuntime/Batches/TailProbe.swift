@@ -9,6 +9,7 @@ package struct TailProbe {
 
     private var usual: AnswerTime = AnswerTime()
     private var wait: (since: UInt64, commitIndex: UInt64)?
+    private var wasLate: Bool = false
     private var probes: UInt64 = 0
     package private(set) var dueAt: UInt64 = .max
 
@@ -17,7 +18,9 @@ package struct TailProbe {
     /// Once in a turn. Returns whether to probe now.
     package mutating func review(isWaiting: Bool, commitIndex: UInt64, now: UInt64) -> Bool {
         if let wait, commitIndex != wait.commitIndex || !isWaiting {
-            if commitIndex != wait.commitIndex { usual.noteCapped(now - wait.since) }
+            // One late decision is probably a loss. Two in a row say that decisions take longer now.
+            if commitIndex != wait.commitIndex, probes == 0 || wasLate { usual.noteCapped(now - wait.since) }
+            wasLate = probes > 0
             (self.wait, dueAt) = (nil, .max)
         }
         guard isWaiting, wait == nil || now >= dueAt else { return false }

@@ -200,7 +200,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .repair:
                 guard let request = BatchRequest.decode(body) else { return }
                 repair.serve(
-                    request, to: from, now: now, batches: &batches, log: &log, network: &network, tally: &tally)
+                    request, to: from, reported: core.status(of: from).received(request.lane.index), now: now,
+                    batches: &batches, log: &log, network: &network, tally: &tally)
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
                 rounds.isWanted = true
                 takeSnapshotMessage(kind, from: from, body)

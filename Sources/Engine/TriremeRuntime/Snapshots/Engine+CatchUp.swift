@@ -100,6 +100,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
     }
     private mutating func serve(_ request: SnapshotRequest, to member: ReplicaID) {
+        transfer.server.noteRequest(now: now)
         // One that is nearly written lasts longer than one that the next will soon replace.
         guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log)),
             !transfer.server.offer(

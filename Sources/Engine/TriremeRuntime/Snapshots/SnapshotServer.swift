@@ -55,6 +55,7 @@ struct SnapshotServer: ~Copyable {
     private var servedAt: UInt64 = 0
     /// When a snapshot was last taken because a member asked.
     private var takenAt: UInt64 = 0
+    private var requestedAt: UInt64 = 0
     private let memory: UnsafeMutableRawPointer
     private let blockBytes: Int
 
@@ -100,6 +101,8 @@ struct SnapshotServer: ~Copyable {
         network.send(.snapshotOffer, to: member) { offer.encode(into: &$0, members: founders) }
         return true
     }
+    /// A large state takes seconds to write. The requests that come meanwhile keep it from being discarded as soon as it is whole.
+    mutating func noteRequest(now: UInt64) { requestedAt = now }
     /// Whether a snapshot may be taken now because a member needs one.
     mutating func mayTake(now: UInt64) -> Bool {
         guard now >= takenAt + Self.takeNanoseconds else { return false }
@@ -141,7 +144,7 @@ struct SnapshotServer: ~Copyable {
     }
 
     /// Whether nobody has asked for anything for a while.
-    func isAtRest(now: UInt64) -> Bool { active == 0 && now >= max(servedAt, takenAt) + Self.keepNanoseconds }
+    func isAtRest(now: UInt64) -> Bool { active == 0 && now >= max(servedAt, requestedAt) + Self.keepNanoseconds }
 
     // MARK: The turn
 

@@ -24,6 +24,6 @@ public struct AnswerTime: Sendable {
 
     /// `nil` until there is a sample.
     public var timeout: UInt64? {
-        smoothed == 0 ? nil : max(Self.leastTimeout, smoothed + max(4 * deviation, smoothed / 8))
+        smoothed == 0 ? nil : max(Self.leastTimeout, smoothed + max(4 * deviation, smoothed / 4))
     }
 }

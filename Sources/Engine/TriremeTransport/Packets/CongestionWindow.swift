@@ -14,14 +14,14 @@ struct CongestionWindow {
     private static var queueNanosecondsMaximum: Double { 3_000_000 }
     /// Shorter delays come from kernels and from the drift of clocks.
     private static var leastQueueNanoseconds: Double { 200_000 }
+    /// The queue that a sender may add, as a share of the delay without it. That gives the cluster about two fifths of a link beside TCP.
+    private static var margin: Double { 0.7 }
     /// Above this share the loss is the sender's own doing, as at a policer.
     private static var heavyLoss: Double { 0.1 }
     /// Heavy loss may still be random, so the pace never gets slower than one packet in this time.
     private static var gapNanosecondsMaximum: UInt64 { 2_000_000 }
     /// A paced run has what the path carries in this time. Timers are not much more exact.
     private static var runNanoseconds: UInt64 { 50_000 }
-    /// The window drains once in each such period of the receiver's clock, so ``DelayMeter`` always remembers a drain.
-    private static var drainNanoseconds: UInt64 { DelayMeter.bucketNanoseconds }
 
     /// What a receipt tells of its latest packet.
     struct Sample {
@@ -49,28 +49,33 @@ struct CongestionWindow {
     private var round: Round = Round()
     /// Sums over the last rounds, in which older rounds fade.
     private var recent: (delivered: Double, inflow: Double, nanoseconds: Double) = (0, 0, 1)
+    /// The highest rate at which the member has lately received, from all senders.
+    private var mostInflow: Double = 0
     private var wasInFlight: Int = 0
     private var delays: DelayMeter = DelayMeter()
     private var roundTrips: DelayMeter = DelayMeter()
     private var latestQueue: Double = 0
     private var meanQueue: Double = 0
-    private var leastRoundTrip: Double = 0
+    private var meanReturnQueue: Double = 0
+    private(set) var leastRoundTrip: Double = 0
     /// The time to a receipt without the queues on the way there.
     private var baseNanoseconds: Double = 0
     private var cutAt: UInt64 = 0
+    private var overloadedUntil: UInt64 = 0
     private var congestedUntil: UInt64 = 0
     /// Until then runs are short and spread over the round trip, since a queue on the path may hold less than a window.
     private var lossyUntil: UInt64 = 0
-    private var drainPeriod: UInt64 = 0
-    private var drain: (rounds: Int, bytes: Int) = (0, 0)
+    private var drain: QueueDrain = QueueDrain()
     /// The time between two packets, once the smallest window is still too much.
     private var gapNanoseconds: UInt64 = 0
     private(set) var pausedUntil: UInt64 = 0
 
-    var bytes: Int { max(2 * packetBytes, drain.rounds > 0 ? min(size, drain.bytes) : size) }
-    var bytesPerSecond: UInt64 { UInt64(min(recent.delivered / recent.nanoseconds, 1e3) * 1e9) }
+    var bytes: Int { max(2 * packetBytes, min(size, drain.limitBytes ?? size)) }
+    var bytesPerSecond: UInt64 { UInt64(min(bytesPerNanosecond, 1e3) * 1e9) }
     /// Whether the path has lately lost packets or held a queue.
     func isCongested(now: UInt64) -> Bool { now < congestedUntil }
+    /// Whether that was more than a stray loss.
+    func isOverloaded(now: UInt64) -> Bool { now < overloadedUntil }
 
     /// The most that may leave at once.
     func runBytes(now: UInt64) -> Int {
@@ -82,21 +87,25 @@ struct CongestionWindow {
 
     /// A window that the load does not fill says nothing about the path, and stays as it is.
     private var isUsed: Bool { 2 * max(round.mostInFlight, wasInFlight) >= size }
-    /// What the path holds at the present rate, without queues.
-    private var pipeBytes: Double { recent.delivered / recent.nanoseconds * baseNanoseconds }
-    /// The margin above the pipe lets the rate rise. It shrinks with the loss, since it overflows a queue that is shorter than the margin.
+    private var bytesPerNanosecond: Double { recent.delivered / recent.nanoseconds }
+    /// It leaves out the queue on the way back. Members that send to each other would otherwise drive each other's queues up.
+    private var marginNanoseconds: Double { Self.margin * max(leastRoundTrip, baseNanoseconds - meanReturnQueue) }
+    /// What the path holds at the present rate, and a margin that lets the rate rise.
+    /// The margin shrinks with the loss, since it overflows a queue that is shorter than the margin.
     private func floor(loss: Double) -> Int {
-        let margin = 0.5 * (1 - loss / Self.heavyLoss)
-        return 2 * packetBytes + (margin < 0 ? 0 : Int(min(pipeBytes * (1 + margin), Double(Self.bytesMaximum))))
+        let margin = marginNanoseconds * (1 - loss / Self.heavyLoss)
+        return 2 * packetBytes
+            + (margin < 0 ? 0 : Int(min(bytesPerNanosecond * (baseNanoseconds + margin), Double(Self.bytesMaximum))))
     }
 
     mutating func noteSent(_ sent: Int, inFlight: Int, now: UInt64) {
         round.mostInFlight = max(round.mostInFlight, inFlight)
         guard now < lossyUntil else { return }
+        let credit = max(Self.runNanoseconds, UInt64(Double(2 * packetBytes) * nanosecondsPerByte))
         let spread = UInt64(Double(sent) * nanosecondsPerByte)
         pausedUntil =
             gapNanoseconds > 0
-            ? now + gapNanoseconds : min(max(pausedUntil, now - min(now, Self.runNanoseconds)), now) + spread
+            ? now + gapNanoseconds : min(max(pausedUntil, now - min(now, credit)), now) + spread
     }
 
     /// - Parameter inflow: what the member has got meanwhile from all senders.
@@ -110,8 +119,9 @@ struct CongestionWindow {
 
     mutating func noteLoss(sentAt: UInt64, loss: Double, now: UInt64) {
         round.hasLoss = true
-        guard sentAt > cutAt, isUsed || loss > Self.heavyLoss / 4 else { return }
-        noteCongestion(now: now)
+        guard isUsed || loss > Self.heavyLoss / 4 else { return }
+        noteCongestion(isOverload: loss > Self.heavyLoss / 2, now: now)
+        guard sentAt > cutAt else { return }
         (cutAt, lossyUntil) = (now, congestedUntil)
         if loss > Self.heavyLoss, size <= 2 * packetBytes {
             let gap = max(gapNanoseconds + gapNanoseconds / 4, UInt64(baseNanoseconds / 2))
@@ -119,8 +129,9 @@ struct CongestionWindow {
         }
         size = min(size, max(size * 7 / 10, floor(loss: loss)))
     }
-    private mutating func noteCongestion(now: UInt64) {
+    private mutating func noteCongestion(isOverload: Bool, now: UInt64) {
         congestedUntil = now + 1_000_000_000 + 16 * UInt64(baseNanoseconds)
+        if isOverload { overloadedUntil = congestedUntil }
     }
 
     mutating func note(_ sample: Sample, inFlight: Int, now: UInt64) {
@@ -128,10 +139,13 @@ struct CongestionWindow {
         roundTrips.arrived(sentAt: 0, arrivedAt: sample.networkNanoseconds, now: now)
         // The one-way delay leaves out the queues on the way back. The round trip needs no second clock, and bounds it.
         let excess = roundTrips.takeLeast()
-        let queue = Double(min(delays.takeLeast(), excess))
-        latestQueue = queue
-        meanQueue += (queue - meanQueue) / 8
         leastRoundTrip = Double(sample.networkNanoseconds - excess)
+        let whole = Double(min(delays.takeLeast(), excess))
+        drain.note(roundTrip: leastRoundTrip + whole)
+        let queue = max(0, whole - max(0, drain.roundTrip - leastRoundTrip))
+        latestQueue = queue
+        meanReturnQueue += (Double(excess) - whole - meanReturnQueue) / 8
+        meanQueue += (queue - meanQueue) / 8
         baseNanoseconds = max(leastRoundTrip, Double(sample.answerNanoseconds) - meanQueue)
         round.leastQueue = min(round.leastQueue, queue)
         guard sample.sentAt >= round.beganAt else { return }
@@ -141,42 +155,45 @@ struct CongestionWindow {
     }
 
     private mutating func endRound(_ sample: Sample, now: UInt64) {
-        guard drain.rounds == 0 else {
-            drain.rounds -= 1
-            return
-        }
+        guard drain.limitBytes == nil else { return drain.endRound() }
         // An idle time before the round's packets would make the path look slow for many rounds.
         let nanoseconds = Double(min(now - round.beganAt, 4 * (now - sample.sentAt) + gapNanoseconds) + 1)
+        // A long round has enough packets to stand almost alone.
+        let kept = nanoseconds > 10_000_000 ? 0.25 : 0.75
         recent = (
-            0.75 * recent.delivered + Double(round.deliveredBytes), 0.75 * recent.inflow + Double(round.inflowBytes),
-            0.75 * recent.nanoseconds + nanoseconds
+            kept * recent.delivered + Double(round.deliveredBytes), kept * recent.inflow + Double(round.inflowBytes),
+            kept * recent.nanoseconds + nanoseconds
         )
         if !round.hasLoss { gapNanoseconds -= min(gapNanoseconds, gapNanoseconds / 32 + 1_000) }
         if sample.loss < Self.heavyLoss / 4 { gapNanoseconds = 0 }
         guard isUsed else { return }
         let (queue, target) = (round.leastQueue, queueTarget)
-        if queue > target / 2 { noteCongestion(now: now) }
+        if queue > target / 2 { noteCongestion(isOverload: true, now: now) }
         if queue > target {
             size = Int(Double(size) * max(0.7, (baseNanoseconds + target) / (baseNanoseconds + queue)))
-        } else if !round.hasLoss, gapNanoseconds == 0 {
+        } else if !round.hasLoss, gapNanoseconds == 0, sample.loss <= Self.heavyLoss {
             size += packetBytes
         }
-        size = min(max(size, gapNanoseconds > 0 ? 0 : floor(loss: sample.loss)), Self.bytesMaximum)
-        // All senders to a member go by its clock, so they drain together, and see the delay without the cluster's own queue.
-        if case let period = sample.arrivedAt / Self.drainNanoseconds, period != drainPeriod {
-            drainPeriod = period
-            if meanQueue > max(Self.leastQueueNanoseconds, baseNanoseconds / 8) {
-                drain = (rounds: 2, bytes: Int(min(pipeBytes / 2, Double(size))))
-            }
-        }
+        let least = gapNanoseconds > 0 ? 0 : floor(loss: sample.loss)
+        let inflow = recent.inflow / recent.nanoseconds
+        mostInflow = max(inflow, mostInflow - mostInflow / 256)
+        drain.review(
+            hasQueue: meanQueue + max(0, drain.roundTrip - leastRoundTrip)
+                > max(Self.leastQueueNanoseconds, baseNanoseconds / 8),
+            isCrowdedOut: size <= least && queue > target && inflow < mostInflow / 2,
+            pipeBytes: Int(min(bytesPerNanosecond * max(leastRoundTrip, drain.roundTrip), Double(size))),
+            receiverClock: sample.arrivedAt)
+        size = min(max(size, least), Self.bytesMaximum)
     }
 
     /// How long a packet may wait in queues. What other traffic keeps in a queue outlasts a drain, and so counts as part of the path. The
     /// target grows with it, since TCP would otherwise push the cluster aside.
     private var queueTarget: Double {
         let inflow = max(recent.inflow, recent.delivered, 1)
-        let yields = yieldsAbove.map { recent.delivered > $0 * inflow } ?? false
-        let own = Self.queueBytes / (yields ? 2 : 1) * recent.nanoseconds / inflow
-        return max(Self.leastQueueNanoseconds, min(own, Self.queueNanosecondsMaximum), baseNanoseconds / 2)
+        let share = max(0.1, recent.delivered / inflow)
+        let whole = min(Self.queueBytes * recent.nanoseconds / inflow, Self.queueNanosecondsMaximum)
+        // A sender with a large share backs off first, which evens the shares out.
+        let own = share > yieldsAbove ?? 1 ? whole / 2 : whole * 0.75 / share.squareRoot()
+        return max(Self.leastQueueNanoseconds, own, marginNanoseconds)
     }
 }

@@ -87,6 +87,7 @@ struct HeldFrames {
     var waitingHops: MemberSet { MemberSet(bits: UInt16(waiting & 0x7FFF)) }
     var waitingCatchUps: MemberSet { MemberSet(bits: UInt16(waiting >> 16)) }
     func count(_ route: Route) -> Int { Int(queues[route.queue].end &- queues[route.queue].oldest) }
+    func unsent(_ route: Route) -> Int { Int(queues[route.queue].end &- queues[route.queue].unsent) }
 
     /// Returns false if the route is full.
     mutating func add(_ frame: HeldFrame, to route: Route) -> Bool {

@@ -106,7 +106,7 @@ struct PacketSender {
         for member in repairing {
             if let run = repair(member, slicing, now) { return run }
         }
-        let hasBatches = frames.isGroupWaiting || !frames.waitingHops.isEmpty
+        let hasBatches = frames.isGroupWaiting || !frames.waitingHops.intersection(terms.acceptors).isEmpty
         if catchUpCredit > 0 || (isTurnOver && !hasBatches), let run = catchUp(slicing, now) { return run }
         var run = frames.isGroupWaiting ? sendToGroup(slicing, now) : nil
         for member in frames.waitingHops where run == nil { run = send(.hop(member), to: member, slicing, now) }
@@ -165,21 +165,22 @@ struct PacketSender {
         if receivers.isEmpty { frames.discardUnsent(.group) }
         guard let frame = frames[frames.next(of: .group)] else { return nil }
         let wanted = frame.bytes - frame.sentBytes
-        var (allowed, open, full, congested) = (wanted, MemberSet(only: me), MemberSet(), MemberSet())
+        var (allowed, open, full, roundTrip) = (wanted, MemberSet(only: me), MemberSet(), UInt64(0))
         for member in present(receivers.intersection(terms.acceptors)) {
             let allowance = paths[member.index].allowance(wanted, in: .group, now: now)
             guard allowance == 0 else {
                 open.insert(member)
+                roundTrip = max(roundTrip, paths[member.index].roundTrip.smoothed)
                 allowed = min(allowed, allowance)
                 continue
             }
             full.insert(member)
-            if paths[member.index].window.isCongested(now: now), now < paths[member.index].quietAt {
-                congested.insert(member)
-            }
         }
         let hasQuorum = full.isEmpty || terms.isQuorum(open)
-        if hasQuorum { brakes = congested.subtracting(unheeded) }
+        for member in full.subtracting(unheeded)
+        where hasQuorum && paths[member.index].holdsGroupBack(quorumRoundTrip: roundTrip, now: now) {
+            brakes.insert(member)
+        }
         guard hasQuorum, brakes.isEmpty else {
             for member in hasQuorum ? brakes : full { noteBottleneck(member, now) }
             return nil

@@ -21,7 +21,7 @@ public final class PacketTransport {
     /// The batches that one route holds at most after sending them. The engine needs buffers for them.
     public static var heldBatches: Int { HeldFrames.keptMaximum }
     /// The batches for one member's catch-up that should be held at most.
-    public static var catchUpBatches: Int { 16 }
+    public static var catchUpBatches: Int { 32 }
     /// A member sends a status at least so often, also at rest.
     private static var hearingNanoseconds: UInt64 { 500_000_000 }
 
@@ -129,11 +129,20 @@ public final class PacketTransport {
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32, to route: Route,
         counters: inout TransportCounters
     ) {
-        if route.member.map({ sender.others.contains($0) }) ?? true {
+        if takesMore(route) {
             guard !sender.frames.add(HeldFrame(batch, payload: payload, token: token), to: route) else { return }
             counters.batchSendsDropped &+= 1
         }
         sender.frames.giveBack(token: token)
+    }
+    private func takesMore(_ route: Route) -> Bool {
+        // No window of the engine bounds the batches that wait for a slow learner. The learner requests those that are left out.
+        if case .hop(let member) = route, !sender.terms.acceptors.contains(member),
+            sender.frames.unsent(route) >= Self.catchUpBatches
+        {
+            return false
+        }
+        return route.member.map { sender.others.contains($0) } ?? true
     }
     public func takeToken() -> UInt32? { sender.frames.takeToken() }
     public var hasToken: Bool { sender.frames.hasToken }

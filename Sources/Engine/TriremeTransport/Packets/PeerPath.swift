@@ -33,8 +33,6 @@ struct PeerPath {
         var lastLost: UInt64 = 0
         var inFlight: Int = 0
         var counts: PacketCounts = PacketCounts()
-        /// The share of the last hundred packets or so that was lost.
-        var loss: Double = 0
     }
 
     let member: ReplicaID
@@ -54,6 +52,8 @@ struct PeerPath {
     private(set) var isProbing: Bool = false
 
     private var flows: InlineArray<2, Progress> = InlineArray(repeating: Progress())
+    /// The share of the last hundred packets or so that was lost: of both flows, and of the direct one.
+    private var recentLoss: (all: Double, direct: Double) = (0, 0)
     /// The time to a receipt that was wanted at once, and to one that could wait for a status.
     private var answer: AnswerTime = AnswerTime()
     private var lateAnswer: AnswerTime = AnswerTime()
@@ -75,7 +75,23 @@ struct PeerPath {
     func counts(of flow: Flow) -> PacketCounts { flows[flow.rawValue].counts }
     /// The loss that the window heeds. Congestion hits the repeated packets too. Where only the group's are lost, a smaller window would
     /// hide the fault from ``WayJudge``.
-    private var loss: Double { max(flows[1].loss, min(flows[0].loss, 4 * flows[1].loss)) }
+    private var loss: Double { min(recentLoss.all, 4 * recentLoss.direct) }
+    /// - Parameter lost: 1 for a lost packet, 0 for one that has arrived, and -1 to take a loss back.
+    private mutating func count(lost: Int, in index: Int) {
+        flows[index].counts.delivered += lost > 0 ? 0 : 1
+        flows[index].counts.lost += lost
+        // Arithmetic on numbers very near 0 is slow.
+        func averaged(_ loss: Double) -> Double { max(1e-9, loss + (Double(lost) - loss) / 128) }
+        recentLoss.all = averaged(recentLoss.all)
+        if index == Flow.direct.rawValue { recentLoss.direct = averaged(recentLoss.direct) }
+    }
+
+    /// Whether the group waits for this member although a quorum has room. The window of a distant member opens only once in its long round trip.
+    /// So one stray loss there must not make a near quorum wait.
+    func holdsGroupBack(quorumRoundTrip: UInt64, now: UInt64) -> Bool {
+        let isDistant = window.leastRoundTrip > Double(2 * quorumRoundTrip + 1_000_000)
+        return now < quietAt && (isDistant ? window.isOverloaded(now: now) : window.isCongested(now: now))
+    }
 
     // MARK: Sending
 
@@ -135,10 +151,13 @@ struct PeerPath {
             if packet.inFlight.contains(member) {
                 sent[number].inFlight.remove(member)
                 bytes += Int(packet.slice.bytes)
-                flows[index].counts.delivered += 1
-                flows[index].loss -= flows[index].loss / 128
-                guard !packet.replaced.contains(member) else { continue }
-                frames.confirm(bytes: Int(packet.slice.bytes), of: packet.slice.frame, by: member)
+                count(lost: 0, in: index)
+                if !packet.replaced.contains(member) {
+                    frames.confirm(bytes: Int(packet.slice.bytes), of: packet.slice.frame, by: member)
+                } else if packet.request == .withStatus, receipt.header.latest.flow != flow || number < highest {
+                    // The probe was needless, and has hidden how long the status takes.
+                    lateAnswer.noteCapped(min(now - packet.sentAt, Self.sampleNanosecondsMaximum))
+                }
             } else if packet.lost.contains(member) {
                 sent[number].lost.remove(member)
                 noteMistake(in: index, age: now - packet.sentAt)
@@ -164,8 +183,7 @@ struct PeerPath {
     }
 
     private mutating func noteMistake(in index: Int, age: UInt64) {
-        flows[index].counts = flows[index].counts - PacketCounts(delivered: -1, lost: 1)
-        flows[index].loss = max(0, flows[index].loss - 1 / 128)
+        count(lost: -1, in: index)
         let lateness = age - min(age, latestAnswerNanoseconds)
         let wanted = max(lateness + lateness / 4, roundTrip.smoothed / 2)
         reorderNanoseconds = max(reorderNanoseconds, min(wanted, roundTrip.smoothed + Self.firstTimeoutNanoseconds))
@@ -213,8 +231,7 @@ struct PeerPath {
                 sent[number].lost.insert(member)
                 flows[index].inFlight -= Int(packet.slice.bytes)
                 flows[index].lastLost = number
-                flows[index].counts.lost += 1
-                flows[index].loss += (1 - flows[index].loss) / 128
+                count(lost: 1, in: index)
                 reorderNanoseconds -= reorderNanoseconds / 32
                 window.noteLoss(sentAt: packet.sentAt, loss: loss, now: now)
                 if !packet.replaced.contains(member) { repair(packet.slice, &frames) }

@@ -111,7 +111,7 @@ extension UDPNetwork {
     // MARK: How long a datagram may be
 
     private mutating func askPaths() {
-        readInterface(isRefused: false)
+        readInterface()
         guard let round = paths.begin(now: now) else { return }
         for peer in 0..<Limits.members where others & 1 << UInt16(peer) != 0 {
             var sizes = paths.questions(to: ReplicaID(peer))
@@ -134,15 +134,19 @@ extension UDPNetwork {
         }
     }
 
-    /// Reading the routes takes several system calls for each member, so it waits for a sign that they carry less than the interface.
-    private mutating func readInterface(isRefused: Bool) {
-        guard var mtu = sockets.interfaceMTU().map({ min($0, options.mtuBytes ?? .max) }) else { return }
-        if isRefused || mtu != paths.ceiling {
-            var interface = sockets.interface
-            interface.mtu_bytes = UInt32(mtu)
-            mtu = HostLink(options, interface: interface).mtuBytes
+    private mutating func readInterface() {
+        guard let interface = presentInterface else { return }
+        ceiling.review(interfaceBytes: Int(interface.mtu_bytes), now: now) { [options] in
+            HostLink(options, interface: interface).mtuBytes
         }
-        paths.limit(to: mtu, now: now)
+        paths.limit(to: ceiling.bytes, now: now)
+    }
+    /// The interface with the MTU that it has now, or with the operator's if that is less.
+    private var presentInterface: trm_interface? {
+        guard let mtu = sockets.interfaceMTU() else { return nil }
+        var interface = sockets.interface
+        interface.mtu_bytes = UInt32(min(mtu, options.mtuBytes ?? .max))
+        return interface
     }
 
     /// Cuts frames for what the paths carry, if that has changed.
@@ -160,13 +164,19 @@ extension UDPNetwork {
 
     /// The kernel would not cut a frame: the interface carries less than before (EMSGSIZE, EINVAL), or leaves the cutting to no one (EIO: no
     /// checksum offload, before Linux 6.11; a tunnel).
-    mutating func cuttingRefused() {
+    mutating func cuttingRefused(error: Int32) {
         // The local kernel also refuses frames that were in flight when the plan changed.
         guard cutAt == 0 || now > cutAt + 10_000_000 else { return }
-        let before = paths.ceiling
-        readInterface(isRefused: true)
+        guard let interface = presentInterface else { return }
+        let routeBytes = HostLink(options, interface: interface).mtuBytes
+        let tooLong = error == EMSGSIZE && plan.fragmentsPerSend == 1 ? mtuBytes : nil
+        guard
+            ceiling.noteRefusal(
+                interfaceBytes: Int(interface.mtu_bytes), routeBytes: routeBytes, tooLong: tooLong, now: now)
+        else { return stopOffloading() }
+        paths.limit(to: ceiling.bytes, now: now)
         watchAt = min(watchAt, paths.deadline)
-        if paths.ceiling < before { cutForPaths() } else { stopOffloading() }
+        cutForPaths()
     }
 
     /// Cuts frames here from now on. While the socket has a segment size the kernel refuses single datagrams, too. It costs speed only.

@@ -50,6 +50,7 @@ public struct UDPNetwork: Network, ~Copyable {
 
     // What reaches whom (UDPNetwork+Paths.swift).
     public internal(set) var paths: PathSizes
+    var ceiling: MTUCeiling
     var hearing = Hearing()
     var pathReport: PathReport
     /// When ``plan`` changed last.
@@ -160,6 +161,8 @@ public struct UDPNetwork: Network, ~Copyable {
             paces ? PacketSends(PacketTransport(me: me, others: peers, seed: boot), capacity: options.batchSends) : nil
         addresses = UnicastAddresses(options.addresses)
         paths = PathSizes(ceiling: mtu)
+        ceiling = MTUCeiling(
+            bytes: mtu, interfaceBytes: min(Int(interface.mtu_bytes), options.mtuBytes ?? .max), now: now)
         pathReport = PathReport(mtuBytes: mtu)
         probes = ProbeState(me: me, members: options.memberBits, boot: boot, now: now)
         received = BoundedQueue(capacity: dataRing.capacity + controlRing.capacity + unicastRing.capacity)
@@ -263,7 +266,7 @@ public struct UDPNetwork: Network, ~Copyable {
         case .sendBatch, .sendRun:
             account(sendResult: completion.result)
             let error = -completion.result
-            if error == EIO || error == EINVAL || error == EMSGSIZE { cuttingRefused() }
+            if error == EIO || error == EINVAL || error == EMSGSIZE { cuttingRefused(error: error) }
             if TransportToken.kind(of: completion.token) == .sendRun { return finishRun(slot: index) }
             let isAwaited = finishSend(slot: index)
             pump()

@@ -115,6 +115,11 @@ package final class SwitchedCluster {
         get { wire.packetSwitch! }
         set { wire.packetSwitch = newValue }
     }
+    /// Puts one member so much further from all others, each way.
+    package func move(_ id: Int, awayByNanoseconds distance: UInt64) {
+        wire.distances = members.indices.flatMap { from in members.indices.map { from == id || $0 == id ? distance : 0 }
+        }
+    }
     package func submit(at origins: some Sequence<Int>, batches: Int = .max, payloadBytes: Int? = nil) {
         for id in origins {
             members[id].load.batchesLeft = batches
