@@ -214,9 +214,10 @@ package struct BatchRepair {
         _ core: borrowing ReplicaCore, _ now: UInt64
     ) -> ReplicaID? {
         let lane = request.lane
-        guard let packets, asking.contains(lane), now - asks[lane.index].startedAt < core.timeouts.stuck / 2 else {
-            return nil
-        }
+        // Along a ring a batch waits in the queue of each hop.
+        let isAlongRing = ring.carries(lane, core: core, now: now)
+        let timeout = isAlongRing ? 2 * core.timeouts.stuck : core.timeouts.stuck / 2
+        guard let packets, asking.contains(lane), now - asks[lane.index].startedAt < timeout else { return nil }
         let isAwaited = cursor.awaits(lane, request.generation, request.first)
         func holds(_ member: ReplicaID) -> Bool {
             core.membership.others.contains(member) && !core.timeouts.isGone(member)
@@ -238,7 +239,13 @@ package struct BatchRepair {
         {
             return other
         }
-        guard supplier == nil, !ring.carries(lane, core: core, now: now) else { return supplier }
+        if let supplier { return supplier }
+        if isAlongRing {
+            guard let before = ring.nearestHolder(lane, request.generation, request.first, core: core, now: now) else {
+                return nil
+            }
+            return sends(before) ? before : nil
+        }
         return sends(lane) || (attempt == 0 && holds(lane) && isHeard(lane, core, now)) ? lane : nil
     }
 
