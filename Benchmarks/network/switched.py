@@ -22,11 +22,12 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 TRIREME = os.environ.get("TRIREME", str(ROOT / ".build/release/trireme"))
 CLONE_NEWNET = 0x40000000
+TCP_CONGESTION = 13
 LIBC = ctypes.CDLL(None, use_errno=True)
 DEEP_QUEUE_BYTES = 1_000_000
 VALUE_BYTES = 10_000
@@ -88,6 +89,10 @@ class Switch(contextlib.ExitStack):
             self.bridge.run(f"ip link add p{number} type veth peer name eth0 netns {host.path}", f"ip link set p{number} master br0 up")
             host.run(f"ip addr add {address(number)}/24 dev eth0", "ip link set eth0 gso_max_segs 1 up")
             self.shape(number, megabits, queue_bytes)
+
+    def __exit__(self, *failure: Any) -> Literal[False]:
+        super().__exit__(*failure)
+        return False
 
     def shape(self, host: int, megabits: int, queue_bytes: int = DEEP_QUEUE_BYTES) -> None:
         bucket = f"root tbf rate {megabits}mbit burst {max(4500, megabits * 60)} limit"
@@ -231,7 +236,7 @@ class TCPFlows(Traffic):
                 listener.bind((address(target), 0))
                 listener.listen()
                 sender = switch.hosts[source].new_socket()
-                sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, control.encode())
+                sender.setsockopt(socket.IPPROTO_TCP, TCP_CONGESTION, control.encode())
                 sender.connect(listener.getsockname())
                 self.repeat(listener.accept()[0], lambda receiver: len(receiver.recv(65536, socket.MSG_WAITALL)))
                 self.repeat(sender, self.send)

@@ -45,3 +45,17 @@ import TriremeBench
         #expect(report.json.text.contains("sweep") == false)
     }
 }
+
+@Suite struct PathLimitTests {
+    @Test(arguments: [true, false]) func aCongestedPathIsNamed(isPaced: Bool) {
+        let counters: [String: UInt64] = [
+            "paceBytesPerSecond": isPaced ? 1 : 0, "member1WindowBytes": 90_000,
+            "member1PacketRoundTripNanoseconds": 100_000,
+            "member2WindowBytes": 3_000, "member2PacketRoundTripNanoseconds": 100_000, "member2LossPerMillion": 120_000,
+        ]
+        let limits = BenchLimits(
+            [], paths: PathFigures(replicas: [0, 1, 2]) { $0 == 0 ? counters[$1] : nil }, isOpenLoop: false)
+        #expect(limits.verdict.hasPrefix("the path from replica 0 to 2 is the bottleneck: 12.00 %") == isPaced)
+        #expect(limits.lines.count { $0.contains("multicast") } == 2)
+    }
+}

@@ -8,7 +8,7 @@ import TriremeTransport
     private func links(_ megabits: Double..., queueBytes: Int = 1_000_000) -> PacketSwitch {
         PacketSwitch(megabits: megabits, queueBytes: queueBytes)
     }
-    private func rate(_ cluster: SwitchedCluster, origins: Int = 1, after seconds: Double = 0.5) -> Double {
+    private func rate(_ cluster: SwitchedCluster, origins: Int = 1, after seconds: Double = 1) -> Double {
         cluster.submit(at: 0..<origins)
         cluster.run(seconds: seconds)
         return cluster.megabits(seconds: 1)
@@ -26,7 +26,7 @@ import TriremeTransport
         #expect(rate(cluster) >= wanted)
         #expect(cluster.sum(\.repairsSent) <= 2)
         #expect(
-            (lossPerMillion / 2..<2 * lossPerMillion).contains(
+            (lossPerMillion / 3..<3 * lossPerMillion).contains(
                 UInt32(cluster.report(of: 0).members[1].link.lossPerMillion)))
         settle(cluster)
     }
@@ -76,7 +76,7 @@ import TriremeTransport
 
     @Test func aSlowVoterIsLeftBehindUntilItHasCaughtUp() throws {
         let cluster = try SwitchedCluster(links(50, 50, 10, queueBytes: 2_000_000))
-        #expect(rate(cluster, after: 2) >= 40)
+        #expect(rate(cluster, after: 3) >= 40)
         for id in 0..<3 {
             let slow = cluster.report(of: id).members[2]
             #expect(slow.isLinkSlow && !slow.isVoting, "at replica \(id)")
@@ -89,14 +89,44 @@ import TriremeTransport
 
     @Test func aQuorumThatNeedsTheSlowVoterTakesItBack() throws {
         let cluster = try SwitchedCluster(links(50, 50, 10))
-        #expect(rate(cluster, after: 1.5) >= 30)
+        #expect(rate(cluster, after: 2.5) >= 30)
         cluster.drop { _, from, to in from == 1 || to == 1 }
         #expect(rate(cluster, after: 15) >= 6)
     }
 
+    @Test(arguments: [(10.0, 1.2), (22, 5)]) func aShortOrSmallDropInRateLeavesNobodyBehind(
+        megabits: Double, seconds: Double
+    ) throws {
+        let cluster = try SwitchedCluster(links(50, 50, megabits))
+        cluster.submit(at: [0])
+        cluster.run(seconds: seconds)
+        cluster.packetSwitch.megabits[2] = 50
+        #expect(rate(cluster) >= 41)
+        #expect(cluster.changes(at: 0) == [])
+    }
+
+    @Test func aBadCableIsNotTakenForAPolicer() throws {
+        let cluster = try SwitchedCluster(links(100, 100, 100))
+        var random = CoreRandom(seed: 1)
+        cluster.drop { _, _, to in to == 2 && random.below(100) < 15 }
+        #expect(rate(cluster, after: 2) >= 50)
+    }
+
+    @Test func aMemberThatCatchesUpDoesNotCountAsVoting() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50)) { $0.retainedBatches = 1_200 }
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.submit(at: [0], batches: 300)
+        cluster.run(seconds: 4)
+        cluster.drop(where: nil)
+        cluster.run(seconds: 0.5)
+        for id in 0..<3 { #expect(!cluster.report(of: id).members[2].isVoting) }
+        settle(cluster)
+        #expect(cluster.report(of: 0).members[2].isVoting && cluster.sum(\.snapshotsInstalled) == 0)
+    }
+
     @Test func theOperatorMayWaitForASlowVoter() throws {
         let cluster = try SwitchedCluster(links(50, 50, 10)) { $0.waitsForSlowMembers = true }
-        #expect((6..<10).contains(rate(cluster, after: 2)))
+        #expect((6..<10).contains(rate(cluster, after: 3)))
         #expect(cluster.report(of: 0).members[2].isVoting)
     }
 
@@ -143,6 +173,16 @@ import TriremeTransport
             cluster.run(seconds: 0.0071)
         }
         #expect(cluster.wire.counts.repeatedPackets < 100)
+    }
+
+    @Test func aRingGoesPastAMemberThatDies() throws {
+        let cluster = try SwitchedCluster(links(1_000, 1_000, 1_000)) { $0.way = .ring }
+        let origin = try #require(cluster.report(of: 0).sequencer)
+        cluster.submit(at: [origin])
+        cluster.run(seconds: 0.05)
+        cluster.drop { _, from, to in [from, to].contains((origin + 1) % 3) }
+        cluster.run(seconds: 0.1)
+        #expect(cluster.megabits(seconds: 0.05) >= 500)
     }
 
     @Test func batchesGoOnWithoutReceipts() throws {

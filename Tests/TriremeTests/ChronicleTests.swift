@@ -189,6 +189,9 @@ private func wellReport() -> ReplicaReport {
         (report.progressBytes, report.progressTotalBytes) = (5, 9)
         report.members[1].slotsBehind = 12
         report.members[1].diskNanoseconds = 13
+        (report.members[1].link.lossPerMillion, report.members[1].link.roundTripNanoseconds) = (14, 15)
+        (report.members[1].link.windowBytes, report.members[1].link.isMulticastLossy) = (16, true)
+        report.members[2].isLinkSlow = true
         report.members[2].isByUnicast = true
         report.members[2].silentNanoseconds = .max
         report.members[1].knows = Versions(level: 2, machine: 5)

@@ -43,7 +43,9 @@ import TriremeTransport
     private var counts = (group: PacketCounts(), direct: PacketCounts())
     private var now: UInt64 = 0
 
-    private mutating func periods(_ count: Int, multicastLoss: Int, unicastLoss: Int) -> [WayJudge.Verdict] {
+    private mutating func periods(_ count: Int, multicastLoss: Int, unicastLoss: Int, mayBeOverrun: Bool = false)
+        -> [WayJudge.Verdict]
+    {
         (0..<count).compactMap { _ in
             let (isMulticast, lost) = (!judge.needsUnicast, judge.needsUnicast ? unicastLoss : multicastLoss)
             counts.group = PacketCounts(delivered: counts.group.delivered + 100 - lost, lost: counts.group.lost + lost)
@@ -51,7 +53,8 @@ import TriremeTransport
                 delivered: counts.direct.delivered + 100 - unicastLoss, lost: counts.direct.lost + unicastLoss)
             now += WayJudge.periodNanoseconds
             return judge.review(
-                group: counts.group, direct: counts.direct, isMulticast: isMulticast, isUnreached: false, now: now)
+                group: counts.group, direct: counts.direct, isMulticast: isMulticast, isUnreached: false,
+                mayBeOverrun: mayBeOverrun, now: now)
         }
     }
 
@@ -62,6 +65,11 @@ import TriremeTransport
         #expect(periods(70, multicastLoss: 60, unicastLoss: 0) == [])
         #expect(periods(100, multicastLoss: 0, unicastLoss: 0) == [])
         #expect(periods(20, multicastLoss: 0, unicastLoss: 0) == [.multicast])
+    }
+
+    @Test mutating func aLearnersFullPortIsNotTakenForStormControl() {
+        #expect(periods(10, multicastLoss: 80, unicastLoss: 0, mayBeOverrun: true) == [])
+        #expect(periods(4, multicastLoss: 100, unicastLoss: 0, mayBeOverrun: true).last == .unicast)
     }
 
     @Test mutating func aLinkThatLosesBothKeepsMulticast() {

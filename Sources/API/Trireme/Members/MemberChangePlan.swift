@@ -82,7 +82,7 @@ extension MemberChangePlan {
         }
         guard !wasAdded else { return nil }
         let isCatchingUp =
-            member.isSeated && member.isAcceptor && !member.isVoting && !member.isNotExecuting
+            member.isSeated && member.isAcceptor && !member.isVoting && !member.isLinkSlow && !member.isNotExecuting
             && [0, member.address].contains(change.address)
         return member.isPresent && (isCatchingUp || (isRecorded && member.isAcceptor && member.seat.since != .zero))
             ? "was replaced already, and its new machine runs at \(place)" : nil

@@ -6,7 +6,7 @@ enum PathAdvice {
         switch change {
         case .unicast(let member):
             "network: replica \(member) does not receive this replica's multicast, so it is sent its own copy of everything. Look for a "
-                + "switch with IGMP snooping but no querier, and for a firewall"
+                + "switch with IGMP snooping but no querier, for storm control, and for a firewall"
         case .multicast(let member): "network: replica \(member) receives this replica's multicast again"
         case .lossyMulticast(let member, let percent):
             "network: replica \(member) loses \(percent) % of this replica's multicast while unicast arrives, so it gets its own copy of each "
@@ -15,8 +15,9 @@ enum PathAdvice {
             "network: replica \(member) loses \(percent) % of this replica's \(ofMulticast ? "multicast" : "unicast") packets, so they "
                 + "leave from another source port. Look for a broken link in a bond or among equal routes, and for a rate limit"
         case .slowLink(let member, let rate):
-            "network: the link to replica \(member) carries about \((rate + 62_500) / 125_000) Mbit/s, less than half of what a quorum takes, so "
-                + "batches no longer wait for it. Check its port and cable, or set waitForSlowMembers"
+            "network: the link to replica \(member) carries about \((rate + 62_500) / 125_000) Mbit/s, under a third of what a quorum takes, so "
+                + "batches no longer wait for it. If another member fails, writes pause until it has caught up. "
+                + "Check its port, its cable and its other traffic, or set waitForSlowMembers"
         case .mtu(let mtu, let before, let narrowest) where mtu < before:
             "network: datagrams for an MTU of \(before) do not reach replica \(narrowest); batches are cut for \(mtu) from now on. Set the "
                 + "hosts' interfaces, or \"mtu\" in the cluster file, to what the whole path carries"

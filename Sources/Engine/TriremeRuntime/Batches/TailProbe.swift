@@ -3,7 +3,7 @@ import TriremeTransport
 
 /// Under load the next cut or status shows that one was lost. After a lone command only the next heartbeat would, up to 5 ms later. So this
 /// learns how long a decision takes, with its disk writes, and says when to ask.
-package struct TailProbe {
+struct TailProbe {
     /// After so many probes the cause is not a lost packet, and the usual timeouts take over.
     private static var probesMaximum: UInt64 { 3 }
 
@@ -11,12 +11,10 @@ package struct TailProbe {
     private var wait: (since: UInt64, commitIndex: UInt64)?
     private var wasLate: Bool = false
     private var probes: UInt64 = 0
-    package private(set) var dueAt: UInt64 = .max
-
-    package init() {}
+    private(set) var dueAt: UInt64 = .max
 
     /// Once in a turn. Returns whether to probe now.
-    package mutating func review(isWaiting: Bool, commitIndex: UInt64, now: UInt64) -> Bool {
+    mutating func review(isWaiting: Bool, commitIndex: UInt64, now: UInt64) -> Bool {
         if let wait, commitIndex != wait.commitIndex || !isWaiting {
             // One late decision is probably a loss. Two in a row say that decisions take longer now.
             if commitIndex != wait.commitIndex, probes == 0 || wasLate { usual.noteCapped(now - wait.since) }

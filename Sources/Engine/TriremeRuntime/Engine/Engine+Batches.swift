@@ -245,12 +245,16 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return false
         }
         repair.noteArrival(batch, core: core)
-        if network.packets != nil, batch.position <= core.learner.committed[batch.lane.index] {
-            core.note(.decidedBatchArrived)
-        }
+        if network.packets != nil, isCatchUp(batch) { core.note(.decidedBatchArrived) }
         append(batch, buffer: buffer, keeping: admission == .buffered)
         passOn(batch, buffer: buffer)
         return true
+    }
+
+    /// Whether execution waits for a batch, or it was decided long ago. A new batch may also arrive just after its decision.
+    private func isCatchUp(_ batch: BatchDescriptor) -> Bool {
+        execution.cursor.awaits(batch.lane, batch.generation, batch.sequence)
+            || batch.sequence + UInt64(settings.inFlightMaximum) < core.learner.committed[batch.lane.index].sequence
     }
 
     private mutating func keepEarly(_ batch: BatchDescriptor, buffer: UInt32) {

@@ -12,6 +12,7 @@ struct Reporting {
     var voted = InlineArray<16, UInt64>(repeating: 0)
     /// Per member: the slot that it has executed, and since when it has stayed there while later ones were decided.
     var executed = InlineArray<16, (slot: UInt64, since: UInt64)>(repeating: (0, 0))
+    var lags: InlineArray<16, ExecutionLag> = InlineArray(repeating: ExecutionLag())
     var ownIndex: LogIndex = 0
     /// The highest slot that was known to be decided when everything up to the one before had been executed, and when that was.
     var target: UInt64 = 0
@@ -79,6 +80,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         for member in core.membership.all {
             report.members[member.index] = self.member(member.index, decided: decided, unicastMembers)
+            let executed = member.index == me ? executedSlot : core.status(of: member).pointee.executedSlot
+            let allowed = lagNanoseconds + core.timeouts.roundTrip(to: member)
+            if reporting.lags[member.index].review(executed: executed, decided: decided, allowed: allowed, now: now) {
+                report.members[member.index].isVoting = false
+            }
             report.members[member.index].takeRole(of: member, in: report.shape, isListed: true)
             report.members[member.index].seat = core.epochs.current.seats[member.index]
             report.members[member.index].awaitsSuccessor = core.awaitsSuccessor(of: member)
@@ -136,7 +142,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.isByUnicast = unicastMembers & 1 << UInt16(member) != 0
         told.roundTripNanoseconds = core.timeouts.roundTrip(to: id)
         told.link = network.packets?.report(of: id) ?? LinkReport()
-        told.isSlow = core.timeouts.slowMembers.contains(id) && told.silentNanoseconds < Self.pauseNanoseconds
+        // Behind a slow link, every heartbeat comes late.
+        told.isSlow =
+            core.timeouts.slowMembers.contains(id) && !slowLinks.behind.contains(settings.core.me)
+            && told.silentNanoseconds < Self.pauseNanoseconds
         // Until a member may vote, it only names the incarnations that it has heard of.
         let isUnconfirmed = core.status(of: id).echo(of: settings.core.me) == StatusNumber(settings.generation, 0)
         told.isDeaf =

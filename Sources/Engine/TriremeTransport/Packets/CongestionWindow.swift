@@ -18,21 +18,9 @@ struct CongestionWindow {
     private static var margin: Double { 0.7 }
     /// Above this share the loss is the sender's own doing, as at a policer.
     private static var heavyLoss: Double { 0.1 }
-    /// Heavy loss may still be random, so the pace never gets slower than one packet in this time.
-    private static var gapNanosecondsMaximum: UInt64 { 2_000_000 }
     /// A paced run has what the path carries in this time. Timers are not much more exact.
     private static var runNanoseconds: UInt64 { 50_000 }
 
-    /// What a receipt tells of its latest packet.
-    struct Sample {
-        var sentAt: UInt64
-        var arrivedAt: UInt64
-        /// The round trip without the time that the receipt was held.
-        var networkNanoseconds: UInt64
-        /// The usual time until a requested receipt is here.
-        var answerNanoseconds: UInt64
-        var loss: Double
-    }
     private struct Round {
         var beganAt: UInt64 = 0
         var deliveredBytes: Int = 0
@@ -52,25 +40,16 @@ struct CongestionWindow {
     /// The highest rate at which the member has lately received, from all senders.
     private var mostInflow: Double = 0
     private var wasInFlight: Int = 0
-    private var delays: DelayMeter = DelayMeter()
-    private var roundTrips: DelayMeter = DelayMeter()
-    private var latestQueue: Double = 0
-    private var meanQueue: Double = 0
-    private var meanReturnQueue: Double = 0
-    private(set) var leastRoundTrip: Double = 0
-    /// The time to a receipt without the queues on the way there.
-    private var baseNanoseconds: Double = 0
+    private(set) var delay: PathDelay = PathDelay()
     private var cutAt: UInt64 = 0
     private var overloadedUntil: UInt64 = 0
     private var congestedUntil: UInt64 = 0
     /// Until then runs are short and spread over the round trip, since a queue on the path may hold less than a window.
     private var lossyUntil: UInt64 = 0
-    private var drain: QueueDrain = QueueDrain()
-    /// The time between two packets, once the smallest window is still too much.
-    private var gapNanoseconds: UInt64 = 0
+    private var gap: PacketGap = PacketGap()
     private(set) var pausedUntil: UInt64 = 0
 
-    var bytes: Int { max(2 * packetBytes, min(size, drain.limitBytes ?? size)) }
+    var bytes: Int { max(2 * packetBytes, min(size, delay.drain.limitBytes ?? size)) }
     var bytesPerSecond: UInt64 { UInt64(min(bytesPerNanosecond, 1e3) * 1e9) }
     /// Whether the path has lately lost packets or held a queue.
     func isCongested(now: UInt64) -> Bool { now < congestedUntil }
@@ -83,105 +62,97 @@ struct CongestionWindow {
         let paced = Int(min(Double(Self.runNanoseconds) / nanosecondsPerByte, Double(bytes)))
         return min(bytes / 2, max(4 * packetBytes, paced))
     }
-    private var nanosecondsPerByte: Double { max(1, leastRoundTrip) / (1.25 * Double(bytes)) }
+    private var nanosecondsPerByte: Double { max(1, delay.leastRoundTrip) / (1.25 * Double(bytes)) }
 
     /// A window that the load does not fill says nothing about the path, and stays as it is.
     private var isUsed: Bool { 2 * max(round.mostInFlight, wasInFlight) >= size }
     private var bytesPerNanosecond: Double { recent.delivered / recent.nanoseconds }
-    /// It leaves out the queue on the way back. Members that send to each other would otherwise drive each other's queues up.
-    private var marginNanoseconds: Double { Self.margin * max(leastRoundTrip, baseNanoseconds - meanReturnQueue) }
+    /// The margin leaves out the queue on the way back. Members that send to each other would otherwise drive each other's queues up.
+    private var marginNanoseconds: Double {
+        Self.margin * max(delay.leastRoundTrip, delay.base - delay.meanReturnQueue)
+    }
     /// What the path holds at the present rate, and a margin that lets the rate rise.
     /// The margin shrinks with the loss, since it overflows a queue that is shorter than the margin.
     private func floor(loss: Double) -> Int {
         let margin = marginNanoseconds * (1 - loss / Self.heavyLoss)
         return 2 * packetBytes
-            + (margin < 0 ? 0 : Int(min(bytesPerNanosecond * (baseNanoseconds + margin), Double(Self.bytesMaximum))))
+            + (margin < 0 ? 0 : Int(min(bytesPerNanosecond * (delay.base + margin), Double(Self.bytesMaximum))))
     }
 
     mutating func noteSent(_ sent: Int, inFlight: Int, now: UInt64) {
         round.mostInFlight = max(round.mostInFlight, inFlight)
-        guard now < lossyUntil else { return }
+        // The group may not wait for this member. Its packets must not put the repeats off for ever.
+        guard now < lossyUntil, now >= pausedUntil else { return }
         let credit = max(Self.runNanoseconds, UInt64(Double(2 * packetBytes) * nanosecondsPerByte))
-        let spread = UInt64(Double(sent) * nanosecondsPerByte)
+        let spread = UInt64(Double(min(sent, bytes / 2)) * nanosecondsPerByte)
         pausedUntil =
-            gapNanoseconds > 0
-            ? now + gapNanoseconds : min(max(pausedUntil, now - min(now, credit)), now) + spread
+            gap.nanoseconds > 0
+            ? now + gap.nanoseconds : max(pausedUntil, now - min(now, credit)) + spread
     }
 
     /// - Parameter inflow: what the member has got meanwhile from all senders.
     mutating func noteDelivered(_ delivered: Int, inflow: Int, now: UInt64) {
         round.deliveredBytes += delivered
         round.inflowBytes += inflow
-        if isUsed, !isCongested(now: now), latestQueue < queueTarget / 2 {
+        if isUsed, !isCongested(now: now), delay.latestQueue < queueTarget / 2 {
             size = min(size + delivered, Self.bytesMaximum)
         }
     }
 
     mutating func noteLoss(sentAt: UInt64, loss: Double, now: UInt64) {
         round.hasLoss = true
+        let loss = gap.avoidable(loss, now: now)
         guard isUsed || loss > Self.heavyLoss / 4 else { return }
         noteCongestion(isOverload: loss > Self.heavyLoss / 2, now: now)
         guard sentAt > cutAt else { return }
         (cutAt, lossyUntil) = (now, congestedUntil)
         if loss > Self.heavyLoss, size <= 2 * packetBytes {
-            let gap = max(gapNanoseconds + gapNanoseconds / 4, UInt64(baseNanoseconds / 2))
-            gapNanoseconds = min(gap, Self.gapNanosecondsMaximum)
+            gap.widen(toAtLeast: UInt64(delay.base / 2))
         }
         size = min(size, max(size * 7 / 10, floor(loss: loss)))
     }
     private mutating func noteCongestion(isOverload: Bool, now: UInt64) {
-        congestedUntil = now + 1_000_000_000 + 16 * UInt64(baseNanoseconds)
+        congestedUntil = now + 1_000_000_000 + 16 * UInt64(delay.base)
         if isOverload { overloadedUntil = congestedUntil }
     }
 
-    mutating func note(_ sample: Sample, inFlight: Int, now: UInt64) {
-        delays.arrived(sentAt: sample.sentAt, arrivedAt: sample.arrivedAt, now: now)
-        roundTrips.arrived(sentAt: 0, arrivedAt: sample.networkNanoseconds, now: now)
-        // The one-way delay leaves out the queues on the way back. The round trip needs no second clock, and bounds it.
-        let excess = roundTrips.takeLeast()
-        leastRoundTrip = Double(sample.networkNanoseconds - excess)
-        let whole = Double(min(delays.takeLeast(), excess))
-        drain.note(roundTrip: leastRoundTrip + whole)
-        let queue = max(0, whole - max(0, drain.roundTrip - leastRoundTrip))
-        latestQueue = queue
-        meanReturnQueue += (Double(excess) - whole - meanReturnQueue) / 8
-        meanQueue += (queue - meanQueue) / 8
-        baseNanoseconds = max(leastRoundTrip, Double(sample.answerNanoseconds) - meanQueue)
-        round.leastQueue = min(round.leastQueue, queue)
+    mutating func note(_ sample: PathDelay.Sample, loss: Double, inFlight: Int, now: UInt64) {
+        delay.note(sample, now: now)
+        round.leastQueue = min(round.leastQueue, delay.latestQueue)
         guard sample.sentAt >= round.beganAt else { return }
-        endRound(sample, now: now)
+        endRound(sample, loss: loss, now: now)
         wasInFlight = round.mostInFlight
         round = Round(beganAt: now, mostInFlight: inFlight)
     }
 
-    private mutating func endRound(_ sample: Sample, now: UInt64) {
-        guard drain.limitBytes == nil else { return drain.endRound() }
+    private mutating func endRound(_ sample: PathDelay.Sample, loss: Double, now: UInt64) {
+        guard delay.drain.limitBytes == nil else { return delay.drain.endRound() }
         // An idle time before the round's packets would make the path look slow for many rounds.
-        let nanoseconds = Double(min(now - round.beganAt, 4 * (now - sample.sentAt) + gapNanoseconds) + 1)
+        let nanoseconds = Double(min(now - round.beganAt, 4 * (now - sample.sentAt) + gap.nanoseconds) + 1)
         // A long round has enough packets to stand almost alone.
         let kept = nanoseconds > 10_000_000 ? 0.25 : 0.75
         recent = (
             kept * recent.delivered + Double(round.deliveredBytes), kept * recent.inflow + Double(round.inflowBytes),
             kept * recent.nanoseconds + nanoseconds
         )
-        if !round.hasLoss { gapNanoseconds -= min(gapNanoseconds, gapNanoseconds / 32 + 1_000) }
-        if sample.loss < Self.heavyLoss / 4 { gapNanoseconds = 0 }
+        gap.endRound(hasLoss: round.hasLoss, loss: loss, now: now)
+        let loss = gap.avoidable(loss, now: now)
         guard isUsed else { return }
         let (queue, target) = (round.leastQueue, queueTarget)
         if queue > target / 2 { noteCongestion(isOverload: true, now: now) }
         if queue > target {
-            size = Int(Double(size) * max(0.7, (baseNanoseconds + target) / (baseNanoseconds + queue)))
-        } else if !round.hasLoss, gapNanoseconds == 0, sample.loss <= Self.heavyLoss {
+            size = Int(Double(size) * max(0.7, (delay.base + target) / (delay.base + queue)))
+        } else if !round.hasLoss, gap.nanoseconds == 0, loss <= Self.heavyLoss {
             size += packetBytes
         }
-        let least = gapNanoseconds > 0 ? 0 : floor(loss: sample.loss)
+        let least = gap.nanoseconds > 0 ? 0 : floor(loss: loss)
         let inflow = recent.inflow / recent.nanoseconds
         mostInflow = max(inflow, mostInflow - mostInflow / 256)
-        drain.review(
-            hasQueue: meanQueue + max(0, drain.roundTrip - leastRoundTrip)
-                > max(Self.leastQueueNanoseconds, baseNanoseconds / 8),
+        delay.drain.review(
+            hasQueue: delay.meanQueue + delay.foreignQueue
+                > max(Self.leastQueueNanoseconds, delay.base / 8),
             isCrowdedOut: size <= least && queue > target && inflow < mostInflow / 2,
-            pipeBytes: Int(min(bytesPerNanosecond * max(leastRoundTrip, drain.roundTrip), Double(size))),
+            pipeBytes: Int(min(bytesPerNanosecond * max(delay.leastRoundTrip, delay.drain.roundTrip), Double(size))),
             receiverClock: sample.arrivedAt)
         size = min(max(size, least), Self.bytesMaximum)
     }

@@ -106,7 +106,10 @@ struct PacketSender {
         for member in repairing {
             if let run = repair(member, slicing, now) { return run }
         }
-        let hasBatches = frames.isGroupWaiting || !frames.waitingHops.intersection(terms.acceptors).isEmpty
+        // The batches for a hop that has died use no link, and the member after it needs its catch-up at once.
+        let hasBatches =
+            frames.isGroupWaiting
+            || frames.waitingHops.intersection(terms.acceptors).contains { now < paths[$0.index].quietAt }
         if catchUpCredit > 0 || (isTurnOver && !hasBatches), let run = catchUp(slicing, now) { return run }
         var run = frames.isGroupWaiting ? sendToGroup(slicing, now) : nil
         for member in frames.waitingHops where run == nil { run = send(.hop(member), to: member, slicing, now) }

@@ -191,8 +191,10 @@ public final class PacketTransport {
     /// The origins whose multicast groups this replica should leave.
     public var excludingOrigins: MemberSet { notices.excluding }
 
+    /// The members that other origins have left behind do not count.
     private func isQuorum(_ members: MemberSet) -> Bool {
-        sender.terms.isQuorum(sender.present(members.intersection(sender.others)).union(MemberSet(only: me)))
+        sender.terms.isQuorum(
+            sender.present(members.intersection(sender.others)).union(MemberSet(only: me)).subtracting(notices.named))
     }
 
     private func judgeLinks() {
@@ -209,20 +211,22 @@ public final class PacketTransport {
     private func judgeWays() {
         waysDueAt = now + WayJudge.periodNanoseconds
         notices.expire(now: now)
-        lossyMembers = MemberSet()
+        let hasLossyAcceptor = !exchange(&lossyMembers, with: MemberSet()).intersection(sender.terms.acceptors).isEmpty
         for member in sender.others {
             let index = member.index
             let isHeard = now < sender.paths[index].heardAt + Self.hearingNanoseconds
             if !isHeard { slowLinks.takeBack(MemberSet(only: member)) }
+            // The group does not wait for these members, so their own ports may be what loses the packets.
+            let mayBeOverrun =
+                slowMembers.contains(member) || !(sender.terms.acceptors.contains(member) || hasLossyAcceptor)
             let verdict = ways[index].review(
                 group: sender.paths[index].counts(of: .group), direct: sender.paths[index].counts(of: .direct),
                 isMulticast: addressed.byMulticast.contains(member),
-                isUnreached: isHeard && sender.paths[index].isAbsent && addressed.all.contains(member), now: now)
+                isUnreached: isHeard && sender.paths[index].isAbsent && addressed.all.contains(member),
+                mayBeOverrun: mayBeOverrun, now: now)
             if ways[index].needsUnicast { lossyMembers.insert(member) }
             let percent = Int(100 * ways[index].judgedLoss)
             switch verdict {
-            // A slow link loses packets whichever port they come from.
-            case .newPort where slowMembers.contains(member): break
             case .newPort(let ofMulticast):
                 changes.append(.newPort(member, ofMulticast: ofMulticast, lossPercent: percent))
             case .unicast: changes.append(.lossyMulticast(member, lossPercent: percent))
@@ -269,7 +273,7 @@ public final class PacketTransport {
 
     public func report(of member: ReplicaID) -> LinkReport {
         var report = LinkReport()
-        report.lossPerMillion = UInt64(ways[member.index].loss * 1e6)
+        report.lossPerMillion = UInt64((sender.paths[member.index].isAbsent ? 1 : ways[member.index].loss) * 1e6)
         report.roundTripNanoseconds = sender.paths[member.index].roundTrip.smoothed
         if report.roundTripNanoseconds > 0 { report.windowBytes = UInt64(sender.paths[member.index].window.bytes) }
         report.isMulticastLossy = lossyMembers.contains(member)

@@ -89,7 +89,7 @@ struct PeerPath {
     /// Whether the group waits for this member although a quorum has room. The window of a distant member opens only once in its long round trip.
     /// So one stray loss there must not make a near quorum wait.
     func holdsGroupBack(quorumRoundTrip: UInt64, now: UInt64) -> Bool {
-        let isDistant = window.leastRoundTrip > Double(2 * quorumRoundTrip + 1_000_000)
+        let isDistant = window.delay.leastRoundTrip > Double(2 * quorumRoundTrip + 1_000_000)
         return now < quietAt && (isDistant ? window.isOverloaded(now: now) : window.isCongested(now: now))
     }
 
@@ -203,10 +203,10 @@ struct PeerPath {
             answer.note(min(elapsed, most))
         }
         if receipt.coversBothFlows { flows[receipt.latest.flow.other.rawValue].overtakenAt = packet.sentAt }
-        let sample = CongestionWindow.Sample(
+        let sample = PathDelay.Sample(
             sentAt: packet.sentAt, arrivedAt: receipt.latest.arrivedAt, networkNanoseconds: network,
-            answerNanoseconds: answer.smoothed, loss: loss)
-        window.note(sample, inFlight: inFlight, now: now)
+            answerNanoseconds: answer.smoothed)
+        window.note(sample, loss: loss, inFlight: inFlight, now: now)
     }
 
     // MARK: Losses and timeouts
@@ -254,7 +254,9 @@ struct PeerPath {
         let usual = lastSent.request == .withStatus ? lateAnswer.timeout ?? answer.timeout : answer.timeout
         return max(usual ?? lateAnswer.timeout ?? Self.firstTimeoutNanoseconds, roundTrip.smoothed)
     }
-    private var probeAt: UInt64 { max(lastSent.at, unansweredSince) + timeout << min(probes, 16) }
+    private var probeAt: UInt64 {
+        max(window.pausedUntil, max(lastSent.at, unansweredSince) + timeout << min(probes, 16))
+    }
     private var absentAt: UInt64 { unansweredSince + max(Self.absenceNanoseconds, 4 * timeout) }
     /// From then on a quorum goes on without this member: the network cannot explain its silence, so its process has paused or ended.
     var quietAt: UInt64 {

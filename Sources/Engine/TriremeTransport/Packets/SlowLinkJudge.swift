@@ -3,16 +3,19 @@
 import TriremeCore
 
 /// A member that holds the group back is not always slow. With two origins among three members, the third one's port fills first, although all
-/// links are equal. So a short *trial* sends without waiting for the member. The member is slow if a quorum then takes twice as much as the
-/// member got from all senders together, in two trials in a row.
-package struct SlowLinkJudge {
+/// links are equal. So a short *trial* sends without waiting for the member. The member is slow if a quorum then takes far more than the
+/// member got from all senders together, in several trials in a row.
+struct SlowLinkJudge {
     /// Bytes since the start, by member: those of this sender, and those of all senders.
-    package struct Totals {
-        package var delivered: InlineArray<16, UInt64> = InlineArray(repeating: 0)
-        package var inflow: InlineArray<16, UInt64> = InlineArray(repeating: 0)
-        package init() {}
+    struct Totals {
+        var delivered: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+        var inflow: InlineArray<16, UInt64> = InlineArray(repeating: 0)
     }
-    private static var periodNanoseconds: UInt64 { 400_000_000 }
+    private static var periodNanoseconds: UInt64 { 350_000_000 }
+    /// A member that is left behind cannot stand in for another one. So neither a TCP flow that takes half of its port may cause that, nor a
+    /// fault that passes within two seconds, such as a smaller MTU.
+    private static var factor: Double { 3 }
+    private static var trialsInRow: Int { 5 }
     /// A trial ends early enough that the sender can still repeat what the member has lost in it.
     private static var trialBytes: UInt64 { UInt64(CongestionWindow.bytesMaximum / 2) }
     private static var trialNanoseconds: UInt64 { 50_000_000 }
@@ -21,14 +24,14 @@ package struct SlowLinkJudge {
     /// A slow member is taken back once it has kept up for so long.
     private static var probationNanoseconds: UInt64 { 1_000_000_000 }
 
-    package private(set) var slow: MemberSet = MemberSet()
+    private(set) var slow: MemberSet = MemberSet()
     /// The members that the present trial does not wait for.
-    package private(set) var onTrial: MemberSet = MemberSet()
+    private(set) var onTrial: MemberSet = MemberSet()
     /// The bytes per second that each suspect's link carried at most.
-    package private(set) var capacities: InlineArray<16, Double> = InlineArray(repeating: 0)
+    private(set) var capacities: InlineArray<16, Double> = InlineArray(repeating: 0)
 
-    /// The members that have failed the last trial.
-    private var failed: MemberSet = MemberSet()
+    /// The trials that each member has failed in a row.
+    private var failed: InlineArray<16, Int> = InlineArray(repeating: 0)
     private var began: (at: UInt64, totals: Totals) = (0, Totals())
     private var notedAt: UInt64 = 0
     /// How long batches have waited in this period, and how long for each member alone.
@@ -38,10 +41,8 @@ package struct SlowLinkJudge {
     private var nextTrialAt: UInt64 = 0
     private var behindAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
 
-    package init() {}
-
     /// Accounts for the time since the last call. Returns whether ``review(_:roundTrip:now:isQuorum:)`` is due.
-    package mutating func note(isWaiting: Bool, for brakes: MemberSet, now: UInt64) -> Bool {
+    mutating func note(isWaiting: Bool, for brakes: MemberSet, now: UInt64) -> Bool {
         if isWaiting {
             waited += now - notedAt
             for member in brakes { braked[member.index] += now - notedAt }
@@ -53,7 +54,7 @@ package struct SlowLinkJudge {
     /// - Parameters:
     ///   - roundTrip: the longest one to the members that are not on trial.
     ///   - isQuorum: whether these members decide together with the sender.
-    package mutating func review(_ totals: Totals, roundTrip: UInt64, now: UInt64, isQuorum: (MemberSet) -> Bool) {
+    mutating func review(_ totals: Totals, roundTrip: UInt64, now: UInt64, isQuorum: (MemberSet) -> Bool) {
         let elapsed = max(1, now - began.at)
         if onTrial.isEmpty {
             beginTrial(totals, elapsed: elapsed, now: now, isQuorum)
@@ -78,7 +79,7 @@ package struct SlowLinkJudge {
             if now >= nextTrialAt { capacities[member.index] = capacity }
             suspects.insert(member)
         }
-        failed = failed.intersection(suspects)
+        for member in suspects.complement(Limits.members) { failed[member.index] = 0 }
         if now >= nextTrialAt, isQuorum(suspects.union(slow).complement(Limits.members)) { onTrial = suspects }
     }
 
@@ -88,23 +89,27 @@ package struct SlowLinkJudge {
             let own = max(capacities[suspect.index] * Double(elapsed) / 1e9, Double(delivered(to: suspect, totals)))
             var quick = MemberSet()
             for member in onTrial.union(slow).complement(Limits.members)
-            where Double(delivered(to: member, totals)) > 2 * own {
+            where Double(delivered(to: member, totals)) > Self.factor * own {
                 quick.insert(member)
             }
             if !quick.isEmpty, isQuorum(quick) { outrun.insert(suspect) }
             behindAt[suspect.index] = now
         }
-        slow = slow.union(outrun.intersection(failed))
-        (failed, onTrial) = (outrun.subtracting(slow), MemberSet())
+        for suspect in exchange(&onTrial, with: MemberSet()) {
+            failed[suspect.index] = outrun.contains(suspect) ? failed[suspect.index] + 1 : 0
+            if failed[suspect.index] >= Self.trialsInRow { slow.insert(suspect) }
+        }
         nextTrialAt = outrun.isEmpty ? now + pause : now
         pause = outrun.isEmpty ? min(2 * pause, Self.pauseNanoseconds.upperBound) : Self.pauseNanoseconds.lowerBound
     }
 
-    package mutating func note(caughtUp: MemberSet, now: UInt64) {
+    mutating func note(caughtUp: MemberSet, now: UInt64) {
         for member in slow {
             if !caughtUp.contains(member) { behindAt[member.index] = now }
             if now >= behindAt[member.index] + Self.probationNanoseconds { slow.remove(member) }
         }
     }
-    package mutating func takeBack(_ members: MemberSet) { slow = slow.subtracting(members) }
+    mutating func takeBack(_ members: MemberSet) {
+        (slow, onTrial) = (slow.subtracting(members), onTrial.subtracting(members))
+    }
 }

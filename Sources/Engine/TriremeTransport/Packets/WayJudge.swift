@@ -37,8 +37,10 @@ package struct WayJudge {
     /// - Parameters:
     ///   - isMulticast: whether the group flow reaches the member by multicast.
     ///   - isUnreached: whether the member speaks, and confirms none of the packets that it is sent.
+    ///   - mayBeOverrun: whether the member may get more than its link carries. Only the loss of everything counts then.
     package mutating func review(
-        group: PacketCounts, direct: PacketCounts, isMulticast: Bool, isUnreached: Bool, now: UInt64
+        group: PacketCounts, direct: PacketCounts, isMulticast: Bool, isUnreached: Bool, mayBeOverrun: Bool = false,
+        now: UInt64
     ) -> Verdict? {
         if now >= retryAt ?? .max { (retryAt, trialPeriods) = (nil, 4) }
         let (ofGroup, ofDirect) = (group - before.group, direct - before.direct)
@@ -46,13 +48,17 @@ package struct WayJudge {
         guard all.all >= Self.leastPackets || isUnreached else { return nil }
         before = (group, direct)
         loss = isUnreached ? 1 : min(1, all.loss)
+        guard !mayBeOverrun || isUnreached || (ofGroup.delivered == 0 && ofGroup.lost > 0) else {
+            bad = (0, 0)
+            return nil
+        }
         let unicastLoss = isMulticast && !isUnreached ? ofDirect.loss : loss
         let multicastLoss = !isMulticast ? 0 : isUnreached ? 1 : ofGroup.loss
         // Beside multicast only the few repeats go by unicast, so their loss varies more.
         bad.unicast = unicastLoss > (loss > Self.badLoss ? 1 : 3) * Self.badLoss ? bad.unicast + 1 : 0
         bad.multicast = multicastLoss > Self.badLoss ? bad.multicast + 1 : 0
         judgedLoss = min(1, max(multicastLoss, unicastLoss))
-        if bad.multicast >= (trialPeriods > 0 ? 1 : 4), unicastLoss < multicastLoss / 4 {
+        if bad.multicast >= (trialPeriods > 0 ? 1 : 4), ofDirect.delivered > 0, unicastLoss < multicastLoss / 4 {
             let isNews = trialPeriods == 0
             (retryAt, trialPeriods, bad.multicast) = (now + retryWait, 0, 0)
             retryWait = min(2 * retryWait, Self.retryNanoseconds.upperBound)

@@ -8,7 +8,7 @@ public struct HostLink: Equatable, Sendable {
     /// The MTU towards a member to which there is no route yet.
     private static var usualMTU: Int { 1_500 }
 
-    /// Whether all members are on this host.
+    /// Whether no other host can reach this member.
     public private(set) var isLoopback: Bool
     /// The least MTU of the interface and of the routes.
     public private(set) var mtuBytes: Int
@@ -35,20 +35,16 @@ public struct HostLink: Equatable, Sendable {
         self.init(interface)
         let own = options.addresses[options.origin.me]
         guard own >> 24 != 127 else { return }
+        // Even members that share this host may get others later, and all of them have to agree on sending receipts.
+        isLoopback = false
         var hasRoute = false
-        for member in options.members where member.id != options.origin.me {
+        for member in options.members where member.id != options.origin.me && member.address != 0 {
             var route = trm_interface()
-            guard member.address != 0, trm_route_find(own, member.address, &route) == 0 else {
-                isLoopback = false
-                continue
-            }
-            guard !route.loopback else { continue }
+            guard trm_route_find(own, member.address, &route) == 0, !route.loopback else { continue }
             if interface.loopback { megabits = hasRoute ? min(megabits, route.megabits) : route.megabits }
-            (isLoopback, hasRoute) = (false, true)
+            hasRoute = true
             mtuBytes = min(mtuBytes, max(Int(route.mtu_bytes), FragmentPlan.mtuBytesMinimum))
         }
-        // A member that is alone may get others on other hosts.
-        if options.members.count == 1 { isLoopback = false }
-        if interface.loopback, !isLoopback, !hasRoute { (mtuBytes, megabits) = (min(mtuBytes, Self.usualMTU), 0) }
+        if interface.loopback, !hasRoute { (mtuBytes, megabits) = (min(mtuBytes, Self.usualMTU), 0) }
     }
 }

@@ -43,7 +43,7 @@ public struct UDPNetworkOptions: Sendable {
     public var mtuBytes: Int?
     /// Every member is sent its own copy of everything, where a network has no multicast.
     public var unicastOnly = false
-    /// Batches are spread over time where a link is full. Nil: wherever a member is on another host, since loopback has no queue.
+    /// Batches are spread over time where a link is full. Nil: everywhere but on loopback, which has no queue.
     public var paces: Bool?
     /// GSO and GRO, where fragments are needed.
     public var segmentationOffload = true
