@@ -92,9 +92,7 @@ import TriremeTerminal
         let manual = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
             .deletingLastPathComponent().appendingPathComponent("docs/reference/cluster-file.md")
         let text = try String(contentsOf: manual, encoding: .utf8).components(separatedBy: "```json\n")
-        var configuration = try parse(try #require(text.dropFirst().first?.components(separatedBy: "```")[0]))
-        #expect(configuration.windowBatches == Configuration.defaultWindowBatches(.disk))
-        configuration.windowBatches = nil
+        let configuration = try parse(try #require(text.dropFirst().first?.components(separatedBy: "```")[0]))
         #expect(
             configuration
                 == Configuration(
