@@ -66,7 +66,7 @@ def an_upgrade_works_under_loss() -> None:
             cluster.await_ready()
             await_writes(load, 1)
             load.stop()
-        wait_for("equal states", lambda: len({cluster.status(host)["stateDigest"] for host in cluster.members}) == 1)
+        wait_for("equal states", lambda: len({cluster.status(host)["stateHash"] for host in cluster.members}) == 1)
         assert cluster.total("packetsRepeated") > 0
         connection = cluster.connect(2)
         connection.sendall(b"DBSIZE\r\n")
