@@ -87,6 +87,28 @@ import TriremeTransport
         for id in 0..<3 { #expect(cluster.report(of: id).members.allSatisfy { $0.isVoting && !$0.isLinkSlow }) }
     }
 
+    @Test func trialsOfASlowLinkAreNotTakenForABrokenWay() throws {
+        let cluster = try SwitchedCluster(links(500, 500, 50))
+        cluster.submit(at: [0])
+        cluster.run(seconds: 3)
+        for change in cluster.changes(at: 0) {
+            switch change {
+            case .newPort, .lossyMulticast: Issue.record("\(change)")
+            default: break
+            }
+        }
+    }
+
+    @Test func anIdleOriginReportsNoLossForAMemberThatIsBack() throws {
+        let cluster = try SwitchedCluster(links(50, 50, 50))
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.submit(at: [0, 1], batches: 1)
+        cluster.run(seconds: 4)
+        cluster.drop(where: nil)
+        cluster.run(seconds: 3)
+        for id in 0..<2 { #expect(cluster.report(of: id).members[2].link.lossPerMillion < 1_000_000) }
+    }
+
     @Test func aQuorumThatNeedsTheSlowVoterTakesItBack() throws {
         let cluster = try SwitchedCluster(links(50, 50, 10))
         #expect(rate(cluster, after: 2.5) >= 30)
@@ -116,7 +138,10 @@ import TriremeTransport
         let cluster = try SwitchedCluster(links(50, 50, 50)) { $0.retainedBatches = 1_200 }
         cluster.drop { _, from, to in from == 2 || to == 2 }
         cluster.submit(at: [0], batches: 300)
-        cluster.run(seconds: 4)
+        for _ in 0..<16 {
+            cluster.run(seconds: 0.25)
+            for id in 0..<3 { _ = cluster.report(of: id) }
+        }
         cluster.drop(where: nil)
         cluster.run(seconds: 0.5)
         for id in 0..<3 { #expect(!cluster.report(of: id).members[2].isVoting) }

@@ -31,6 +31,13 @@ import TriremeRuntime
         #expect(plan(SeatChange(two), force: true) == "goes")
         #expect(plan(SeatChange(two), down: [2]) == "goes")
         #expect(plan(SeatChange(two, address: spare)) == "asks")
+        for reason in [\ReplicaReport.Member.isLagging, \.isLinkSlow] {
+            let verdict = plan(SeatChange(two, address: spare)) {
+                $0.members[2].isVoting = false
+                $0.members[2][keyPath: reason] = true
+            }
+            #expect(verdict == "asks")
+        }
         for keepsData in [false, true] {
             #expect(plan(SeatChange(two, address: spare, keepsData: keepsData), down: [1]).contains("not a quorum"))
         }

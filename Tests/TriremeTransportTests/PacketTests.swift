@@ -70,6 +70,7 @@ import TriremeTransport
     @Test mutating func aLearnersFullPortIsNotTakenForStormControl() {
         #expect(periods(10, multicastLoss: 80, unicastLoss: 0, mayBeOverrun: true) == [])
         #expect(periods(4, multicastLoss: 100, unicastLoss: 0, mayBeOverrun: true).last == .unicast)
+        #expect(periods(70, multicastLoss: 0, unicastLoss: 0, mayBeOverrun: true) == [.multicast])
     }
 
     @Test mutating func aLinkThatLosesBothKeepsMulticast() {

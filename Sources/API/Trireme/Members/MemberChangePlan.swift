@@ -61,9 +61,10 @@ extension MemberChangePlan {
         self.member = id
         self.change = .seat(change, expected: member.seat)
         let isHealthy = member.isAcceptor ? member.isVoting : member.isPresent
-        verdict = isHealthy && !force ? .asks : .goes
+        let isBehind = member.isPresent && (member.isLagging || member.isLinkSlow)
+        verdict = (isHealthy || isBehind) && !force ? .asks : .goes
         sentence =
-            "Member \(id) " + (isHealthy ? "is healthy. It " : "")
+            "Member \(id) " + (isHealthy ? "is healthy. It " : isBehind ? "runs, and catches up. It " : "")
             + (change.keepsData
                 ? "would be reached at \(place)" : "would be replaced for good by a machine at \(place)")
             + ". Until it runs there: "
@@ -82,7 +83,8 @@ extension MemberChangePlan {
         }
         guard !wasAdded else { return nil }
         let isCatchingUp =
-            member.isSeated && member.isAcceptor && !member.isVoting && !member.isLinkSlow && !member.isNotExecuting
+            member.isSeated && member.isAcceptor && !member.isVoting && !member.isLinkSlow && !member.isLagging
+            && !member.isNotExecuting
             && [0, member.address].contains(change.address)
         return member.isPresent && (isCatchingUp || (isRecorded && member.isAcceptor && member.seat.since != .zero))
             ? "was replaced already, and its new machine runs at \(place)" : nil

@@ -253,8 +253,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Whether execution waits for a batch, or it was decided long ago. A new batch may also arrive just after its decision.
     private func isCatchUp(_ batch: BatchDescriptor) -> Bool {
-        execution.cursor.awaits(batch.lane, batch.generation, batch.sequence)
-            || batch.sequence + UInt64(settings.inFlightMaximum) < core.learner.committed[batch.lane.index].sequence
+        var later = batch
+        later.sequence &+= UInt64(settings.inFlightMaximum)
+        return execution.cursor.awaits(batch.lane, batch.generation, batch.sequence)
+            || later.position < core.learner.committed[batch.lane.index]
     }
 
     private mutating func keepEarly(_ batch: BatchDescriptor, buffer: UInt32) {

@@ -82,7 +82,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             report.members[member.index] = self.member(member.index, decided: decided, unicastMembers)
             let executed = member.index == me ? executedSlot : core.status(of: member).pointee.executedSlot
             let allowed = lagNanoseconds + core.timeouts.roundTrip(to: member)
-            if reporting.lags[member.index].review(executed: executed, decided: decided, allowed: allowed, now: now) {
+            if reporting.lags[member.index].review(
+                executed: executed, decided: decided, hearsQuorum: hearsQuorum, allowed: allowed, now: now)
+            {
+                report.members[member.index].isLagging = report.members[member.index].isVoting
                 report.members[member.index].isVoting = false
             }
             report.members[member.index].takeRole(of: member, in: report.shape, isListed: true)

@@ -8,9 +8,10 @@ struct ExecutionLag {
     private var wasLate: Bool = false
 
     /// Returns whether the member lacks many slots, and takes longer than `allowed` to execute one that is decided.
-    mutating func review(executed: UInt64, decided: UInt64, allowed: UInt64, now: UInt64) -> Bool {
+    mutating func review(executed: UInt64, decided: UInt64, hearsQuorum: Bool, allowed: UInt64, now: UInt64) -> Bool {
         let isLate = now - target.setAt > allowed
-        if executed >= target.slot { (target, wasLate) = ((decided, now), isLate) }
+        // A replica that is cut off does not know what is decided.
+        if hearsQuorum, executed >= target.slot { (target, wasLate) = ((decided, now), isLate) }
         return (isLate || wasLate) && decided - min(decided, executed) > Limits.votesAheadSlots
     }
 }

@@ -34,6 +34,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isSlow = false
         /// An origin has left it behind for its slow link, and it has not caught up.
         public var isLinkSlow: Bool = false
+        /// Whether only its catch-up keeps the member from voting.
+        package var isLagging: Bool = false
         public var link: LinkReport = LinkReport()
         /// It is heard here, and does not hear this replica.
         public var isDeaf = false

@@ -208,17 +208,22 @@ public final class PacketTransport {
         slowLinks.review(totals, roundTrip: roundTrip, now: now, isQuorum: isQuorum)
     }
 
+    private func isHeard(_ member: ReplicaID) -> Bool {
+        now < sender.paths[member.index].heardAt + Self.hearingNanoseconds
+    }
+
     private func judgeWays() {
         waysDueAt = now + WayJudge.periodNanoseconds
         notices.expire(now: now)
         let hasLossyAcceptor = !exchange(&lossyMembers, with: MemberSet()).intersection(sender.terms.acceptors).isEmpty
         for member in sender.others {
             let index = member.index
-            let isHeard = now < sender.paths[index].heardAt + Self.hearingNanoseconds
+            let isHeard = isHeard(member)
             if !isHeard { slowLinks.takeBack(MemberSet(only: member)) }
             // The group does not wait for these members, so their own ports may be what loses the packets.
             let mayBeOverrun =
-                slowMembers.contains(member) || !(sender.terms.acceptors.contains(member) || hasLossyAcceptor)
+                slowMembers.contains(member) || slowLinks.isOverrunning(member)
+                || !(sender.terms.acceptors.contains(member) || hasLossyAcceptor)
             let verdict = ways[index].review(
                 group: sender.paths[index].counts(of: .group), direct: sender.paths[index].counts(of: .direct),
                 isMulticast: addressed.byMulticast.contains(member),
@@ -273,7 +278,8 @@ public final class PacketTransport {
 
     public func report(of member: ReplicaID) -> LinkReport {
         var report = LinkReport()
-        report.lossPerMillion = UInt64((sender.paths[member.index].isAbsent ? 1 : ways[member.index].loss) * 1e6)
+        let isGone = sender.paths[member.index].isAbsent && !isHeard(member)
+        report.lossPerMillion = UInt64((isGone ? 1 : ways[member.index].loss) * 1e6)
         report.roundTripNanoseconds = sender.paths[member.index].roundTrip.smoothed
         if report.roundTripNanoseconds > 0 { report.windowBytes = UInt64(sender.paths[member.index].window.bytes) }
         report.isMulticastLossy = lossyMembers.contains(member)

@@ -41,6 +41,9 @@ struct SlowLinkJudge {
     private var nextTrialAt: UInt64 = 0
     private var behindAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
 
+    /// Whether trials are sending a member more than its link seems to carry.
+    func isOverrunning(_ member: ReplicaID) -> Bool { failed[member.index] > 0 }
+
     /// Accounts for the time since the last call. Returns whether ``review(_:roundTrip:now:isQuorum:)`` is due.
     mutating func note(isWaiting: Bool, for brakes: MemberSet, now: UInt64) -> Bool {
         if isWaiting {

@@ -45,10 +45,17 @@ package struct WayJudge {
         if now >= retryAt ?? .max { (retryAt, trialPeriods) = (nil, 4) }
         let (ofGroup, ofDirect) = (group - before.group, direct - before.direct)
         let all = PacketCounts(delivered: ofGroup.delivered + ofDirect.delivered, lost: ofGroup.lost + ofDirect.lost)
-        guard all.all >= Self.leastPackets || isUnreached else { return nil }
+        guard all.all >= Self.leastPackets || isUnreached else {
+            // An idle sender would report a past outage for ever.
+            if loss == 1 { loss = 0 }
+            return nil
+        }
         before = (group, direct)
         loss = isUnreached ? 1 : min(1, all.loss)
-        guard !mayBeOverrun || isUnreached || (ofGroup.delivered == 0 && ofGroup.lost > 0) else {
+        guard
+            !mayBeOverrun || max(loss, ofGroup.loss) <= Self.badLoss || isUnreached
+                || (ofGroup.delivered == 0 && ofGroup.lost > 0)
+        else {
             bad = (0, 0)
             return nil
         }
