@@ -112,7 +112,11 @@ class Conditions:
             rate = self.rate(load, after=0)
             spare = (cluster.status(2)["batchBytesReceived"] - before) * 8e-6 / self.seconds
             standing = "voting" if cluster.status(1)["members"][2]["isVoting"] else "behind"
-            return Row("one voter at a fifth of the rate", rate, remark=f"that voter gets {spare:.1f}, and counts as {standing}")
+            cluster.stop(1)
+            start = time.monotonic()
+            wait_for("writes", lambda: megabits(load, seconds=0.2, after=0.1)[0] > 0, seconds=120)
+            pause = f"writes pause for {time.monotonic() - start:.1f} s when another one dies"
+            return Row("one voter at a fifth of the rate", rate, remark=f"that voter gets {spare:.1f}, and counts as {standing}; {pause}")
 
     def snapshot(self) -> Row:
         with Switch(3, 10_000) as switch:

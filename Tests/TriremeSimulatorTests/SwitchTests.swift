@@ -109,11 +109,18 @@ import TriremeTransport
         for id in 0..<2 { #expect(cluster.report(of: id).members[2].link.lossPerMillion < 1_000_000) }
     }
 
-    @Test func aQuorumThatNeedsTheSlowVoterTakesItBack() throws {
-        let cluster = try SwitchedCluster(links(50, 50, 10))
-        #expect(rate(cluster, after: 2.5) >= 30)
-        cluster.drop { _, from, to in from == 1 || to == 1 }
-        #expect(rate(cluster, after: 15) >= 6)
+    /// The voter lacks about 15 MB, which take 13 s on its link.
+    @Test(arguments: [(500_000, 3.0, 1), (40_000_000, 18, 0)] as [(Int, Double, UInt64)], [(0, 1), (1, 0)])
+    func aQuorumThatNeedsTheSlowVoterTakesTheShorterWay(
+        _ state: (bytes: Int, pauseSeconds: Double, snapshots: UInt64), _ member: (origin: Int, dead: Int)
+    ) throws {
+        let cluster = try SwitchedCluster(links(50, 50, 10), snapshotBytes: state.bytes) { $0.retainedBatches = 1_200 }
+        cluster.submit(at: [member.origin])
+        #expect(cluster.megabits(seconds: 5.5) >= 25)
+        cluster.drop { _, from, to in from == member.dead || to == member.dead }
+        cluster.run(seconds: state.pauseSeconds)
+        #expect(cluster.megabits(seconds: 1) >= 6)
+        #expect(cluster.counters(of: 2).snapshotsInstalled == state.snapshots)
     }
 
     @Test(arguments: [(10.0, 1.2), (22, 5)]) func aShortOrSmallDropInRateLeavesNobodyBehind(

@@ -66,6 +66,8 @@ package struct BatchRepair {
         asks[lane.index].stop()
         asking.remove(lane)
     }
+    /// No request leaves while each turn calls this.
+    mutating func restartAll() { for lane in asking { restart(lane) } }
     /// The rest of an answer may be on its way, so the clock starts again. Only the oldest gap counts: what the owner sends in a later generation is no answer, and would put off the next question.
     mutating func noteArrival(_ batch: BatchDescriptor, core: borrowing ReplicaCore) {
         if asks[batch.lane.index].dueAt != nil, batch.generation == oldestGap(batch.lane, core) { restart(batch.lane) }

@@ -74,6 +74,7 @@ package struct StateComparison {
         member == me ? verdict.differs : member < members.count && members[member].isOutvoted
     }
 
+    var hasDispute: Bool { verdict.differs || members.contains { $0.disputedSlot > 0 || $0.isOutvoted } }
     package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].disputedSlot > 0 }
     package func mayBeCopy(_ member: Int) -> Bool { member < members.count && members[member].mayBeCopy }
 

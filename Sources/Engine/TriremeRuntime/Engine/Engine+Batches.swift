@@ -245,7 +245,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return false
         }
         repair.noteArrival(batch, core: core)
-        if network.packets != nil, isCatchUp(batch) { core.note(.decidedBatchArrived) }
+        if network.packets != nil, isCatchUp(batch) {
+            core.note(.decidedBatchArrived)
+            transfer.fetcher.shortcut.noteArrival(bytes: batch.payloadBytes, now: now)
+        }
         append(batch, buffer: buffer, keeping: admission == .buffered)
         passOn(batch, buffer: buffer)
         return true

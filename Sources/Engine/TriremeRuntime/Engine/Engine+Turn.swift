@@ -75,6 +75,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         stages.end(.order, work: 0)
         turnState.quickNanosecondsLeft = Self.quickNanoseconds
         executeInStage()
+        if transfer.fetcher.takesShortcut { repair.restartAll() }
         repair.askForMissing(
             now: now, cursor: execution.cursor, ring: ring, batches: batches, log: log, core: &core, network: &network,
             tally: &tally)

@@ -35,10 +35,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     mutating func catchUp() {
-        defer { core.note(.restoresSnapshot(transfer.fetcher.phase == .restoring)) }
+        defer { core.note(.restoresSnapshot(transfer.fetcher.phase == .restoring || transfer.fetcher.takesShortcut)) }
         let mayBegin = mayBeginSnapshot
         guard transfer.fetcher.phase == .restoring else {
             feeds.note(isFetching: transfer.fetcher.isActive, states: states, core: core)
+            transfer.fetcher.shortcut.review(
+                core, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, isAllowed: !states.comparison.hasDispute,
+                now: now)
+            // The batches stay away because nobody requests them.
+            if transfer.fetcher.takesShortcut { core.note(.decidedBatchArrived) }
             transfer.fetcher.donors = states.resync.donors
             return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }

@@ -17,6 +17,9 @@ struct SnapshotFetcher: ~Copyable {
     var donors: MemberSet?
     /// Set while a witness needs a snapshot above this slot to free its log.
     var copyAbove: UInt64?
+    var shortcut: SnapshotShortcut = SnapshotShortcut()
+    /// Whether only the ``shortcut`` wants a snapshot.
+    private var isOptional: Bool = false
     /// Since when this replica cannot catch up from logs, or since when it can again.
     private var since: UInt64?
     private var donor = ReplicaID(0)
@@ -67,6 +70,9 @@ struct SnapshotFetcher: ~Copyable {
 
     /// Whether it writes a file, or is about to.
     var isActive: Bool { phase != .idle && phase != .asking }
+    /// Whether the snapshot needs the link more than batches do.
+    var takesShortcut: Bool { isOptional && isActive }
+    private func isNeeded(_ core: borrowing ReplicaCore) -> Bool { core.isStranded || copyAbove != nil }
     /// Nothing is executed while another state is on its way in.
     var holdsExecution: Bool { phase == .naming || phase == .restoring }
 
@@ -87,6 +93,7 @@ struct SnapshotFetcher: ~Copyable {
     private func wantedAbove(_ core: borrowing ReplicaCore) -> UInt64 {
         if core.snapshot.isLost { return core.snapshot.slot - 1 }
         if let copyAbove, !core.isStranded { return copyAbove }
+        if let wish = shortcut.wish, phase == .asking, isOptional { return max(wish.slot, core.executor.slot) }
         // A rejected state is replaced by one of the same slot, too: an idle cluster has no later one.
         let isReplaced = core.snapshot.isRejected && core.executor.isBetweenSlots && core.executor.slot > 0
         return core.executor.slot - (isReplaced ? 1 : 0)
@@ -123,7 +130,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func considerFetching<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: borrowing Log<Device>
     ) {
-        guard core.isStranded || copyAbove != nil, !core.membership.isAlone else {
+        guard isNeeded(core) || shortcut.wish != nil, !core.membership.isAlone else {
             since = nil
             replaced = 0
             pace = DonorPace()
@@ -134,6 +141,7 @@ struct SnapshotFetcher: ~Copyable {
         guard now >= stranded + Self.patienceNanoseconds else { return }
         since = nil
         shunned = MemberSet()
+        isOptional = !isNeeded(core)
         beginAsking(now, &core)
     }
     private mutating func beginAsking(_ now: UInt64, _ core: inout ReplicaCore) {
@@ -147,8 +155,9 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func stillNeeds<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: borrowing ReplicaCore, _ log: inout Log<Device>
     ) -> Bool {
-        if core.isStranded || copyAbove != nil { since = nil } else { since = since ?? now }
-        let isPassed = isActive && file.name.slot <= wantedAbove(core)
+        if isNeeded(core) { isOptional = false }
+        if isNeeded(core) || isOptional { since = nil } else { since = since ?? now }
+        let isPassed = isActive && file.name.slot <= wantedAbove(core) || isOptional && shortcut.wish == nil
         guard isPassed || since.map({ now - $0 > 10 * Self.patienceNanoseconds }) ?? false else { return true }
         since = nil
         end(&log)
@@ -162,6 +171,7 @@ struct SnapshotFetcher: ~Copyable {
     /// The disk has no room for the snapshot: another attempt follows a while later.
     mutating func refused<Device: StorageDevice & ~Copyable>(now: UInt64, log: inout Log<Device>) {
         end(&log)
+        shortcut.decline(bytes: .max)
         since = now + SnapshotTaker.retryNanoseconds
     }
     private mutating func askAnother<Device: StorageDevice & ~Copyable>(
@@ -209,6 +219,10 @@ struct SnapshotFetcher: ~Copyable {
         switch phase {
         case .asking:
             guard mayBegin, donors?.contains(member) ?? true else { return nil }
+            if isOptional, offer.lengthBytes > shortcut.wish?.bytes ?? 0 {
+                shortcut.decline(bytes: offer.lengthBytes)
+                return nil
+            }
             return begin(offer, from: member, now, &core, &log)
         case .pulling where member == donor && offer.name != file.name: startOver(now, &core, &log, &notices)
         case .idle, .resuming, .pulling, .naming, .restoring: break
@@ -221,7 +235,7 @@ struct SnapshotFetcher: ~Copyable {
     ) -> StorageError? {
         if let refusal = log.snapshotRefusal(lengthBytes: offer.lengthBytes) {
             refused(now: now, log: &log)
-            return refusal
+            return isOptional ? nil : refusal
         }
         log.beginSnapshot(name: offer.name, cut: offer.cut)
         donor = member
@@ -317,6 +331,8 @@ struct SnapshotFetcher: ~Copyable {
             // On a slow link a piece takes longer than the timeout.
             if let packets = network.packets {
                 dueAt = max(dueAt, packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + pullTimeout(core))
+                // The pieces wait behind the batches that were requested before.
+                if isOptional { dueAt = max(dueAt, shortcut.lastArrivalAt + 4 * pullTimeout(core)) }
             }
             guard dueAt <= now else { return }
             attempts += 1

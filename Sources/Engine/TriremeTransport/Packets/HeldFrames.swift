@@ -83,6 +83,7 @@ struct HeldFrames {
         }
     }
 
+    var isAnyWaiting: Bool { waiting != 0 }
     var isGroupWaiting: Bool { waiting >> Limits.members & 1 != 0 }
     var waitingHops: MemberSet { MemberSet(bits: UInt16(waiting & 0x7FFF)) }
     var waitingCatchUps: MemberSet { MemberSet(bits: UInt16(waiting >> 16)) }

@@ -101,6 +101,8 @@ struct PacketSender {
 
     // MARK: What leaves next
 
+    var mayHaveRun: Bool { !repairing.isEmpty || frames.isAnyWaiting }
+
     /// - Parameter isTurnOver: the turn adds no more batches, so catch-up may have what is free.
     mutating func nextRun(_ slicing: Slicing, isTurnOver: Bool, now: UInt64) -> PacketRun? {
         for member in repairing {

@@ -147,6 +147,8 @@ public final class PacketTransport {
     public func takeToken() -> UInt32? { sender.frames.takeToken() }
     public var hasToken: Bool { sender.frames.hasToken }
 
+    /// False in most turns, which then need not read the clock.
+    var mayHaveRun: Bool { sender.mayHaveRun }
     /// The caller has to send the run, and then calls ``noteLeft(_:)``.
     ///
     /// - Parameter isTurnOver: the turn adds no more batches, so catch-up may have what is free.

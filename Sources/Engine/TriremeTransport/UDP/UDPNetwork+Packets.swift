@@ -47,7 +47,7 @@ extension UDPNetwork {
     // MARK: Runs
 
     private mutating func sendRuns(isTurnOver: Bool) {
-        guard let sends = packetSends else { return }
+        guard let sends = packetSends, sends.transport.mayHaveRun else { return }
         // The turn may have taken a while, which would look like a queue.
         let now = trm_monotonic_nanoseconds()
         while batchSlots.freeCount >= others.nonzeroBitCount,
