@@ -535,6 +535,7 @@ public:
         detail::check(trireme_subscribe, native(), &raw);
     }
     void unsubscribe(uint64_t tag) { detail::check(trireme_unsubscribe, native(), tag); }
+    void abandon_read(uint64_t tag) { detail::check(trireme_abandon_read, native(), tag); }
     // With by_key: a subscription's place after the entries that were polled.
     std::string cursor(uint64_t tag) { return detail::text(trireme_get_cursor, native(), tag); }
 

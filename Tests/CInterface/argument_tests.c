@@ -26,6 +26,7 @@ static void check_null_handles(void) {
     WRONG(trireme_submit_packed(NULL, NULL, 0, NULL, &error), client);
     WRONG(trireme_read(NULL, NULL, 0, NULL, &error), client);
     WRONG(trireme_subscribe(NULL, NULL, &error), client);
+    WRONG(trireme_abandon_read(NULL, 0, &error), client);
     WRONG(trireme_unsubscribe(NULL, 0, &error), client);
     WRONG(trireme_open_session(NULL, 0, 0, &error), client);
     WRONG(trireme_keep_alive(NULL, NULL, 0, 0, &error), client);

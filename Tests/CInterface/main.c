@@ -24,6 +24,8 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
 // The shell may have started this program with some signals ignored, but SIGPIPE is reset below.
 static void check_signals(void) {
     for (int number = 1; number < 32; number++) {
+        // A replica that answers remote reads handles those of a crash.
+        if (number == SIGSEGV || (number >= SIGILL && number <= SIGFPE)) continue;
         struct sigaction action;
         CHECK(sigaction(number, NULL, &action) == 0);
         CHECK(action.sa_handler == SIG_DFL || (action.sa_handler == SIG_IGN && number != SIGPIPE));

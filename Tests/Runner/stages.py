@@ -34,7 +34,7 @@ REGULAR: list[Stage] = [
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
-             "recover returning replacing shards moves comparing c-library operable container simulator", "processes"),
+             "recover returning replacing shards moves comparing contained c-library operable container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("models", f"{SUITES} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-suites",), "suites"),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
@@ -52,6 +52,7 @@ LONG: list[Stage] = [
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
     slow("directory", "Tests/EndToEnd/directory.sh", "build"),
+    slow("advice", "Tests/EndToEnd/advice.sh", "build"),
     slow("budgets", "Tests/EndToEnd/budgets.sh", "build"),
     slow("busy-poll", "Tests/EndToEnd/busy-poll.sh", "build"),
     slow("counts", "make bench-check"),

@@ -375,4 +375,38 @@ private final class World {
             .entry(id: 0, entry), of: cluster, entries: { tag, _ in tags.append(tag) }, { _, _, _ in })
         #expect(tags == [9] && conversation.takeSettled(limit: 9) { _, _, _ in } == 1 && conversation.outstanding == 0)
     }
+
+    @Test func neitherAFatalReadNorAnAbandonedOneGoesToTheNextReplica() throws {
+        for seed in 0..<40 as Range<UInt64> {
+            let world = World(seed: seed)
+            for _ in 0..<20 { world.submit() }
+            let reads = (0..<UInt64(world.submitted.count)).filter { !world.commands.contains($0) }
+            _ = world.conversation.write(to: world.requests, now: 0, clock: ReplicaClock())
+            while try world.model.serve(world.requests, to: world.answers) {}
+            for _ in 0..<seed % 6 { try world.collect(limit: 2) }
+            let open = reads.filter { world.results[$0] == nil }.shuffled(using: &world.dice)
+            guard open.count >= 2 else { continue }
+            world.conversation.fatalRead = FatalRead(world.submitted[Int(open[0])])
+            world.conversation.abandonRead(tag: open[1])
+            world.conversation.disconnect(at: 0)
+            world.answers = StreamBuffer()
+            for _ in 0..<10 { try world.exchangeAll() }
+            #expect(reads.filter { world.results[$0] != .reply } == open.prefix(2).sorted(), "seed \(seed)")
+            #expect(world.order.filter { reads.contains($0) && $0 != open[1] } == reads.filter { $0 != open[1] })
+            #expect(world.conversation.outstanding == 0)
+        }
+    }
+
+    @Test func aReadIsGivenUpWithItsThirdReplica() throws {
+        let world = World(seed: 0)
+        _ = try [UInt8(1)].withUnsafeBytes {
+            try world.conversation.add($0, count: 1, RequestTerms(strength: .local), tag: 0)
+        }
+        for replica in 1...3 {
+            _ = world.conversation.write(to: world.requests, now: 0, clock: ReplicaClock())
+            world.conversation.noteLostReplica()
+            world.conversation.disconnect(at: 0)
+            #expect(world.conversation.takeSettled(limit: 1, world.note) == (replica == 3 ? 1 : 0))
+        }
+    }
 }

@@ -283,4 +283,11 @@ import TriremeTransport
         for run in runs { #expect(run.violation == nil) }
         #expect(runs.contains { $0.situations.repeatedPackets > 0 })
     }
+
+    @Test func aVoterThatLosesMostPacketsIsNotWaitedFor() throws {
+        let cluster = try SwitchedCluster(links(100, 100, 100))
+        var random = CoreRandom(seed: 1)
+        cluster.drop { _, _, to in to == 1 && random.below(100) < 60 }
+        #expect(rate(cluster, after: 3) >= 40)
+    }
 }

@@ -8,6 +8,8 @@ private struct Sum: StateMachine {
     /// What it adds for the command 0, which should be the same at all replicas.
     var whim: UInt64 = 0
     var forgets = false
+    /// What it emits for the command 9.
+    var events: [UInt8] = []
     var digest: UInt64 = 0
 
     mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
@@ -15,6 +17,10 @@ private struct Sum: StateMachine {
         while let command = commands.next() {
             let amount = UInt64(command.load(UInt8.self, at: 0))
             digest += amount == 0 ? whim : amount
+            for event in events where amount == 9 {
+                let bytes = [event]
+                replies.emit(bytes.span.bytes, of: 0, in: batch)
+            }
             replies.append(digest)
             replies.finish()
         }
@@ -143,5 +149,36 @@ private struct Sum: StateMachine {
         try await cluster.replicas[0]!.backup(to: cluster.directory + "/b")
         let header = try Data(contentsOf: URL(filePath: cluster.directory + "/b"))
         #expect(header[453] == 6 && header[456..<465].allSatisfy { $0 == 0 })
+    }
+
+    @Test(arguments: [Configuration.Execution.fused, .split]) func eventsInAnotherOrderRaiseTheAlarm(
+        execution: Configuration.Execution
+    ) async throws {
+        let cluster = TestCluster()
+        cluster.configuration.execution = execution
+        for id in 0..<3 { try await cluster.start(id, format: true, Sum(events: id == 2 ? [2, 1] : [1, 2])) }
+        let first = cluster.replicas[0]!
+        _ = try await add(9, at: first)
+        let found = try await status(of: first) { $0.members[2].divergence != nil }
+        #expect(found.members[1].divergence == nil && found.divergence == nil)
+        #expect(
+            try await first.backup(to: cluster.directory + "/backup").dispute?.contains(
+                "events of this replica and member 2") == true)
+    }
+
+    @Test func aCopyOutvotesNobodyAfterAllHaveRestarted() async throws {
+        let cluster = TestCluster()
+        func start(format: Bool) async throws {
+            for id in 0..<3 { try await cluster.start(id, format: format, Sum(whim: UInt64(id))) }
+        }
+        try await start(format: true)
+        _ = try await add(0, at: cluster.replicas[0]!)
+        _ = try await status(of: cluster.replicas[2]!) { $0.members[1].divergence != nil }
+        try await cluster.replicas[2]!.resync(from: 1)
+        for id in 0..<3 { cluster.stop(id) }
+        try await start(format: false)
+        let found = try await status(of: cluster.replicas[0]!) { $0.members[1...].allSatisfy { $0.divergence != nil } }
+        #expect(found.divergence == nil)
+        #expect(await refusal { try await cluster.replicas[0]!.resync() }.contains("no majority"))
     }
 }

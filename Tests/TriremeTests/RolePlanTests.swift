@@ -267,4 +267,13 @@ extension ChangeRequest {
                 "members: the quorums are (2, 2, 3) of the members {0, 2, 3} from now on",
             ])
     }
+
+    @Test func anOutvotedMemberIsNotHealthy() throws {
+        var members = try Members(3)
+        try members.take(.add(3))
+        for id in [1, 3] { members.report.members[id].isOutvoted = true }
+        #expect(members.answer(.role(3, .voter), force: true).contains("member 3 cannot vote"))
+        #expect(members.answer(.remove(2)).contains("Member 1 does not count, since it has a state that differs"))
+        #expect(members.answer(.remove(1)).hasPrefix("asks"))
+    }
 }

@@ -60,6 +60,8 @@ class Driver:
         if self._is_closing:
             request.refuse_unsent(closed())
         else:
+            if request.read:
+                request.abandon = self.handle.abandon_read
             self._backlog.append(request)
 
     def add_stream(self, stream: Stream) -> None:

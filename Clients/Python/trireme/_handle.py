@@ -118,6 +118,9 @@ class Handle:
     def subscribe(self, subscription: bytes) -> Refused | None:
         return self._refusal(self._c.trireme_subscribe(self._client, subscription, self._error_pointer))
 
+    def abandon_read(self, tag: int) -> None:
+        self._c.trireme_abandon_read(self._client, tag, None)
+
     def unsubscribe(self, tag: int) -> None:
         # It fails only for a subscription that has ended already.
         self._c.trireme_unsubscribe(self._client, tag, None)

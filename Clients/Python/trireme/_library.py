@@ -61,6 +61,7 @@ _ARGUMENTS: dict[str, list[type]] = {
     "trireme_encode": [c_void_p, c_uint32, c_uint32, c_char_p, c_void_p, c_size_t, c_void_p],
     "trireme_decode": [c_void_p, c_uint32, c_uint32, c_char_p, c_void_p, c_size_t, c_void_p],
     "trireme_subscribe": [c_void_p, c_char_p],
+    "trireme_abandon_read": [c_void_p, c_uint64],
     "trireme_unsubscribe": [c_void_p, c_uint64],
     "trireme_poll": [c_void_p, c_void_p, c_size_t, c_int32, c_void_p],
     "trireme_descriptor": [c_void_p, c_void_p],

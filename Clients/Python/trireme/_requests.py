@@ -66,6 +66,8 @@ class Request:
         self.notify: Callable[[], object] = lambda: None
         # A cancelled task learns of it only when it runs again, and the driver may come first.
         self.is_wanted: Callable[[], bool] = lambda: True
+        # Takes the tag of a read that was sent and is given up.
+        self.abandon: Callable[[int], None] = lambda _: None
         # Of commands: a deadline by time.monotonic(), or one in agreed time.
         self.expiry: float | None = None
         self.deadline_us = 0
@@ -122,6 +124,7 @@ class Request:
             in_flight = OutcomeUnknown(Code.OUTCOME_UNKNOWN, f"{reason} while the command was in flight, so it may be executed or not")
         for index in range(self.unsent):
             if self.outcomes[index] is None:
+                self.abandon(self.number << 32 | index)
                 self.settle(index, in_flight)
         self.refuse_unsent(Refused(Code.NOT_SUBMITTED, f"{reason} before the request was sent, so it was not executed"))
 

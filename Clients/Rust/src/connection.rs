@@ -216,6 +216,10 @@ impl Connection {
     pub fn unsubscribe(&mut self, tag: u64) -> Result<(), Error> {
         checked(|error| unsafe { trireme_unsubscribe(self.handle.0, tag, error) })
     }
+    /// Says that nobody waits for a read any more, so that it goes to no further replica. Its tag still comes back.
+    pub fn abandon_read(&mut self, tag: u64) -> Result<(), Error> {
+        checked(|error| unsafe { trireme_abandon_read(self.handle.0, tag, error) })
+    }
     /// With `by_key`: a subscription's place after the entries that were polled.
     pub fn cursor(&mut self, tag: u64) -> Result<String, Error> {
         text(|buffer, capacity, length, error| unsafe { trireme_get_cursor(self.handle.0, tag, buffer, capacity, length, error) })

@@ -242,6 +242,7 @@ functions! {
         client: *mut trireme_client, queries: *const trireme_query, count: usize, taken: *mut usize, error: *mut trireme_error
     ) -> c_int;
     trireme_subscribe(client: *mut trireme_client, subscription: *const trireme_subscription, error: *mut trireme_error) -> c_int;
+    trireme_abandon_read(client: *mut trireme_client, tag: u64, error: *mut trireme_error) -> c_int;
     trireme_unsubscribe(client: *mut trireme_client, tag: u64, error: *mut trireme_error) -> c_int;
     trireme_open_session(client: *mut trireme_client, idle_ms: u32, tag: u64, error: *mut trireme_error) -> c_int;
     trireme_keep_alive(

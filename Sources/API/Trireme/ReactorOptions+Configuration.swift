@@ -90,7 +90,7 @@ extension ReactorOptions {
             }
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
-        engine.refusesWhenDiverged = configuration.onDivergence == .refuse
+        engine.refusesWhenDiverged = configuration.onDivergence == .refuse || configuration.alwaysRefusesOnDivergence
         engine.acceptsLossyRestore = configuration.acceptsLossyRestore
         engine.readmits = configuration.readmission == .automatic
         engine.refuseAfterNanoseconds = UInt64(configuration.refuseAfterMilliseconds) * 1_000_000

@@ -30,6 +30,8 @@ public struct WrittenBackup: Sendable, Equatable {
     public let summary: BackupSummary
     /// The ``Configuration/clusterID`` that ``Replica/restore(_:id:dataDirectory:from:)`` wants with this file.
     public let newClusterID: ClusterID
+    /// Why the file may have a wrong state, if the members' states differed when it was written.
+    public let dispute: String?
     /// The file has the state after this slot.
     public var slot: UInt64 { summary.slot }
 }
@@ -58,7 +60,11 @@ extension Replica {
         do {
             let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
             let summary = BackupSummary(try await writeBackup(to: place, allowStale: allowStale))
-            return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID())
+            let dispute = board.report.dispute
+            if let dispute {
+                host.warn("backup: \(dispute), so this backup may have the wrong side: back up the other members too")
+            }
+            return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID(), dispute: dispute)
         } catch {
             throw Wording.library(directory: path).of(error)
         }

@@ -237,7 +237,7 @@ extension ReplicaHost {
             throw TriremeError(
                 .unavailable,
                 "\(Self.subject(member)) \(member == nil ? "were" : "was") not changed, and the request is withdrawn: the other members have to be a "
-                    + "quorum that has caught up; trireme member list shows them")
+                    + "quorum that has caught up; trireme member list shows them\(report.defects)")
         case .overtaken:
             throw TriremeError(
                 .unavailable,
@@ -262,8 +262,12 @@ extension ReplicaHost {
         guard report.isInNewestEpoch else {
             return "This replica catches up, and does not know yet how the others fare."
         }
+        if !quorums.isClassic(report.healthyVoters), quorums.isClassic(report.voters) {
+            return "Too few members are healthy, so no further replica may fail\(report.defects)."
+        }
         return Survival.sentence(
-            quorums, heard: report.voters, witnesses: report.shape.stateless, announced: configuration.announcedMembers)
+            quorums, heard: report.healthyVoters, witnesses: report.shape.stateless,
+            announced: configuration.announcedMembers)
     }
 
     /// Its paths are absolute, so that they mean the same in a file elsewhere.
@@ -287,11 +291,11 @@ extension ReplicaHost {
             return "this replica cannot tell, since \(report.reason): ask another one"
         }
         guard report.isInNewestEpoch else { return "this replica cannot tell, since it catches up: ask another one" }
-        var rest = report.voters
+        var rest = report.healthyVoters
         rest.remove(ReplicaID(member))
         guard Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else {
             return
-                "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet"
+                "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet\(report.defects)"
         }
         let copying = report.ids.first {
             $0 != member && report.members[$0].isHeard && report.members[$0].isCopyingFeeds

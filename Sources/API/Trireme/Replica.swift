@@ -17,7 +17,6 @@ public final class Replica: Sendable {
     package let host: ReplicaHost
     package let configuration: Configuration
     let submitters: Submitters
-    private let logger: Logger
     package let dataDirectory: String
     let isDurable: Bool
     var wording: Wording { .library(directory: dataDirectory) }
@@ -117,7 +116,6 @@ public final class Replica: Sendable {
                         goesOn: { _ in !start.isCancelled.isSet },
                         onFailure: { failure in
                             let error = wording.of(failure)
-                            logger.critical("replica \(id) has ended: \(error)")
                             if let onFailure { Task { await onFailure(error) } }
                         })
                 }
@@ -126,17 +124,16 @@ public final class Replica: Sendable {
             start.isCancelled.set()
         }
         try self.init(
-            try result.mapError(wording.of).get(), configuration, dataDirectory: dataDirectory, logger: logger)
-        host.operatorAccess.open(to: host, directory: dataDirectory, logger: logger, lead: lead)
+            try result.mapError(wording.of).get(), configuration, dataDirectory: dataDirectory)
+        host.operatorAccess.open(to: host, directory: dataDirectory, logger: host.logger, lead: lead)
     }
 
     /// For a host that runs already: the benchmark starts its own.
-    package init(_ host: ReplicaHost, _ configuration: Configuration, dataDirectory: String, logger: Logger)
+    package init(_ host: ReplicaHost, _ configuration: Configuration, dataDirectory: String)
         throws(TriremeError)
     {
         self.host = host
         self.configuration = configuration
-        self.logger = logger
         self.dataDirectory = dataDirectory
         isDurable = configuration.durability == .disk
         submitters = try Submitters(host)
@@ -300,7 +297,7 @@ public final class Replica: Sendable {
     public func handOver(to member: Int) {
         let acceptors = board.report.shape.acceptors.members
         guard acceptors.contains(member) else {
-            logger.warning(
+            host.logger.warning(
                 "handOver(to: \(member)) asks nobody: the members that can order are \(Configuration.words(acceptors))")
             return
         }

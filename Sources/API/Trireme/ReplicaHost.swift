@@ -63,7 +63,7 @@ package final class ReplicaHost: Sendable {
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
     ///   - beforeVoting: called once the directory is formatted and locked. If it returns a reason, the start fails.
     ///   - goesOn: asked ten times a second while the replica starts; it gives up the start when that says no.
-    ///   - onFailure: called on the logger's thread when a replica that has started ends by itself. Its ports and files are free then.
+    ///   - onFailure: called after the log's last lines when a replica that has started ends by itself. Its ports and files are free then.
     package static func start(
         _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, joins: Bool = false,
         machine: StateMachines, load: ((BufferPool) -> any (Gateway & ReplySink))?, countersPath: String?,
@@ -102,21 +102,25 @@ package final class ReplicaHost: Sendable {
             // This process may trap in a moment, too.
             if !former.isEmpty { log.flush() }
         }
+        let fileGuard = FileGuard()
+        chosen.onFilesOpen = fileGuard.begin
         let options = chosen
         let made = Made()
-        let life = Life { error in log.then { onFailure?(error) } }
         // What the start has to say comes before its result.
         defer { log.flush() }
-        let relay: Relay
-        do { relay = try Relay(name: options.threadPrefix + "-tasks") } catch {
-            log.close()
-            throw error
+        let relay = try Relay(name: options.threadPrefix + "-tasks")
+        let life = Life { error in
+            guard let onFailure else { return }
+            relay.post {
+                log.relayed.critical("replica \(replica) has ended: \(wording.of(error))")
+                log.flush()
+                onFailure(error)
+            }
         }
         var files: (directory: String, thread: Relay)?
         if options.isDurable, !isWitness {
             do { files = (dataDirectory, try Relay(name: options.threadPrefix + "-feeds")) } catch {
                 relay.close()
-                log.close()
                 throw error
             }
         }
@@ -131,8 +135,8 @@ package final class ReplicaHost: Sendable {
                     calls.close()
                     if let failure = $0 { life.ended(failure) }
                     archiving?.close()
+                    relay.post { log.close() }
                     relay.close()
-                    log.close()
                 },
                 neighbours: { [schemas] pool, waker in
                     var execution = ExecutionSettings(choice)
@@ -170,7 +174,10 @@ package final class ReplicaHost: Sendable {
             life.started()
             let keeper = AddressKeeper(
                 reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
-            let chores = [Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching]
+            let chores = [
+                Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching,
+                Chore("trireme-files") { fileGuard.review(reactor) },
+            ]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
@@ -252,7 +259,8 @@ package final class ReplicaHost: Sendable {
         guard
             let port = clients?.makePort(
                 capacity: outstanding, copies: durability.more, addsQuorum: true,
-                readsPrecede: senders == .thread ? .ownCommands : .nothing, onReplies: onReplies)
+                readsPrecede: senders == .thread ? .ownCommands : .nothing, isRemote: senders == .connections,
+                onReplies: onReplies)
         else {
             throw TriremeError(
                 .overloaded,
@@ -313,6 +321,8 @@ package final class ReplicaHost: Sendable {
         board.report.timeOffsetMicroseconds.map { UInt64(clamping: Int64(trm_monotonic_nanoseconds() / 1_000) + $0) }
     }
     package var board: ReportBoard { reactor.board }
+    /// The embedder's logger, for threads that must not wait for it.
+    package var logger: Logger { log.relayed }
     package var recentLogLines: RecentLogLines { log.recent }
     /// Logs a warning from any thread, and never waits for the logger. It does not keep the replica alive.
     package var warn: @Sendable (String) -> Void { { [log] in log.tell(.warning($0)) } }

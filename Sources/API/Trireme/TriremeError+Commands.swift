@@ -77,7 +77,7 @@ extension TriremeError {
     )
     static let damaged = TriremeError(
         .damagedLog,
-        "this replica can execute no command, since commands that come before it are lost: its log and 'trireme status' say which, and how "
+        "this replica can execute no command, since commands that come before it are lost, or too many members have lost their votes: its log and 'trireme status' say which, and how "
             + "to go on")
     static let diskFull = TriremeError(
         .diskFull,

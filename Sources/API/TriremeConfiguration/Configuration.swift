@@ -160,9 +160,9 @@ public struct Configuration: Sendable, Equatable {
 
     /// What a replica does when its state differs from the majority's.
     public enum OnDivergence: String, Sendable, CaseIterable {
-        /// The log, ``ReplicaStatus/divergence`` and the metrics tell of it, and the replica goes on.
+        /// The log, ``ReplicaStatus/divergence`` and the metrics tell of it. The replica goes on, but gives no other member its snapshot.
         case alarm
-        /// The replica also refuses its clients, and gives no snapshot and no backup, until ``Replica/resync(from:)``. It goes on voting.
+        /// The replica also refuses its clients, and gives no backup, until ``Replica/resync(from:)``. It goes on voting.
         case refuse
     }
 
@@ -322,6 +322,8 @@ public struct Configuration: Sendable, Equatable {
     public var catchUpPercent: Int = 10
     /// What a replica does when its ``StateMachine/digest`` differs from that of a majority which agrees.
     public var onDivergence: OnDivergence = .alarm
+    /// Set by `trireme serve`, which refuses whatever its cluster file says.
+    package var alwaysRefusesOnDivergence: Bool = false
     /// Whether a replica goes on when a restored state has another ``StateMachine/digest`` than it had in its snapshot. Otherwise it does not
     /// start, or ends.
     public var acceptsLossyRestore: Bool = false

@@ -7,7 +7,8 @@ public enum Advice {
     /// Of a member whose data directory cannot be used any more: the end of a sentence.
     public static let lostDirectory =
         "if its data cannot be brought back, empty the directory and start this member once with --join, never with --format: it would vote "
-        + "again without knowing what it has promised"
+        + "again without knowing what it has promised. Keep a copy of what is left until its votes count again, since that needs the other "
+        + "members' data"
 
     /// Why a replica ends whose seat is vacant.
     public static func removed(_ member: ReplicaID) -> String {

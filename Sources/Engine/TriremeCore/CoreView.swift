@@ -25,6 +25,7 @@ protocol CoreView: ~Copyable {
     func members(of cut: @_addressable Cut) -> Membership?
     func heardAt(_ member: ReplicaID) -> UInt64
     func isHeard(by member: ReplicaID, within nanoseconds: UInt64) -> Bool
+    func fault(of member: ReplicaID) -> MemberFault
     func awaitsSuccessor(of member: ReplicaID) -> Bool
 
     // The log and its batches.

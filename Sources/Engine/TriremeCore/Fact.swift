@@ -21,6 +21,8 @@ public enum Fact {
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)
     /// The other members whose links are too slow for the load. They count as slow members.
     case slowLinks(MemberSet)
+    /// The members whose states a majority has outvoted. None of them is promoted.
+    case outvoted(MemberSet)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.
     case rejectsState(Bool)
     /// Whether the state machine is taking an installed snapshot. Nothing is executed meanwhile.

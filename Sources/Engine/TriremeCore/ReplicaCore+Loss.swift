@@ -32,6 +32,13 @@ extension ReplicaCore {
             if !isLost { able.insert(member) }
         }
         guard able != membership.acceptors else { return false }
+        // The others readmit one such member, even if they are no quorum without it.
+        let lost = membership.acceptors.subtracting(able)
+        if lost.count == 1, configuration.offers.level >= Versions.readmissionLevel,
+            !lost.contains(where: { membership.quorums.isAnyQuorum(alone: $0) })
+        {
+            return false
+        }
         if !membership.quorums.isClassic(able) { return true }
         let reigns = election.role == .sequencer || now - election.heardSequencerAt <= timeouts.stuck
         return !reigns && !mayElect(able)

@@ -16,6 +16,7 @@ public struct ReplicaCore: ~Copyable {
     // See ``Fact``.
     @usableFromInline var logHasRoom = true
     @usableFromInline var fullLinkWait: UInt64 = 0
+    var outvoted: MemberSet = MemberSet()
 
     // Time and chance.
     public internal(set) var now: UInt64 = 0
@@ -49,6 +50,8 @@ public struct ReplicaCore: ~Copyable {
     public internal(set) var fast: FastRound
     var rotation: Rotation = Rotation()
     var rotationChoice: RotationChoice
+    var laneWatch: LaneWatch = LaneWatch()
+    var setbacks: Setbacks
     public internal(set) var executor: Executor
     public internal(set) var reports = StatusReports()
     /// No slot above is proposed: where the explorer's smaller rings end.
@@ -79,6 +82,7 @@ public struct ReplicaCore: ~Copyable {
         placement = SequencerPlacement(configuration)
         rest = Rest(configuration.timing)
         rotationChoice = RotationChoice(configuration.timing)
+        setbacks = Setbacks(configuration.timing)
         // Tables begin with a row for each founding member.
         let capacity = configuration.members
         lanes = Lanes(laneCapacity: capacity)
@@ -158,6 +162,7 @@ public struct ReplicaCore: ~Copyable {
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .slowLinks(let members): timeouts.slowLinks = members
+        case .outvoted(let members): outvoted = members
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
         case .writesLargeSnapshot(let isWriting): reports.writesLargeSnapshot = isWriting

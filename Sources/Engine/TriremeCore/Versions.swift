@@ -49,6 +49,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static var rotationLevel: UInt8 { 15 }
     /// From this level on the packets of batches have numbers, and receivers send receipts (PROTOCOL §3.6).
     public static var receiptLevel: UInt8 { 16 }
+    /// From this level on digests say whether a state is a copy, and cover the events (PROTOCOL §5).
+    public static var eventDigestLevel: UInt8 { 16 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

@@ -1,4 +1,5 @@
 // What the threads that execute are given.
+import CTrireme
 import TriremeRuntime
 import TriremeStateMachine
 
@@ -29,6 +30,8 @@ struct ExecutionJob {
     /// A client waits for its replies, or a session keeps them.
     var isWanted = false
     var excess: ReplyExcess = .charge(shortBytes: ReplyBudget.shortBytes)
+    /// See ``ReadBatch/isRemote``.
+    var isRemote: Bool = false
     /// Whether the cluster version has timers.
     var firesTimers = false
     /// Whether the cluster version has holds.
@@ -51,23 +54,54 @@ struct ExecutionJob {
             version: version, origins: origins)
     }
 
+    /// Gives `call` these commands or reads as one batch. Remote reads come one by one, so that a crash names the read that has caused it.
+    @inline(__always)
+    func forEachCall(
+        _ bytes: UnsafeRawBufferPointer, count: Int, origins: CommandOrigins, _ call: (borrowing CommandBatch) -> Void
+    ) {
+        let note = isRemote ? trm_reads_note() : nil
+        var (rest, done) = (bytes, 0)
+        repeat {
+            var (part, taken) = (rest, count)
+            if let note {
+                let length = Int(UInt32(littleEndian: rest.loadUnaligned(as: UInt32.self)))
+                (part, taken) = (UnsafeRawBufferPointer(rebasing: rest.prefix(commandFootprint(length))), 1)
+                (note.pointee.bytes, note.pointee.count) = (
+                    rest.baseAddress?.advanced(by: CommandLayout.headerBytes), length
+                )
+                rest = UnsafeRawBufferPointer(rebasing: rest[part.count...])
+            }
+            call(commands(part, count: taken, origins: done == 0 ? origins : origins.dropFirst(done)))
+            done += taken
+        } while done < count
+        note?.pointee.bytes = nil
+    }
+
     private var moment: Moment { Moment(timestamp: timestamp, slot: slot, index: origins.firstIndex, version: version) }
     /// What each partition does before a batch, whether or not that has commands for it ◆. Returns whether a timer has fired.
     @inline(__always)
-    func begin(_ machine: AnyStateMachine, events: inout EventWriter) -> Bool {
+    func begin(_ machine: AnyStateMachine, _ record: CallRecord, events: inout EventWriter) -> Bool {
         let isDue = firesTimers && machine.nextTimer <= timestamp
         events.cause = .beforeBatch
-        if isDue { machine.fire(at: moment, events: &events) }
+        if isDue { record.during(.fire, within: call) { machine.fire(at: moment, events: &events) } }
         guard let judged = judged?.takeUnretainedValue() else { return isDue }
-        for session in judged.expired { machine.sessionEnded(session, reason: .expired, at: moment, events: &events) }
+        for session in judged.expired {
+            record.during(.sessionEnded, within: call) {
+                machine.sessionEnded(session, reason: .expired, at: moment, events: &events)
+            }
+        }
         return isDue
     }
     /// What each partition does after a batch.
     @inline(__always)
-    func end(_ machine: AnyStateMachine, events: inout EventWriter) {
+    func end(_ machine: AnyStateMachine, _ record: CallRecord, events: inout EventWriter) {
         guard let judged = judged?.takeUnretainedValue() else { return }
         events.cause = .afterBatch
-        for session in judged.closed { machine.sessionEnded(session, reason: .closed, at: moment, events: &events) }
+        for session in judged.closed {
+            record.during(.sessionEnded, within: call) {
+                machine.sessionEnded(session, reason: .closed, at: moment, events: &events)
+            }
+        }
     }
 
     /// As ``footprint(at:)``, where a wrong length may have led to the end of the payload.

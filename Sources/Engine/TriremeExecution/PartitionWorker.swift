@@ -107,7 +107,8 @@ final class PartitionWorker {
             if !isUnderWay {
                 for partition in partitions {
                     let replies = crew.replies(of: next, partition: partition)
-                    let hasFired = job.pointee.begin(crew.state.machines[partition], events: &replies.pointee.events)
+                    let hasFired = job.pointee.begin(
+                        crew.state.machines[partition], record, events: &replies.pointee.events)
                     if hasFired { account.timersFired += 1 }
                 }
             }
@@ -118,7 +119,7 @@ final class PartitionWorker {
             }
             for partition in partitions {
                 let replies = crew.replies(of: next, partition: partition)
-                job.pointee.end(crew.state.machines[partition], events: &replies.pointee.events)
+                job.pointee.end(crew.state.machines[partition], record, events: &replies.pointee.events)
                 if replies.pointee.hasFeedEntries { crew.noteEvents(of: next) }
             }
             account.batches &+= 1
@@ -138,17 +139,20 @@ final class PartitionWorker {
         to partition: Int
     ) {
         let replies = crew.replies(of: next, partition: partition)
-        replies.pointee.beginBatch(count: count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
-        let batch = job.pointee.commands(bytes, count: count, origins: origins)
-        if job.pointee.isReads {
-            crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
-        } else {
-            crew.state.machines[partition].apply(batch, replies: &replies.pointee)
+        job.pointee.forEachCall(bytes, count: count, origins: origins) { batch in
+            replies.pointee.beginBatch(count: batch.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
+            if job.pointee.isReads {
+                crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
+            } else {
+                crew.state.machines[partition].apply(batch, replies: &replies.pointee)
+            }
+            replies.pointee.check(rules, slot: job.pointee.slot)
+            // To be put in order with those of other partitions, or kept, each command needs one.
+            if crew.state.router != nil || job.pointee.judged != nil || job.pointee.isRemote {
+                replies.pointee.finishAll()
+            }
+            _ = replies.pointee.endBatch()
         }
-        replies.pointee.check(rules, slot: job.pointee.slot)
-        // To be put in order with those of other partitions, or kept, each command needs one.
-        if crew.state.router != nil || job.pointee.judged != nil { replies.pointee.finishAll() }
-        _ = replies.pointee.endBatch()
         account.commands &+= UInt64(count)
     }
 
@@ -158,14 +162,15 @@ final class PartitionWorker {
         let routes = number == 0 ? crew.routes(of: next) : scratch
         if !isUnderWay {
             isUnderWay = true
-            (index, offset) = (0, 0)
-            let batch = job.pointee.commands(
-                job.pointee.payload, count: job.pointee.count, origins: job.pointee.origins)
+            (index, offset, found) = (0, 0, 0)
             let router = crew.state.router!
-            found =
-                job.pointee.isReads
-                ? router.route(queries: batch, among: crew.state.count, into: routes)
-                : router.route(batch, among: crew.state.count, into: routes)
+            job.pointee.forEachCall(job.pointee.payload, count: job.pointee.count, origins: job.pointee.origins) {
+                batch in
+                found +=
+                    job.pointee.isReads
+                    ? router.route(queries: batch, among: crew.state.count, into: routes + found)
+                    : router.route(batch, among: crew.state.count, into: routes)
+            }
             if number == 0 { crew.note(routed: found, of: next) }
         }
         while true {
@@ -251,16 +256,17 @@ final class PartitionWorker {
         isAtCrossing = false
         guard number == 0 else { return }
         let replies = crew.replies(of: next, partition: crew.state.count)
-        replies.pointee.beginBatch(count: run.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
-        let batch = job.pointee.commands(run.bytes, count: run.count, origins: run.origins)
-        if job.pointee.isReads {
-            crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)
-        } else {
-            crew.state.router!.apply(batch, to: crew.state.machines, replies: &replies.pointee)
+        job.pointee.forEachCall(run.bytes, count: run.count, origins: run.origins) { batch in
+            replies.pointee.beginBatch(count: batch.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
+            if job.pointee.isReads {
+                crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)
+            } else {
+                crew.state.router!.apply(batch, to: crew.state.machines, replies: &replies.pointee)
+            }
+            replies.pointee.check(rules, slot: job.pointee.slot)
+            replies.pointee.finishAll()
+            _ = replies.pointee.endBatch()
         }
-        replies.pointee.check(rules, slot: job.pointee.slot)
-        replies.pointee.finishAll()
-        _ = replies.pointee.endBatch()
         if replies.pointee.hasFeedEntries { crew.noteEvents(of: next) }
         account.commands &+= UInt64(run.count)
         crew.goOn(after: crossings)

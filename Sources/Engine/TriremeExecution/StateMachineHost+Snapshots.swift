@@ -110,6 +110,7 @@ extension StateMachineHost {
         drain()
         begunDigests = []
         digests.forget()
+        feeds.eventSum = 0
         feedReader.begin(feeds, slot: slot, isThere: hasHolds)
         sorter = SnapshotSorter()
         nextPlace = .none

@@ -69,7 +69,7 @@ package final class StateMachineHost: Application {
     let digests: StateDigests
     @exclusivity(unchecked) var digestNumber: UInt64 = 0
     /// Digests that the workers are done with, oldest first; and what the last one took.
-    @exclusivity(unchecked) var begunDigests: [(number: UInt64, digest: TimedDigest)] = []
+    @exclusivity(unchecked) var begunDigests: [(number: UInt64, events: UInt64, digest: TimedDigest)] = []
     @exclusivity(unchecked) private var digestNanoseconds: UInt64 = 0
     /// Waking a thread takes longer than such a digest.
     private static let quickDigestNanoseconds: UInt64 = 20_000
@@ -175,11 +175,11 @@ package final class StateMachineHost: Application {
         let machine = state.machines[0]
         replies.beginBatch(count: job.count, isWanted: job.isWanted, excess: job.excess)
         record.enter(job.call)
-        if job.begin(machine, events: &replies.events) { timed.timersFired += 1 }
+        if job.begin(machine, record, events: &replies.events) { timed.timersFired += 1 }
         if job.count > 0 {
             machine.apply(job.commands(job.payload, count: job.count, origins: job.origins), replies: &replies)
         }
-        job.end(machine, events: &replies.events)
+        job.end(machine, record, events: &replies.events)
         timerAt = machine.nextTimer
         record.leave()
         replies.check(rules, slot: job.slot)
@@ -208,6 +208,7 @@ package final class StateMachineHost: Application {
         var job = ExecutionJob(
             work: .reads, payload: reads.payload, count: reads.count, call: call, timestamp: reads.timestamp,
             version: version, isOwn: true, isWanted: true)
+        job.isRemote = reads.isRemote
         if reads.mayPostpone { job.excess = .postpone }
         if let crew {
             self.answers = answers
@@ -219,13 +220,15 @@ package final class StateMachineHost: Application {
         let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
         // What an `apply` has said of expiry does not count.
         replies.removeAll()
-        replies.beginBatch(count: reads.count, isWanted: true, excess: job.excess)
         record.enter(call)
-        state.machines[0].answer(
-            queries: job.commands(reads.payload, count: reads.count, origins: job.origins), replies: &replies)
+        job.forEachCall(reads.payload, count: reads.count, origins: job.origins) { queries in
+            replies.beginBatch(count: queries.count, isWanted: true, excess: job.excess)
+            state.machines[0].answer(queries: queries, replies: &replies)
+            replies.check(rules, slot: reads.slot)
+            if job.isRemote { replies.finishAll() }
+            _ = replies.endBatch()
+        }
         record.leave()
-        replies.check(rules, slot: reads.slot)
-        _ = replies.endBatch()
         replies.handOver()
         replies.events.removeAll()
         if since > 0 { account(commands: reads.count, since: since) }
@@ -263,7 +266,7 @@ package final class StateMachineHost: Application {
                 guard case .batch = job.work else {
                     if case .beginSnapshot = job.work { batchesBeforeSnapshotFinished() }
                     if case .digest(let number) = job.work {
-                        begunDigests.append((number, crew.digest))
+                        begunDigests.append((number, feeds.eventSum, crew.digest))
                     } else {
                         snapshotSteps -= 1
                     }
@@ -311,16 +314,17 @@ package final class StateMachineHost: Application {
             crew.give(ExecutionJob(work: .digest(number: digestNumber), call: MachineCall(.digest)))
             return nil
         }
-        begunDigests.append((digestNumber, record.during(.digest) { digests.begin(digestNumber, of: 0..<state.count) }))
+        begunDigests.append(
+            (digestNumber, feeds.eventSum, record.during(.digest) { digests.begin(digestNumber, of: 0..<state.count) }))
         return begunDigests.count == 1 ? takeDigest() : nil
     }
     package func takeDigest() -> TimedDigest? {
         collect()
-        guard let (number, begun) = begunDigests.first, let digest = digests.finish(number, begun: begun) else {
+        guard let (number, events, begun) = begunDigests.first, var digest = digests.finish(number, begun: begun) else {
             return nil
         }
         begunDigests.removeFirst()
-        digestNanoseconds = digest.nanoseconds
+        (digestNanoseconds, digest.events) = (digest.nanoseconds, events)
         return digest
     }
     package var isDigesting: Bool { digests.isRunning() }

@@ -106,6 +106,8 @@ public protocol Application: AnyObject {
 public struct TimedDigest: Sendable, Equatable {
     public var value: UInt64
     public var nanoseconds: UInt64
+    /// See ``SlotDigest/events``.
+    public var events: UInt64 = 0
     public init(_ value: UInt64, nanoseconds: UInt64 = 0) {
         self.value = value
         self.nanoseconds = nanoseconds

@@ -52,7 +52,7 @@ enum RespError {
         "-TRYAGAIN this replica's disk is full; the command was not executed: free some room there, or ask another replica\r\n"
     /// Not `TRYAGAIN`, which libraries take as leave to send the command once more.
     static let damaged: StaticString =
-        "-DAMAGED the command was not executed, since commands that come before it are lost: 'trireme status' and the log there say how to go on\r\n"
+        "-DAMAGED the command was not executed, since commands that come before it are lost, or too many members have lost their votes: 'trireme status' and the log there say how to go on\r\n"
     static let undecided: StaticString =
         "-TRYAGAIN this replica gets nothing decided at present; the command was not executed: ask another replica\r\n"
     static func standstill(_ reason: Standstill) -> String {

@@ -84,8 +84,11 @@ struct Serve: ParsableCommand {
             if format { try member.configuration.checkFounds(host: member.id) }
             try host.check(member)
             if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }
+            ServeOutput.flush(orExitWith: 0)
         } catch {
-            throw fail("serve" + subject, error)
+            ServeOutput.write { [subject] in _ = fail("serve" + subject, error) }
+            ServeOutput.flush(orExitWith: 1)
+            throw ExitCode(1)
         }
     }
 
@@ -128,7 +131,7 @@ struct Serve: ParsableCommand {
 
     private var announcer: Announcer { Announcer(isQuiet: quiet) }
     private var logger: Logger {
-        var logger = Logger(label: "trireme")
+        var logger = ServeOutput.logger
         // The lines about remote changes are notices.
         if quiet { logger.logLevel = .notice }
         return logger
@@ -262,10 +265,10 @@ struct Serve: ParsableCommand {
     /// What an operator should know before trusting it.
     private func warn(_ configuration: Configuration) {
         guard configuration.durability == .memory else { return }
-        Terminal.complain(
+        Announcer.warn(
             format
-                ? "trireme serve: durability is memory: acknowledged commands are in the memory of a quorum of replicas and on no disk; if all of these replicas end, the commands are lost"
-                : "trireme serve: durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember)"
+                ? "durability is memory: acknowledged commands are in the memory of a quorum of replicas and on no disk; if all of these replicas end, the commands are lost"
+                : "durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember)"
         )
     }
 }

@@ -120,8 +120,13 @@ public final class RemoteClient: @unchecked Sendable {
         _ = try add(query, count: 1, RequestTerms(strength: strength), tag: tag)
     }
 
+    /// Says that nobody waits for a read any more, so that it goes to no further replica. Its tag still comes back, perhaps before earlier ones.
+    public func abandonRead(tag: UInt64) { conversation.abandonRead(tag: tag) }
+
     /// Gives requests whose keys have moved to `handler`, and not back to the caller.
     package func divertMoved(to handler: @escaping (MovedRequest) -> Void) { conversation.onMoved = handler }
+    /// Reads for whose tags `isAbandoned` holds go to no further replica.
+    func dropReads(where isAbandoned: @escaping (UInt64) -> Bool) { conversation.isAbandoned = isAbandoned }
     /// A read becomes linearizable, since a replica that lags may not have the key yet ◆.
     package func resubmit(_ request: MovedRequest) throws(TriremeError) {
         var terms = request.terms

@@ -3,7 +3,9 @@ import TriremeConfiguration
 import TriremeRequests
 
 package enum ClientProtocol {
-    package static let version: UInt8 = 3
+    package static let version: UInt8 = 4
+    /// From this version on a replica names the read that has crashed it.
+    package static let fatalReadVersion: UInt8 = 4
     /// From this version on a typed client gets the schema, and a service's refusals are outcomes.
     package static let schemaVersion: UInt8 = 3
     /// From this version on the map names the removed shards.

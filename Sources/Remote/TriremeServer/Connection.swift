@@ -104,6 +104,17 @@ final class Connection {
         enter(.leaving)
     }
 
+    /// A client of an older version would send the read to the next replica. Any of its reads may be that one, so all fail.
+    func leave(after read: FatalRead) {
+        guard stage != .open || version < ClientProtocol.fatalReadVersion else { return leave(with: .crashed(read)) }
+        let error = TriremeError(
+            .stateMachine, "this read or another one has crashed the state machine of a replica: its log says which")
+        for queue in RequestQueue.allCases where queue.isRead {
+            for _ in 0..<inFlight[queue.index] { fail(queue, error, mayBeExecuted: false) }
+        }
+        dismiss(TriremeError(.unavailable, "it has crashed in a read"))
+    }
+
     // MARK: Requests
 
     var hasOutputRoom: Bool { stream.output.count < limits.outputBytes }

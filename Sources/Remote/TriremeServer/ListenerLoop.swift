@@ -159,6 +159,12 @@ final class ListenerLoop: @unchecked Sendable {
             outputWasLowAt = now
             return
         }
+        if let read = served?.fatalRead() {
+            for connection in connections.values {
+                connection.leave(after: read)
+                touch(connection)
+            }
+        }
         served?.bulletin.refresh()
         for connection in connections.values {
             let stream = connection.stream

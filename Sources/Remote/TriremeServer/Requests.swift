@@ -1,4 +1,5 @@
 // Hands the requests of remote clients to the replica. The listener's thread.
+import CTrireme
 import Trireme
 import TriremeClientProtocol
 
@@ -93,7 +94,23 @@ final class Requests {
         -> UnsafeRawBufferPointer
     {
         guard connection.claimsRanges else { return items.first }
-        return try ClaimedRange.check(items.first) { replica.host.schemas?.types.range($0, isQuery) }
+        return try ClaimedRange.check(items.first) { request in
+            // The service's `key(ofQuery:)` may trap, too.
+            let note = isQuery ? trm_reads_note() : nil
+            note?.pointee = trm_read(
+                bytes: request.baseAddress, count: request.count, tell: { Requests.tellOfCrash($0) },
+                listener: Unmanaged.passUnretained(connection).toOpaque())
+            defer { note?.pointee = trm_read() }
+            return replica.host.schemas?.types.range(request, isQuery)
+        }
+    }
+    private static func tellOfCrash(_ pointer: UnsafeMutableRawPointer?) {
+        guard let connection = pointer.map({ Unmanaged<Connection>.fromOpaque($0).takeUnretainedValue() }) else {
+            return
+        }
+        let read = trm_reads_fatal()
+        connection.leave(after: FatalRead(UnsafeRawBufferPointer(start: read.bytes, count: read.count)))
+        try? connection.stream.flush()
     }
 
     private func control(

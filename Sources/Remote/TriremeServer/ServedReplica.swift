@@ -1,4 +1,5 @@
 // The replica behind a listener. The listener's thread.
+import CTrireme
 import Trireme
 import TriremeClientProtocol
 
@@ -8,6 +9,7 @@ final class ServedReplica {
     private(set) var requests: Requests?
     private let replica: Replica
     private let mailbox: Mailbox
+    private var logged: FatalRead?
 
     init(_ replica: Replica, address: String, _ mailbox: Mailbox) throws(TriremeError) {
         (self.replica, self.mailbox, bulletin) = (replica, mailbox, Bulletin(replica.host, address: address))
@@ -18,6 +20,21 @@ final class ServedReplica {
     /// `nil` in a cluster without shards.
     var shard: Int? { replica.configuration.share?.shard }
     var hasEnded: Bool { requests?.hasReplicaEnded ?? replica.hasEnded }
+
+    /// The read that is crashing this process, if one is. It may be another shard's.
+    func fatalRead() -> FatalRead? {
+        let found = trm_reads_fatal()
+        guard found.bytes != nil else { return nil }
+        let query = UnsafeRawBufferPointer(start: found.bytes, count: found.count)
+        let read = FatalRead(query)
+        if exchange(&logged, with: read) != read {
+            let hex = query.prefix(32).map { String(0x100 + Int($0), radix: 16).dropFirst() }.joined()
+            replica.host.warn(
+                "state machine: this process crashes in a remote client's read of \(query.count) bytes, which begins with 0x\(hex)"
+            )
+        }
+        return read
+    }
 
     func prepare() throws(TriremeError) { if requests == nil { requests = try Requests(replica, mailbox) } }
 }

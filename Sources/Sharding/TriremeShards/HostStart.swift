@@ -9,7 +9,11 @@ package struct HostStart: Sendable {
     let format: Bool
     let joins: Bool
     let user: ShardHost.User?
+    /// Its callers never wait.
     let logger: Logger
+    /// The embedder's own. Each replica has a thread for it.
+    let replicaLogger: Logger
+    let log: ReplicaLog?
     let onFailure: ShardHost.FailureHandler?
     let lead: HostLead
     /// Set for a service with transactions.
@@ -23,7 +27,12 @@ package struct HostStart: Sendable {
         _ user: ShardHost.User?, _ logger: Logger, _ onFailure: ShardHost.FailureHandler?
     ) {
         (self.configuration, self.id, self.dataDirectory) = (configuration, id, absolute(dataDirectory))
-        (self.format, self.joins, self.user, self.logger, self.onFailure) = (format, joins, user, logger, onFailure)
+        (self.format, self.joins, self.user, self.replicaLogger, self.onFailure) = (
+            format, joins, user, logger, onFailure
+        )
+        // Without a thread for it, no replica will start either.
+        log = try? ReplicaLog(logger)
+        self.logger = log?.relayed ?? logger
         lead = HostLead { configuration }
     }
 

@@ -56,7 +56,10 @@ final class LocalShards: HostRunner {
 
     private func report(_ error: TriremeError, of shard: Int) {
         start.logger.critical("\(error)")
-        Task { [start] in await start.onFailure?(shard, error) }
+        Task { [start] in
+            await awayFromTasks { start.log?.flush() }
+            await start.onFailure?(shard, error)
+        }
     }
 
     // MARK: What the directory asks for
@@ -132,7 +135,7 @@ final class LocalShards: HostRunner {
             let replica = try await starting(
                 ShardStart(
                     part: part, mode: mode, beforeVoting: incarnation.beforeVoting, lead: start.lead,
-                    logger: part.logger(start.logger),
+                    logger: part.logger(start.replicaLogger),
                     onFailure: onFailure))
             await awayFromTasks { incarnation.noteStarted() }
             do throws(TriremeError) { try incarnation.route(to: replica) } catch {
@@ -154,6 +157,7 @@ final class LocalShards: HostRunner {
         base.stop()
         supervisor.listeners?.stop()
         for replica in replicas { replica.stop() }
+        start.log?.flush()
         extendLifetime(directory)
     }
     func waitForStarts() { while supervisor.shards.contains(where: \.isClaimed) { usleep(1_000) } }
@@ -166,6 +170,7 @@ final class LocalShards: HostRunner {
             base.stop()
             waitForStarts()
             supervisor.listeners?.stop()
+            start.log?.flush()
         }
         extendLifetime(directory)
     }

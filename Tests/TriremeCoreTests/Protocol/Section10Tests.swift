@@ -202,4 +202,18 @@ import TriremeCore
         }
         #expect(Set(entries.map(\.hash62) + [Entry.nothing.hash62]).count == 5)
     }
+
+    // ◆ A founder of an older release keeps its say.
+    @Test(arguments: [4, Versions.shortLevelMaximum]) func aFounderThatFallsSilentHoldsNoRaiseBack(told: UInt8) {
+        let newer = Versions(level: Versions.shortLevelMaximum, machine: 1)
+        let single = Single(offers: newer)
+        hear(single, 2, offers: Versions(level: told, machine: 1))
+        single.tick(milliseconds: 60)
+        let ballot = single.stand()
+        _ = single.turn()
+        single.durable()
+        single.sendPromise(ballot, from: 1)
+        hear(single, 1, offers: newer)
+        #expect(single.turn(milliseconds: 1).proposals.map(\.entry) == [Entry(Versions(level: told, machine: 1))])
+    }
 }

@@ -105,4 +105,16 @@ import TriremeCore
         let next = leads.takeReport()
         #expect(bytes.withUnsafeBytes(Transits.decode) == report && next == nil)
     }
+
+    @Test func aCutWithAnOldTimeIsNeitherMadeNorVotedFor() {
+        let acceptor = acceptor()
+        acceptor.tick(milliseconds: 200)
+        acceptor.any(round)
+        acceptor.append(due(2, 1, at: 3_000))
+        acceptor.propose(round, slot: 1, cut(batch(2, 1), timestamp: 3_000), from: 2, half: .fast)
+        let effects = acceptor.turn()
+        #expect(effects.votes.isEmpty && effects.proposals.isEmpty)
+        acceptor.propose(round, slot: 1, cut(batch(2, 1), timestamp: 201_000), from: 1, half: .fast)
+        #expect(acceptor.turn().votes == [1])
+    }
 }

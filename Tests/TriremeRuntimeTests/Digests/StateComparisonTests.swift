@@ -107,9 +107,7 @@ private struct Members {
 
     @Test func aReplicaThatGoesWrongAgainRightAfterItsResyncIsOutvoted() {
         var members = Members(3)
-        members.checkpoint(10, [1, 2, 3])
-        members.all[1].replaceOwnState()
-        members.checkpoint(20, [4, 6, 6])
+        members.checkpoint(10, [1, 2, 2])
         members.all[0].replaceOwnState()
         members.checkpoint(30, [7, 9, 9])
         #expect(members.outvoted == [0])
@@ -137,25 +135,43 @@ private struct Members {
         #expect(members.outvoted.isEmpty)
     }
 
-    @Test(arguments: [(5, []), (20, [0])] as [(UInt64, [Int])])
-    func aCopyVotesOnceItIsEqualAfterADeadMemberDiffered(equalSlot: UInt64, outvoted: [Int]) {
+    @Test(arguments: [(nil, []), (2, [0])] as [(UInt64?, [Int])])
+    func aCopyVotesOnceAMajorityOfOthersHasItsState(compared: UInt64?, outvoted: [Int]) {
         var members = Members(5)
-        members.checkpoint(5, [2, 2, 2, nil, 2])
         members.checkpoint(10, [1, 1, 1, nil, 9])
-        members.checkpoint(20, [2, 2, 2, nil, nil])
         members.all[3].replaceOwnState()
-        members.checkpoint(equalSlot, [nil, nil, nil, 2, nil])
+        members.checkpoint(20, [2, 2, 2, compared, nil])
         members.checkpoint(30, [7, 3, 3, 3, nil])
         #expect(members.outvoted == outvoted + [4])
     }
 
-    @Test func aCopyThatRestartsIsStillACopy() {
+    @Test func aCopyIsStillACopyWhenAllHaveRestarted() throws {
         var members = Members(3)
         members.all[1].replaceOwnState()
         members.checkpoint(10, [9, 9, nil])
-        members.all[1] = StateComparison(members: .first(3), me: ReplicaID(1), start: Generation(epoch: 1, counter: 2))
+        for id in 0..<3 {
+            members.all[id] = StateComparison(
+                members: .first(3), me: ReplicaID(id), start: Generation(epoch: 1, counter: 2),
+                origin: try #require(members.all[id].digests.origin))
+        }
         members.checkpoint(20, [8, 8, 2])
-        #expect([0, 1, 2].map(members.all[0].mayBeCopy) == [false, true, false])
+        #expect([0, 1, 2].map(members.all[2].mayBeCopy) == [false, true, false] && members.outvoted.isEmpty)
+    }
+
+    @Test func eventsAreComparedFromTheFirstCommonSlotOn() {
+        var members = Members(3)
+        members.all[2].replaceOwnState(slot: 5)
+        for (slot, sums) in [(10, [40, 41, 7]), (20, [50, 51, 17]), (30, [60, 61, 20])] as [(UInt64, [UInt64])] {
+            for id in 0..<3 {
+                members.all[id].addOwn(SlotDigest(slot: slot, value: 1, events: sums[id]), isCheckpoint: true)
+            }
+            members.checkpoint(slot, [])
+        }
+        #expect(
+            [1, 2].map(members.all[0].events) == [
+                Comparison(firstUnequalSlot: 10), Comparison(lastEqualSlot: 20, firstUnequalSlot: 30),
+            ])
+        #expect(members.outvoted.isEmpty)
     }
 
     @Test func aVerdictStaysUntilTheStateIsReplaced() {

@@ -101,6 +101,7 @@ package final class ReplicaControl: @unchecked Sendable {
         }
         func yes(_ holds: Bool) -> String { holds ? "yes" : "no" }
         switch words.first {
+        case "dispute": return report.dispute ?? "no"
         case "survival": return host.survival
         case "ok-to-stop" where words.count == 2:
             if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw ControlError(refusal) }
@@ -226,6 +227,7 @@ package final class ReplicaControl: @unchecked Sendable {
             return member.isAcceptor
                 ? "it was replaced, and its new machine has not started" : "its machine has not started with --join"
         }
+        if let defect = member.defect { return "it \(defect)" }
         guard member.isJoining else { return nil }
         let state = member.isHeard ? "has \(member.slotsBehind.grouped) slots left to catch up" : "is not heard"
         return "it joins as a \(member.nextRole), and \(state)"
@@ -251,7 +253,7 @@ package final class ReplicaControl: @unchecked Sendable {
         func rank(_ id: Int) -> (Int, UInt64) {
             let member = report.members[id]
             return (
-                member.isSlow || member.isDeaf || !member.isVoting ? 2 : id == report.me ? 1 : 0, member.slotsBehind
+                member.isSlow || member.isDeaf || !member.isHealthy ? 2 : id == report.me ? 1 : 0, member.slotsBehind
             )
         }
         guard let chosen = wanted ?? others.min(by: { rank($0) < rank($1) })
@@ -267,7 +269,7 @@ extension ReplicaControl: Control {
         "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-begun", "snapshot-taken",
     ]
     /// These need no administrator.
-    package static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number"]
+    package static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number", "dispute"]
     private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
 
     package func onlyReads(_ request: String) -> Bool {

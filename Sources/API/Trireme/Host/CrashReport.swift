@@ -4,6 +4,11 @@ import TriremeRuntime
 package enum CrashReport {
     package static func sentence(_ call: MachineCall, directory: String) -> String {
         let found = "state machine: the last process ended in \(call.text)"
+        if call.kind == .fire || call.kind == .sessionEnded {
+            return
+                "\(found). If it trapped there, fix the state machine, and start all replicas with the fix: nothing is lost. Recovering before "
+                + "that slot does not help, since the \(call.kind == .fire ? "timer would fire" : "session would end") again"
+        }
         guard call.kind == .apply else { return "\(found); if it trapped there, fix the state machine" }
         let quoted = "'" + directory.replacing("'", with: "'\\''") + "'"
         return

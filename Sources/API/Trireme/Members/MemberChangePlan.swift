@@ -46,29 +46,30 @@ extension MemberChangePlan {
         if !force, !change.keepsData, member.isPresent, staysInPlace, !isSpared {
             throw TriremeError(
                 .invalidArgument,
-                "member \(id) \(member.isVoting ? "is healthy" : "runs") at \(place), and replacing it shuts that machine out for good, so nothing was changed: check the number, "
+                "member \(id) \(member.isVoting && member.isHealthy ? "is healthy" : "runs") at \(place), and replacing it shuts that machine out for good, so nothing was changed: check the number, "
                     + "stop the member first, or add --force")
         }
-        var rest = report.voters
+        var rest = report.healthyVoters
         rest.remove(change.member)
         guard force || Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else {
             throw TriremeError(
                 .unavailable,
                 "without member \(id), the members that vote (\(Self.list(rest))) are not a quorum, so nothing was changed: check the number, and bring "
-                    + "back those that are down, with --join at the same address if the data is lost; trireme member list shows them"
+                    + "back those that are down, with --join at the same address if the data is lost; trireme member list shows them\(report.defects)"
             )
         }
         self.member = id
         self.change = .seat(change, expected: member.seat)
-        let isHealthy = member.isAcceptor ? member.isVoting : member.isPresent
+        let isHealthy = member.isHealthy
         let isBehind = member.isPresent && (member.isLagging || member.isLinkSlow)
-        verdict = (isHealthy || isBehind) && !force ? .asks : .goes
+        verdict = (isHealthy || isBehind || member.isVoting) && !force ? .asks : .goes
         sentence =
             "Member \(id) " + (isHealthy ? "is healthy. It " : isBehind ? "runs, and catches up. It " : "")
             + (change.keepsData
                 ? "would be reached at \(place)" : "would be replaced for good by a machine at \(place)")
             + ". Until it runs there: "
             + Survival.sentence(quorums, heard: rest, witnesses: report.shape.stateless, announced: announced)
+            + report.warningOfDispute
     }
 
     private static func reasonItHolds(_ change: SeatChange, _ member: ReplicaReport.Member, place: String) -> String? {
@@ -110,4 +111,9 @@ extension MemberChangePlan {
             ? "none"
             : (members.count == 1 ? "only member " : "") + members.members.map(String.init).joined(separator: ", ")
     }
+}
+
+extension ReplicaReport {
+    /// Empty, or a further sentence for a change that may take a member out.
+    var warningOfDispute: String { dispute.map { " Keep every member's directory, since \($0)." } ?? "" }
 }

@@ -98,6 +98,9 @@ package struct RolePlanner {
             return .holding("Member \(id) \(state)", member: id.index)
         }
         let next = try step(change)
+        if !member.isAcceptor, acceptors.contains(id), let defect = member.defect {
+            throw TriremeError(.unavailable, "member \(id) cannot vote, and nothing was changed, since it \(defect)")
+        }
         if !member.isAcceptor, acceptors.contains(id), !isCaughtUp(member) {
             guard !member.isDeaf else {
                 throw TriremeError(
@@ -111,8 +114,8 @@ package struct RolePlanner {
                     + "try again when trireme member list shows it close behind")
         }
         let what = role.map { "becomes a \($0.rawValue)" } ?? "is removed for good"
-        let isHealthy = role == nil && member.isPresent
-        return try judge(change, next, "Member \(id) \(isHealthy ? "runs, and " : "")\(what).", asks: isHealthy)
+        let isRunning = role == nil && member.isPresent
+        return try judge(change, next, "Member \(id) \(isRunning ? "runs, and " : "")\(what).", asks: isRunning)
     }
 
     private func change(to system: Configuration.QuorumSystem) throws(TriremeError) -> MemberChangePlan {
@@ -188,7 +191,7 @@ package struct RolePlanner {
             let acceptors = next.acceptors.union(coming)
             if acceptors != next.acceptors { result = try Self.majorities(of: acceptors) }
             try Configuration.checkAnnounced(configuration.announcedMembers, result, configuration.rounds)
-            return (result, report.voters.union(acceptors.subtracting(shape.acceptors)).intersection(acceptors))
+            return (result, report.healthyVoters.union(acceptors.subtracting(shape.acceptors)).intersection(acceptors))
         } catch {
             throw TriremeError(.invalidArgument, "after this change, \(error)", cause: error)
         }
@@ -208,21 +211,24 @@ package struct RolePlanner {
         let request = MemberErrand.Change.shape(change)
         return MemberChangePlan(
             verdict: asks && !force ? .asks : .goes,
-            sentence: "\(what) Then the members \(result.seats) vote, with the quorums \(result). \(survival)",
+            sentence:
+                "\(what) Then the members \(result.seats) vote, with the quorums \(result). \(survival)\(report.warningOfDispute)",
             member: request.member?.index, change: request)
     }
 
     private func checkSurvival(_ result: Quorums, up: MemberSet, witnesses: MemberSet) throws(TriremeError) {
-        let now = Survival.failures(quorums, heard: report.voters, witnesses: shape.stateless)
+        let now = Survival.failures(quorums, heard: report.healthyVoters, witnesses: shape.stateless)
         let then = Survival.failures(result, heard: up, witnesses: witnesses)
+        // An outvoted member still votes, so the cluster can take a change that leaves its voters alone.
+        if result == quorums, Survival.goesOn(quorums, report.voters, witnesses: witnesses) { return }
         guard now >= 0, then >= 0 else {
             let found =
                 now < 0
-                ? "the members that vote (\(MemberChangePlan.list(report.voters))) are not a quorum"
+                ? "the members that vote (\(MemberChangePlan.list(report.healthyVoters))) are not a quorum"
                 : "the members that would vote (\(MemberChangePlan.list(up))) are not a quorum of \(result)"
             throw TriremeError(
                 .unavailable,
-                "\(found), so nothing was changed: bring back those that are down, with --join at the same address if the data is lost; trireme member list shows them"
+                "\(found), so nothing was changed: bring back those that are down, with --join at the same address if the data is lost; trireme member list shows them\(report.defects)"
             )
         }
         guard result.classic > 1 || result == quorums || configuration.allowSingleCopy else {
@@ -239,7 +245,7 @@ package struct RolePlanner {
         }
         throw Self.invalid(
             "the cluster survives \(failures(now)) now, and would survive \(failures(then)) with the quorums \(result) of the members "
-                + "\(result.seats), so nothing was changed: add --force if that is meant")
+                + "\(result.seats), so nothing was changed: add --force if that is meant\(report.defects)")
     }
 
     private static func invalid(_ message: String) -> TriremeError { TriremeError(.invalidArgument, message) }

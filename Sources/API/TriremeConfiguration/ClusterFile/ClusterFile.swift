@@ -186,6 +186,7 @@ package enum ClusterFile {
         read.refuseAfterMilliseconds = file.int("refuseAfterMilliseconds") ?? read.refuseAfterMilliseconds
         read.catchUpPercent = file.int("catchUpPercent") ?? read.catchUpPercent
         read.level = file.int("level")
+        read.onDivergence = try file.choice("onDivergence", default: read.onDivergence)
         read.readmission = try file.choice("readmit", default: read.readmission)
         read.keyFile = file.path("keyFile", in: folder)
         if file.string("encryption") != nil {

@@ -101,6 +101,9 @@ package enum ClusterFileText {
         if configuration.readmission != .automatic {
             all.append(.init(name: "readmit", value: .string(configuration.readmission.rawValue)))
         }
+        if configuration.onDivergence != .alarm {
+            all.append(.init(name: "onDivergence", value: .string(configuration.onDivergence.rawValue)))
+        }
         if configuration.allowSingleCopy { all.append(.init(name: "allowSingleCopy", value: .bool(true))) }
         if configuration.allowMemoryFileSystem {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))

@@ -89,6 +89,7 @@ enum ClusterSchema {
         ("catchUpPercent", .integer, false),
         ("level", .integer, false),
         ("readmit", .string, false),
+        ("onDivergence", .string, false),
         ("keyFile", .string, false),
         ("encryption", .string, false),
         ("usersFile", .string, false),

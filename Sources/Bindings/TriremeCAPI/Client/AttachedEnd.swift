@@ -80,6 +80,7 @@ final class AttachedEnd: ShardEnd {
     func unsubscribe(tag: UInt64) { feeds.unsubscribe(tag: tag) }
     func ask(tag: UInt64, beyond time: UInt64) { feeds.ask(tag: tag, beyond: time) }
     func progress(of tag: UInt64) -> FeedProgress? { feeds.progress(of: tag) }
+    func abandonRead(tag: UInt64) {}
     func flush() {}
 
     /// After `overloaded` the caller polls. That must end although nothing may be outstanding.

@@ -70,6 +70,11 @@ public func unsubscribe(_ pointer: UnsafeRawPointer?, _ tag: UInt64, _ error: Er
     reporting(to: error) { () throws(TriremeError) in try ClientHandle.at(pointer).unsubscribe(tag: tag) }
 }
 
+@_cdecl("trireme_abandon_read")
+public func abandonRead(_ pointer: UnsafeRawPointer?, _ tag: UInt64, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in try ClientHandle.at(pointer).end.abandonRead(tag: tag) }
+}
+
 @_cdecl("trireme_poll")
 public func pollClient(
     _ pointer: UnsafeRawPointer?, _ completions: UnsafeMutableRawPointer?, _ capacity: Int, _ timeout: Int32,

@@ -12,6 +12,7 @@ protocol ClientEnd: AnyObject {
     func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError)
     func subscribe(_ subscription: Subscription) throws(TriremeError)
     func unsubscribe(tag: UInt64)
+    func abandonRead(tag: UInt64)
     /// Sends what the calls before have buffered.
     func flush()
     /// - Parameter timeout: `nil` for no limit.

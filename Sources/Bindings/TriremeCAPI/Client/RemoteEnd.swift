@@ -125,6 +125,7 @@ final class RemoteEnd: ShardEnd {
     }
     func ask(tag: UInt64, beyond time: UInt64) { client.ask(tag: tag, beyond: time) }
     func progress(of tag: UInt64) -> FeedProgress? { client.progress(of: tag) }
+    func abandonRead(tag: UInt64) { client.abandonRead(tag: tag) }
     func flush() { client.flush() }
 
     // MARK: Completions

@@ -21,8 +21,7 @@ final class Notices: @unchecked Sendable {
     var logger: Logger { Logger(label: "trireme") { _ in Handler(notices: self) } }
     func close() { isOpen.withLock { $0 = false } }
 
-    func tell(failure: TriremeError, isLogged: Bool = false) {
-        if !isLogged { log(.critical, "replica \(options.id) has ended: \(failure)") }
+    func tell(failure: TriremeError) {
         var why = trireme_error()
         why.size = UInt32(MemoryLayout<trireme_error>.size)
         _ = failure.report(to: &why)
@@ -38,12 +37,11 @@ final class Notices: @unchecked Sendable {
             case .error, .critical: TRIREME_LOG_ERROR
             }
         let line = wordedForC(message)
-        isOpen.withLock { isOpen in
-            guard isOpen else { return }
-            if let log = options.log { return log(options.user, UInt32(number), line) }
-            let whole = "trireme \(options.id) \(level): \(line)\n"
-            withoutSIGPIPE { _ = write(STDERR_FILENO, whole, whole.utf8.count) }
-        }
+        if let log = options.log { return isOpen.withLock { if $0 { log(options.user, UInt32(number), line) } } }
+        // Without the lock, or a pipe that nobody reads would keep the replica from closing.
+        guard isOpen.withLock({ $0 }) else { return }
+        let whole = "trireme \(options.id) \(level): \(line)\n"
+        withoutSIGPIPE { _ = write(STDERR_FILENO, whole, whole.utf8.count) }
     }
 
     private struct Handler: LogHandler {

@@ -94,8 +94,8 @@ final class ReplicaHandle: @unchecked Sendable {
                 format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
                 machine: machines, load: nil, countersPath: directory + "/counters", logger: logger, wording: wording,
                 onFailure: { notices.tell(failure: TriremeError($0.code, wording.of($0.message))) })
-            host.operatorAccess.open(to: host, directory: directory, logger: logger)
-            return try Replica(host, configuration, dataDirectory: directory, logger: logger)
+            host.operatorAccess.open(to: host, directory: directory, logger: host.logger)
+            return try Replica(host, configuration, dataDirectory: directory)
         } catch {
             throw TriremeError(error.code, wording.of(error.message))
         }

@@ -71,7 +71,7 @@ final class HostHandle: @unchecked Sendable {
         let start = HostStart(
             configuration, Int(options.id), directory, Int(options.flags) & TRIREME_FORMAT != 0,
             Int(options.flags) & TRIREME_JOIN != 0, nil, notices.logger
-        ) { _, error in notices.tell(failure: error, isLogged: true) }
+        ) { _, error in notices.tell(failure: error) }
         do {
             host = try blocking { () throws(TriremeError) in
                 try await ShardHost(start) { (shard) throws(TriremeError) in

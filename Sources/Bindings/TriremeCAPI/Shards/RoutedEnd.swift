@@ -189,6 +189,7 @@ final class RoutedEnd: ClientEnd {
         bell.ring()
     }
     func cursor(tag: UInt64) -> ShardCursor? { shards?.merges.cursor(tag: tag) }
+    func abandonRead(tag: UInt64) { shards?.ends.abandonRead(tag: tag) }
     func flush() { shards?.ends.flush() }
 
     // MARK: Completions

@@ -97,6 +97,8 @@ final class ShardEnds {
         return end
     }
 
+    func abandonRead(tag: UInt64) { for slot in slots { slot.end?.abandonRead(tag: tag) } }
+
     func flush() {
         for slot in unflushed {
             slots[slot].isUnflushed = false

@@ -91,7 +91,8 @@ extension ReplicaCore {
                 return true
             }
         }
-        return ShapeChange.pending(in: shape, ready: able).map { take($0, able: able, in: &next) } ?? false
+        return ShapeChange.pending(in: shape, ready: able.subtracting(outvoted)).map { take($0, able: able, in: &next) }
+            ?? false
     }
 
     private mutating func take(_ change: ShapeChange, able: MemberSet, in next: inout Membership) -> Bool {

@@ -8,6 +8,10 @@ struct Candidacy: ~Copyable {
     private(set) var promised = MemberSet()
     /// The highest commit index in the answers: up to there entries are learnt, not picked (◆).
     private(set) var commitIndex: UInt64 = 0
+    /// The same for each member.
+    private var commitIndexes: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+    /// The order has stalled before this ballot, so some member's promise may be the cause.
+    var isWary: Bool = false
     /// The highest slot with a vote in the answers.
     private(set) var highestVoted: UInt64 = 0
     /// Per member and slot what it reported; a cell counts only if its stamp names this candidacy and the slot, so that cells that no
@@ -53,7 +57,7 @@ struct Candidacy: ~Copyable {
         self.ballot = ballot
         self.from = from
         promised = MemberSet()
-        commitIndex = 0
+        (commitIndex, commitIndexes, isWary) = (0, InlineArray(repeating: 0), false)
         highestVoted = 0
         answers = InlineArray(repeating: Answer())
     }
@@ -82,6 +86,7 @@ struct Candidacy: ~Copyable {
     /// One datagram of an answer; complete when all its parts have come.
     mutating func answered(_ header: PromiseHeader, by member: ReplicaID) {
         commitIndex = max(commitIndex, header.commitIndex)
+        commitIndexes[member.index] = max(commitIndexes[member.index], header.commitIndex)
         if answers[member.index].commitIndex != header.commitIndex || answers[member.index].parts != header.parts {
             answers[member.index] = Answer(commitIndex: header.commitIndex, parts: header.parts)
         }
@@ -98,9 +103,20 @@ struct Candidacy: ~Copyable {
         promised.contains(member) && stamps[place(slot, member.index)] == Stamp(slot: slot, rank: ballot.rank)
     }
 
-    /// Whether the answers are enough to propose: those of a `Q1`, or, where ballots are announced, of a majority that meets all who may
+    func commitIndex(of member: ReplicaID) -> UInt64 { commitIndexes[member.index] }
+    func vote(_ slot: UInt64, of member: ReplicaID) -> Entry? {
+        hasVote(slot, member) ? reported[place(slot, member.index)].entry : nil
+    }
+    /// Goes on as if the other members' answers had been lost.
+    mutating func keep(only members: MemberSet) {
+        precondition(members.isSubset(of: promised), "a promise would count that has not come")
+        (promised, commitIndex) = (members, 0)
+        for member in members { commitIndex = max(commitIndex, commitIndexes[member.index]) }
+    }
+
+    /// Whether these answers are enough to propose: those of a `Q1`, or, where ballots are announced, of a majority that meets all who may
     /// have decided in lower ones (PROTOCOL §14 ◆).
-    func isComplete(_ quorums: Quorums, announces: Bool) -> Bool {
+    func isComplete(_ promised: MemberSet, _ quorums: Quorums, announces: Bool) -> Bool {
         if quorums.isPhase1(promised) { return true }
         guard announces else { return false }
         var known = Outstanding()
@@ -204,6 +220,8 @@ extension Candidacy {
             w.visit(&reported[cell].entry)
         }
         guard role != .sequencer else { return }
+        w.visit(&isWary)
+        for member in 0..<memberCapacity where isWary { w.visit(&commitIndexes[member]) }
         w.visit(&commitIndex)
         for member in 0..<memberCapacity { answers[member].walk(&w) }
     }

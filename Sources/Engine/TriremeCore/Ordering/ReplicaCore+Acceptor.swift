@@ -67,6 +67,7 @@ extension ReplicaCore {
     mutating func makePromise(_ ballot: Ballot, into effects: inout Effects) {
         precondition(ballot > acceptor.promise && (!isForgetful || isResolving))
         acceptor.promiseIndex = append(.promise(ballot), into: &effects)
+        setbacks.prepared = ballot
         raisePromise(to: ballot)
     }
     /// Every rise goes this way, also when the log is read again: what was promised before is remembered (PROTOCOL §14 ◆).

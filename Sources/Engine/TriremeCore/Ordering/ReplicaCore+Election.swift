@@ -73,6 +73,7 @@ extension ReplicaCore {
     }
     @inline(never)
     private mutating func sawHigher(_ ballot: Ballot) {
+        if ballot.owner != election.currentBallot.owner || isSuspecting { laneWatch.beginTerm() }
         election.currentBallot = ballot
         election.proposedFirst = .max
         election.proposedLast = 0
@@ -173,6 +174,12 @@ extension ReplicaCore {
             election.readyAt = nil
             return
         }
+        // After a restart the last ballot has no sequencer either, but that is no failure.
+        let ballot = election.currentBallot
+        let hasNotBegun =
+            setbacks.prepared == ballot && election.proposedFirst == .max
+            && (ballot.owner == me || isPresent(ballot.owner))
+        if !ballot.isNone, election.cause == .stuck || hasNotBegun { noteFailedBallot() }
         let readyAt = election.readyAt ?? now
         let standAt = readyAt + rankWait + election.wait
         (election.readyAt, election.standAt) = (readyAt, standAt)
@@ -220,7 +227,7 @@ extension ReplicaCore {
         return wait
     }
 
-    /// Members that could order at once: they have executed about as much as is decided, and need no snapshot.
+    /// Members that could order at once: they have executed about as much as is decided, need no snapshot, and have no known fault.
     var caughtUp: MemberSet {
         var decided = learner.commitIndex
         for member in membership.all where isPresent(member) {
@@ -231,7 +238,9 @@ extension ReplicaCore {
             let status = status(of: member)
             let executed = member == me ? executor.slot : status.pointee.executedSlot
             let needsSnapshot = member == me ? isStranded : status.pointee.flags.contains(.stranded)
-            if !needsSnapshot, decided - min(decided, executed) <= UInt64(Limits.votesAheadSlots) {
+            if !needsSnapshot, fault(of: member) == .none,
+                decided - min(decided, executed) <= UInt64(Limits.votesAheadSlots)
+            {
                 caughtUp.insert(member)
             }
         }
@@ -250,12 +259,14 @@ extension ReplicaCore {
         let ballot = Ballot(
             epoch: epoch, round: round, owner: me, kind: kind ?? kindToOpen,
             announced: isForgetful ? MemberSet() : announcement(kind ?? kindToOpen))
+        let isWary = setbacks.failed == election.currentBallot || !laneWatch.unsent.isEmpty
         saw(ballot)
         if kind == nil, configuration.ordering == .fast, ballot.kind == .classic { fast.interruption = ballot }
         election.role = .candidate
         election.calmUntil = 0
         election.candidacies += 1
         candidacy.begin(ballot, from: learner.commitIndex + 1)
+        candidacy.isWary = isWary
         makePromise(ballot, into: &effects)
         sendPrepare(into: &effects)
     }
@@ -281,7 +292,7 @@ extension ReplicaCore {
             }
         } else if election.role == .candidate {
             if acceptor.promiseIndex <= durable, !candidacy.promised.contains(me) { answerMyself() }
-            if candidacy.isComplete(membership.quorums, announces: configuration.announced > 0) {
+            if suffices(candidacy.promised), !candidacy.isWary || choosePromises() {
                 election.role = .learning
             }
         }
@@ -290,6 +301,38 @@ extension ReplicaCore {
         if election.role == .candidate, now - sequencing.preparedAt >= timeouts.durableRetry {
             sendPrepare(into: &effects)
         }
+    }
+
+    private func suffices(_ promises: MemberSet) -> Bool {
+        candidacy.isComplete(promises, membership.quorums, announces: configuration.announced > 0)
+    }
+
+    /// A member with a faulty link may report votes whose batches, or decisions whose entries, nobody can fetch. So only the promises count whose
+    /// content has arrived, once they suffice by themselves ◆. Returns false while it waits for that.
+    private mutating func choosePromises() -> Bool {
+        var backed = MemberSet()
+        for member in candidacy.promised where member == me || fetchPromised(by: member) { backed.insert(member) }
+        if suffices(backed) {
+            candidacy.keep(only: backed)
+            return true
+        }
+        let expected = voters.union(candidacy.promised)
+        let hasChoice = candidacy.promised.subtracting(backed).contains {
+            mayElect(expected.subtracting(MemberSet(only: $0)))
+        }
+        return !hasChoice || now - election.heardSequencerAt > timeouts.election / 2
+    }
+    /// Requests the batches of a member's votes. Returns whether this replica has all that the member's promise names.
+    private mutating func fetchPromised(by member: ReplicaID) -> Bool {
+        guard candidacy.commitIndex(of: member) <= learner.commitIndex else { return false }
+        let last = min(candidacy.highestVoted, learner.commitIndex + UInt64(Limits.votingWindowSlots))
+        var isHeld = true
+        for slot in stride(from: learner.commitIndex + 1, through: last, by: 1) {
+            guard let entry = candidacy.vote(slot, of: member), entry.kind == .cut else { continue }
+            want(entry.storage)
+            if possession(of: entry, slot) != .held { isHeld = false }
+        }
+        return isHeld
     }
 
     /// The candidate's own votes count as any acceptor's, once its promise is durable.
@@ -312,8 +355,7 @@ extension ReplicaCore {
     mutating func receivedPromise(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
         var r = WireReader(body)
         guard let header = PromiseHeader.decode(&r), election.role == .candidate,
-            header.ballot == candidacy.ballot, header.from == candidacy.from,
-            rotationChoice.shunned != (from, header.ballot)
+            header.ballot == candidacy.ballot, header.from == candidacy.from
         else { return }
         let votes = r.offset
         // Nothing of a malformed answer counts, so it is read twice.

@@ -85,8 +85,12 @@ extension ReplicaCore {
         while sequencing.nextSlot <= candidacy.highestVoted, hasRoom {
             let pick = candidacy.pick(sequencing.nextSlot, membership)
             if case .choosable = pick { fast.counts.phase1Choosable += 1 }
-            if case .join = pick { fast.counts.phase1Joins += 1 }
-            proposeNext(pick.entry, into: &effects)
+            var entry = pick.entry
+            if case .join = pick {
+                fast.counts.phase1Joins += 1
+                renewTime(of: &entry)
+            }
+            proposeNext(entry, into: &effects)
         }
     }
 

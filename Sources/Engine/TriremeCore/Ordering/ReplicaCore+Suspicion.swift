@@ -70,7 +70,20 @@ extension ReplicaCore {
         return false
     }
 
+    public func fault(of member: ReplicaID) -> MemberFault {
+        if laneWatch.unsent.contains(member) { return .unsentBatches }
+        return setbacks.hasFailedTerm(member, now: now) && sequencer != member ? .failedTerm : .none
+    }
+    mutating func noteFailedBallot() {
+        // The owner may only have picked a vote that nobody can repeat, or have waited for a voter that catches up.
+        let isExplained = !laneWatch.unsent.isEmpty || !membership.quorums.isClassic(voters.intersection(caughtUp))
+        setbacks.noteFailure(
+            of: election.currentBallot, isShared: election.currentBallot.kind == .fast || election.isRotating,
+            isOwnersFault: !isExplained, now: now)
+    }
+
     mutating func watch() {
+        if laneWatch.isDue(timing, now: now) { laneWatch = laneWatch.reviewed(self) }
         let isPending = hasPending()
         election.pendingSince = isPending ? election.pendingSince ?? now : nil
         election.watch.note(isWaiting: isPending || learner.committed[me.index] < lanes.received(me), now: now)
@@ -98,7 +111,9 @@ extension ReplicaCore {
         let owner = election.currentBallot.owner
         return now >= firstQuestionAt + timeouts.suspicion || status(of: owner).pointee.isLast
     }
-    private var isStuck: Bool { election.pendingSince.map { now - $0 > timeouts.stuck } ?? false }
+    private var isStuck: Bool {
+        laneWatch.isStarved || election.pendingSince.map { now - $0 > timeouts.stuck } ?? false
+    }
     /// A longer timeout is for the next sequencer: a suspicion of this one stays until it decides something.
     private var staysStuck: Bool {
         election.suspectedAt.map { election.pendingSince ?? .max < $0 && election.cause == .stuck } ?? false

@@ -32,7 +32,14 @@ extension ReplicaCore {
         var known = configuration.offers
         for member in membership.others {
             let peer = peers + member.index
-            if peer.pointee.heardAt == 0, isFounding {
+            if isFounding, isLate(founder: member) {
+                // Until it has seen the cluster version rise, every recent release tells the same. Anything else is its real limit ◆.
+                let told = peer.pointee.status.knows
+                if peer.pointee.heardAt > 0,
+                    told.level != Versions.shortLevelMaximum || peer.pointee.status.commitIndex > 0
+                {
+                    known.meet(told)
+                }
                 // Its build may lack LZ4, and compression can begin later as well ◆.
                 known.compresses = false
                 continue
@@ -51,6 +58,15 @@ extension ReplicaCore {
         return known == inForce || known == sequencing.versions ? nil : known
     }
 
+    /// Longer than a round trip to any site. The timeouts follow only the nearest quorum.
+    private var founderWait: UInt64 { 2 * timeouts.stuck }
+    /// Whether a founder is silent, or does not learn what is decided.
+    private func isLate(founder member: ReplicaID) -> Bool {
+        !isPresent(member) || now - peers[member.index].heardAt > timing.suspicionNanoseconds
+            || status(of: member).pointee.commitIndex < learner.commitIndex
+                && now - learner.lastCommitAt > founderWait
+    }
+
     /// This cluster has never ordered a command, though it may have begun with a backup. A member that is late then has no say in the versions.
     var isFounding: Bool { learner.committed.isEmpty && sequencing.lastCut.isEmpty }
     /// Whether the first cut waits, so that no command sees older versions than all founders have. A member tells its state machine's
@@ -59,7 +75,7 @@ extension ReplicaCore {
         let (offers, inForce) = (configuration.offers, learner.committed.versions)
         guard offers.machine > inForce.machine || offers.level > max(inForce.level, Versions.shortLevelMaximum),
             isFounding,
-            now - sequencing.raisedAt < timeouts.election
+            now - sequencing.raisedAt < founderWait + timeouts.election
         else { return false }
         return sequencing.nextSlot > learner.commitIndex + 1
             || membership.others.contains {
@@ -83,17 +99,18 @@ extension ReplicaCore {
     }
 
     /// Only a classic round decides a configuration: a fast one ends for it, and a new one begins after it. One for the members is decided in a
-    /// round that names nobody.
+    /// round that names nobody. A fast round also ends while some member's batches reach nobody.
     mutating func considerVersions(into effects: inout Effects) {
         if election.currentBallot.kind == .fast {
-            guard hasConfiguration, couldBeElected else { return }
+            guard hasConfiguration || !laneWatch.unsent.isEmpty, couldBeElected else { return }
+            if !laneWatch.unsent.isEmpty { noteFailedBallot() }
             fast.kindChoice.gaveUp(now: now)
             openRound(.classic, into: &effects)
             fast.interruption = election.currentBallot
         } else if epochs.proposes, !election.currentBallot.announced.isEmpty {
             if couldBeElected { takeBallot(.classic, into: &effects) }
         } else if fast.interruption == election.currentBallot, !hasConfiguration, !awaitsFirstVersions,
-            versions.covers(sequencing.versions), couldBeElected, fastPipeline > 0
+            versions.covers(sequencing.versions), couldBeElected, allowsFast
         {
             openRound(.fast, into: &effects)
         }

@@ -33,6 +33,9 @@ extension ReplicaCore {
         fast.walk(&w)
         rotation.walk(&w)
         w.leaveOut(&rotationChoice, as: RotationChoice(configuration.timing))
+        w.leaveOut(&laneWatch, as: LaneWatch())
+        w.leaveOut(&setbacks, as: Setbacks(configuration.timing))
+        w.leaveOut(&outvoted, as: MemberSet())
         executor.walk(&w)
         reports.walk(&w)
         w.visit(&fatal, or: "") { $0.visit(&$1) }

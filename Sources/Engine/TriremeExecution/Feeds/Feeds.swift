@@ -1,4 +1,5 @@
 // Takes the events and commands of finished batches into their journals (PROTOCOL §17). The reactor's thread.
+import CTrireme
 import TriremeConfiguration
 import TriremeRuntime
 import TriremeStateMachine
@@ -27,6 +28,8 @@ final class Feeds {
     private let wake: @Sendable () -> Void
     private(set) var facts: FeedFacts
     @exclusivity(unchecked) private var emitted: UInt64 = 0
+    /// The sum of the hashes of all events since the last restore, each with its place. Members compare it.
+    @exclusivity(unchecked) var eventSum: UInt64 = 0
     /// Whether the replica refuses its clients, and whether it has done so with these journals.
     private var isOutvoted = false
     private(set) var hasSuspectEntries = false
@@ -134,7 +137,7 @@ final class Feeds {
         // Of the writers that have more: the next event's cause and offset.
         var heads = InlineArray<65, (writer: Int, cause: EventWriter.Cause, offset: Int)>(
             repeating: (0, .beforeBatch, 0))
-        var count = 0
+        var (count, hash) = (0, job.slot << 32 ^ UInt64(job.origins.firstIndex))
         for writer in writers.indices {
             var offset = 0
             guard let first = writers[writer].events.event(at: &offset) else { continue }
@@ -147,6 +150,10 @@ final class Feeds {
             let writer = writers.baseAddress.unsafelyUnwrapped + heads[least].writer
             if let event = writer.pointee.events.event(at: &heads[least].offset) {
                 append(event.bytes, cause: event.cause, of: job)
+                let checksum =
+                    event.bytes.baseAddress.map { trm_crc32c(~(event.cause.index ?? 0), $0, event.bytes.count) } ?? 0
+                hash = (hash ^ hash >> 29 ^ UInt64(checksum)) &* 0x9E37_79B9_7F4A_7C15 &+ 1
+                eventSum &+= hash
             }
             var offset = heads[least].offset
             if let next = writer.pointee.events.event(at: &offset) {

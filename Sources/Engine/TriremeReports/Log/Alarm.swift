@@ -1,4 +1,4 @@
-// What is wrong with clocks, states, clusterIDs and keys, in the words that the log and `trireme status` share.
+// What is wrong with clocks, states, clusterIDs, keys and links, in the words that the log and `trireme status` share.
 import TriremeRuntime
 
 public enum Alarm: Hashable, Sendable {
@@ -9,11 +9,12 @@ public enum Alarm: Hashable, Sendable {
     case stateDiffers(member: Int)
     case otherClusterID(member: Int)
     case wrongKey(member: Int)
+    case fault(member: Int)
 
     /// All that there can be.
     public static func all(members: Int) -> [Alarm] {
         (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads] + (0..<members).map(stateDiffers)
-            + (0..<members).map(otherClusterID) + (0..<members).map(wrongKey)
+            + (0..<members).map(otherClusterID) + (0..<members).map(wrongKey) + (0..<members).map(fault)
     }
 
     public func isRaised(in report: ReplicaReport) -> Bool {
@@ -25,6 +26,7 @@ public enum Alarm: Hashable, Sendable {
         case .stateDiffers(let member): report.members[member].state.differs
         case .otherClusterID(let member): report.members[member].hasOtherClusterID
         case .wrongKey(let member): report.members[member].keyTrouble != nil
+        case .fault(let member): report.members[member].fault != .none
         }
     }
 
@@ -35,6 +37,10 @@ public enum Alarm: Hashable, Sendable {
             return
                 "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy one to "
                 + "every host, and empty the data directories that were formatted with another clusterID"
+        case .fault(let member):
+            return report.members[member].fault == .unsentBatches
+                ? "network: the batches of \(Self.name(member, report)) reach no other member, so its clients wait; check its link, its MTU and its firewall"
+                : "member: \(Self.name(member, report)) has failed to get commands decided as the sequencer, so the others avoid it for a while; check its link and its disk"
         case .wrongKey(let member):
             return report.members[member].keyTrouble.map { KeyAdvice.sentence($0, of: member, report) } ?? ""
         case .wrongClock(let member):
@@ -61,6 +67,11 @@ public enum Alarm: Hashable, Sendable {
                 (state.lastEqualSlot > 0
                     ? "last equal after slot \(state.lastEqualSlot)" : "not seen equal since a start")
                 + ", first unequal after slot \(state.firstUnequalSlot)"
+            guard !report.members[member].hasOtherEvents else {
+                return
+                    "state: the events of replica \(member) and this replica differ (\(slots)), so a consumer that changes replicas may miss some, "
+                    + "or get some twice. Look for events that are not deterministic, such as those in the order of a Dictionary"
+            }
             guard member == report.me else {
                 return "state: the states of replica \(member) and this replica differ (\(slots))"
                     + (report.members[report.me].state.differs
@@ -85,7 +96,7 @@ public enum Alarm: Hashable, Sendable {
         case .wrongClock(let member):
             let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
             return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
-        case .otherClusterID, .wrongKey: return nil
+        case .otherClusterID, .wrongKey, .fault: return nil
         case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"
         case .timeLeads: return "clock: the members' clocks have caught up with the agreed time"
         case .stateDiffers(let member):

@@ -218,7 +218,7 @@ public struct Chronicle {
             let (kind, wait): (Kind, UInt64) =
                 switch alarm {
                 case .stateDiffers: (.state, 0)
-                case .otherClusterID: (.link, Self.pauseNanoseconds)
+                case .fault, .otherClusterID: (.link, Self.pauseNanoseconds)
                 // Longer than the greetings of two distant members take.
                 case .wrongKey: (.keys, 3 * Self.pauseNanoseconds)
                 case .wrongClock, .clocksInDoubt, .timeLeads: (.clock, Self.pauseNanoseconds)

@@ -52,6 +52,17 @@ public struct CallRecord {
         defer { leave() }
         return try body()
     }
+    /// A part of `call` has another cause than the batch's commands.
+    @inline(never)
+    public func during(_ kind: MachineCall.Kind, within call: MachineCall, _ body: () -> Void) {
+        var part = call
+        part.kind = kind
+        leave()
+        enter(part)
+        body()
+        leave()
+        enter(call)
+    }
     /// A failure only loses the note.
     @inline(never)
     private func copy(to target: UInt64) { _ = pwrite(Int32(target - 1), words, Word.stuck * 8, offset) }

@@ -4,7 +4,7 @@ import TriremeCore
 public struct MachineCall: Sendable, Hashable {
     public enum Kind: UInt64, Sendable {
         case apply = 1
-        case snapshot, restore, digest, answer
+        case snapshot, restore, digest, answer, fire, sessionEnded
     }
     public var kind: Kind
     /// The batch of an `apply`.
@@ -27,6 +27,8 @@ public struct MachineCall: Sendable, Hashable {
     public var text: String {
         switch kind {
         case .apply: "apply (slot \(slot), lane \(lane), batch \(batch))"
+        case .fire: "a timer (fire, slot \(slot))"
+        case .sessionEnded: "sessionEnded (slot \(slot))"
         case .snapshot: "snapshot"
         case .restore: "restore"
         case .digest: "digest"

@@ -102,7 +102,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///   - onReplies: called on the reactor's thread after a turn that brought replies; must not block.
     public func makePort(
         capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int = 1 << 20, wantsBuffers: Bool = true,
-        readsPrecede: ReadQueue.Precedence = .allCommands,
+        readsPrecede: ReadQueue.Precedence = .allCommands, isRemote: Bool = false,
         onReplies: (@Sendable () -> Void)? = nil
     ) -> ClientPort? {
         guard trm_fetch_add_u64(clients, 1) < UInt64(Self.ports) else {
@@ -111,7 +111,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         }
         let port = ClientPort(
             pool: pool, capacity: capacity, copies: copies, addsQuorum: addsQuorum, replyBytes: replyBytes,
-            reads: ReadQueue(windowBatches: spare, precedes: readsPrecede), envelopes: envelopeSignal, wake: wake,
+            reads: ReadQueue(windowBatches: spare, precedes: readsPrecede, isRemote: isRemote),
+            envelopes: envelopeSignal, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)

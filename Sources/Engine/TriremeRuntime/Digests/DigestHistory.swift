@@ -11,11 +11,11 @@ struct DigestHistory {
         newer < min(added, checkpoints.count) ? checkpoints[(added - 1 - newer) % checkpoints.count] : SlotDigest()
     }
 
-    func digest(at slot: UInt64) -> UInt64? {
-        if latest.slot == slot { return latest.value }
+    func digest(at slot: UInt64) -> SlotDigest? {
+        if latest.slot == slot { return latest }
         var newer = 0
         while checkpoint(before: newer).slot > slot { newer += 1 }
-        return checkpoint(before: newer).slot == slot ? checkpoint(before: newer).value : nil
+        return checkpoint(before: newer).slot == slot ? checkpoint(before: newer) : nil
     }
 
     /// Returns whether it is news.

@@ -20,26 +20,24 @@ package struct StateComparison {
         var start = Generation.zero
         var restores: UInt32 = 0
         var isOutvoted = false
-        /// It has installed a snapshot while other members' states differed. So it may only repeat one side, and decides nothing.
+        /// See ``Digests/Origin/isCopy``. It may only repeat one side of a dispute, so it decides nothing ◆.
         var isCopy = false
-        /// One of its incarnations has installed a snapshot. This replica may have found a dispute only after that.
-        var mayBeCopy: Bool = false
+        /// See ``Digests/Origin/slot``.
+        var restoredSlot: UInt64?
         /// The last slot at which any of its incarnations differed; 0 once it is equal there or later. A replay is equal before that.
         var disputedSlot: UInt64 = 0
-        /// The dispute is with this replica's present state, and not only with one that a snapshot has replaced.
-        var wasUnequal: Bool = false
+        var events: EventComparison = EventComparison()
         var history = DigestHistory()
         var comparison = Comparison()
         var lastUnequalSlot: UInt64 = 0
 
         mutating func note(isEqual: Bool, at slot: UInt64) {
             if isEqual, slot > lastUnequalSlot { comparison.firstUnequalSlot = 0 }
-            if isEqual, slot >= disputedSlot { (disputedSlot, wasUnequal) = (0, false) }
+            if isEqual, slot >= disputedSlot { disputedSlot = 0 }
             guard slot > comparison.lastEqualSlot else { return }
             if !isEqual {
                 comparison.firstUnequalSlot = min(slot, comparison.differs ? comparison.firstUnequalSlot : slot)
                 (lastUnequalSlot, disputedSlot) = (max(lastUnequalSlot, slot), max(disputedSlot, slot))
-                wasUnequal = true
             } else if !comparison.differs || slot < comparison.firstUnequalSlot {
                 comparison.lastEqualSlot = slot
             }
@@ -57,12 +55,15 @@ package struct StateComparison {
     package private(set) var majority = MemberSet()
 
     /// - Parameter divergedSlot: where an earlier incarnation was outvoted; 0: none was. Its verdict holds until a majority agrees with this one.
-    package init(members voters: MemberSet, me: ReplicaID, start: Generation, divergedSlot: UInt64 = 0) {
+    package init(
+        members voters: MemberSet, me: ReplicaID, start: Generation, divergedSlot: UInt64 = 0,
+        origin: Digests.Origin = .init()
+    ) {
         self.me = me.index
         self.voters = voters
         present = voters
         members = Array(repeating: Member(), count: max(voters.width, me.index + 1))
-        members[me.index].start = start
+        members[me.index] = Member(start: start, isCopy: origin.isCopy, restoredSlot: origin.slot)
         verdict.firstUnequalSlot = divergedSlot
     }
 
@@ -76,7 +77,10 @@ package struct StateComparison {
 
     var hasDispute: Bool { verdict.differs || members.contains { $0.disputedSlot > 0 || $0.isOutvoted } }
     package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].disputedSlot > 0 }
-    package func mayBeCopy(_ member: Int) -> Bool { member < members.count && members[member].mayBeCopy }
+    package func mayBeCopy(_ member: Int) -> Bool { member < members.count && members[member].isCopy }
+    package func events(of member: Int) -> Comparison {
+        member < members.count ? members[member].events.result : Comparison()
+    }
 
     /// The members may have changed. What was known of one that has left is forgotten.
     package mutating func follow(voters: MemberSet, among all: MemberSet) {
@@ -93,6 +97,7 @@ package struct StateComparison {
         for index in digests.checkpoints.indices {
             digests.checkpoints[index] = members[me].history.checkpoint(before: digests.checkpoints.count - 1 - index)
         }
+        digests.origin = Digests.Origin(slot: members[me].restoredSlot ?? 0, isCopy: members[me].isCopy)
         digests.latest = members[me].history.latest
         return digests
     }
@@ -109,24 +114,29 @@ package struct StateComparison {
         if known < (digests.start, digests.restores) {
             members[member] = Member(
                 start: digests.start, restores: digests.restores,
-                isCopy: members[member].isCopy || digests.restores > 0,
-                mayBeCopy: members[member].mayBeCopy || digests.restores > 0,
-                disputedSlot: members[member].disputedSlot, wasUnequal: members[member].wasUnequal)
+                // Below their cluster version members do not tell, and only this replica's memory knows.
+                isCopy: digests.origin?.isCopy ?? (members[member].isCopy || digests.restores > 0),
+                disputedSlot: members[member].disputedSlot)
         }
+        // The digests that came before its cluster version rose have no sums of events.
+        if let origin = digests.origin, members[member].restoredSlot == nil {
+            (members[member].restoredSlot, members[member].isCopy) = (origin.slot, origin.isCopy)
+            members[member].history = DigestHistory()
+        }
+        guard (digests.origin == nil) == (members[member].restoredSlot == nil) else { return }
         members[member].isOutvoted = digests.isOutvoted
-        if !members.contains(where: { $0.wasUnequal }) {
-            for other in members.indices { members[other].isCopy = false }
-        }
+        if digests.origin?.isCopy == false { members[member].isCopy = false }
         for index in digests.checkpoints.indices { add(digests.checkpoints[index], of: member, isCheckpoint: true) }
         add(digests.latest, of: member, isCheckpoint: false)
     }
 
     /// This replica has another member's snapshot in the place of its state.
-    package mutating func replaceOwnState() {
-        members[me] = Member(start: members[me].start, restores: members[me].restores + 1, mayBeCopy: true)
+    package mutating func replaceOwnState(slot: UInt64 = 0) {
+        members[me] = Member(
+            start: members[me].start, restores: members[me].restores + 1, isCopy: true, restoredSlot: slot)
         for member in members.indices {
             (members[member].comparison, members[member].lastUnequalSlot) = (Comparison(), 0)
-            members[member].wasUnequal = false
+            members[member].events = EventComparison()
             // Without a majority, the snapshot may be the wrong side's.
             if verdict.differs { members[member].disputedSlot = 0 }
         }
@@ -142,20 +152,28 @@ package struct StateComparison {
         guard let own = members[me].history.digest(at: slot) else { return }
         var digests = InlineArray<16, UInt64?>(repeating: nil)
         for member in members.indices {
-            digests[member] = members[member].history.digest(at: slot)
-            if member != me, let digest = digests[member] { members[member].note(isEqual: digest == own, at: slot) }
-        }
-        // A copy that is on this replica's side of every dispute votes again, although the other side may stay silent for good.
-        if !members.contains(where: { $0.wasUnequal && $0.disputedSlot > slot }) {
-            for member in members.indices where digests[member] == own { members[member].isCopy = false }
+            guard let digest = members[member].history.digest(at: slot) else { continue }
+            digests[member] = digest.value
+            guard member != me else { continue }
+            members[member].note(isEqual: digest.value == own.value, at: slot)
+            guard let start = members[member].restoredSlot else { continue }
+            let common = start == members[me].restoredSlot ? start : nil
+            members[member].events.note(own: own.events, other: digest.events, at: slot, commonStart: common)
         }
         for first in voters where digests[first.index] != nil {
             var alike = MemberSet()
             for member in voters where digests[member.index] == digests[first.index] { alike.insert(member) }
             guard alike.count > voters.count / 2 else { continue }
-            guard digests[first.index] != own else { return agree(at: slot) }
-            let votes = members.indices.count { alike.contains(ReplicaID($0)) && !members[$0].isCopy }
-            if votes > voters.count / 2 { lose(to: alike, at: slot) }
+            // Where all voters agree, nobody is left whom a copy could wrong.
+            let isProven = alike == voters || alike.count { !members[$0.index].isCopy } > voters.count / 2
+            for member in members.indices where isProven && digests[member] == digests[first.index] {
+                members[member].isCopy = false
+            }
+            if digests[first.index] == own.value {
+                if isProven || !verdict.differs { agree(at: slot) }
+            } else if isProven {
+                lose(to: alike, at: slot)
+            }
             return
         }
     }

@@ -16,22 +16,26 @@ package struct StateWatch {
     private var dueAt: UInt64 = 0
     /// What the superblock says, or will say.
     private var notedSlot: UInt64
+    private var isCopyNoted: Bool
     /// The newest digest, for the counters.
     private(set) var latest: UInt64 = 0
     private var ofSnapshot: UInt64?
 
-    /// - Parameter divergedSlot: as the superblock has it.
-    package init(_ application: any Application, settings: EngineSettings, members: MemberSet, divergedSlot: UInt64) {
+    /// `divergedSlot` and `origin` are as the superblock has them.
+    package init(
+        _ application: any Application, settings: EngineSettings, members: MemberSet, divergedSlot: UInt64,
+        origin: Digests.Origin = .init()
+    ) {
         self.application = application
         self.settings = settings
-        notedSlot = divergedSlot
+        (notedSlot, isCopyNoted) = (divergedSlot, origin.isCopy)
         comparison = StateComparison(
             members: members, me: settings.core.me, start: settings.generation,
-            divergedSlot: settings.refusesWhenDiverged ? divergedSlot : 0)
+            divergedSlot: divergedSlot, origin: origin)
         pending.reserveCapacity(16)
     }
 
-    /// Whether this replica refuses clients and gives no snapshot ◆.
+    /// Whether this replica refuses clients ◆.
     var isRefusing: Bool { settings.refusesWhenDiverged && comparison.verdict.differs }
 
     // MARK: Own digests
@@ -63,10 +67,11 @@ package struct StateWatch {
     /// Execution begins at this time of the order.
     mutating func start(at time: UInt64) { schedule.restart(at: time) }
     /// The state machine has begun to take another member's snapshot. It has dropped the digests that were not taken.
-    mutating func replaceState(at time: UInt64) {
+    mutating func replaceState(slot: UInt64, at time: UInt64) {
         pending.removeAll(keepingCapacity: true)
         schedule.restart(at: time)
-        comparison.replaceOwnState()
+        comparison.replaceOwnState(slot: slot)
+        isCopyNoted = true
     }
 
     @inline(never)
@@ -86,10 +91,18 @@ package struct StateWatch {
         schedule.note(cost: digest.nanoseconds, isCheckpoint: purpose == .checkpoint)
         latest = digest.value
         if purpose == .snapshot { ofSnapshot = digest.value }
-        comparison.addOwn(SlotDigest(slot: slot, value: digest.value &+ sessions), isCheckpoint: purpose == .checkpoint)
+        comparison.addOwn(
+            SlotDigest(slot: slot, value: digest.value &+ sessions, events: digest.events),
+            isCheckpoint: purpose == .checkpoint)
     }
 
     // MARK: The others
+
+    func outvoted(among members: MemberSet) -> MemberSet {
+        var outvoted = MemberSet()
+        for member in members where comparison.isOutvoted(member.index) { outvoted.insert(member) }
+        return outvoted
+    }
 
     mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID) {
         guard !settings.core.isWitness, let digests = Digests.decode(body) else { return }
@@ -103,10 +116,15 @@ package struct StateWatch {
         now: UInt64, slot: UInt64?, core: borrowing ReplicaCore, log: inout Log<Device>, network: inout Wire
     ) {
         collect()
-        let diverged = isRefusing ? comparison.verdict.firstUnequalSlot : 0
+        let diverged = comparison.verdict.firstUnequalSlot
         if diverged != notedSlot, log.device.isDurable {
             notedSlot = diverged
             log.note(divergedSlot: diverged)
+        }
+        // A snapshot that is being written may be another copy ◆.
+        if isCopyNoted, !comparison.mayBeCopy(settings.core.me.index), !log.isWritingSnapshot, slot != nil {
+            isCopyNoted = false
+            log.note(isCopy: false)
         }
         let interval = settings.core.timing.readingNanoseconds
         comparison.follow(voters: core.membership.stateVoters, among: core.membership.all)

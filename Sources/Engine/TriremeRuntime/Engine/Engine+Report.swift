@@ -47,6 +47,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             ? .observer : core.election.role == .sequencer ? .sequencer : .follower
         report.way = ring.presentWay
         report.versions = core.versions
+        report.ordering =
+            !core.proposers.isEmpty ? .rotating : core.election.currentBallot.kind == .fast ? .fast : .classic
         if schemas.isTyped { report.schema = schemas.keeper?.report ?? SchemaReport() }
         // In this order, since the second is known when the first ends.
         report.isCopyingFeeds = feeds.keeper?.isCopying == true
@@ -91,7 +93,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             report.members[member.index].takeRole(of: member, in: report.shape, isListed: true)
             report.members[member.index].seat = core.epochs.current.seats[member.index]
             report.members[member.index].awaitsSuccessor = core.awaitsSuccessor(of: member)
-            report.members[member.index].state = states.comparison[member.index]
+            let (state, events) = (states.comparison[member.index], states.comparison.events(of: member.index))
+            report.members[member.index].hasOtherEvents = events.differs && !state.differs
+            report.members[member.index].state = events.differs && !state.differs ? events : state
+            report.members[member.index].fault = core.fault(of: member)
             report.members[member.index].isOutvoted = states.comparison.isOutvoted(member.index)
             report.members[member.index].isDisputed = states.comparison.isDisputed(member.index)
             report.members[member.index].mayBeCopy = states.comparison.mayBeCopy(member.index)

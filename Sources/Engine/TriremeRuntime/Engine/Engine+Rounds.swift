@@ -55,6 +55,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         takeExposure()
         considerReadmission()
         if failure == nil { states.turn(now: now, slot: wholeSlot, core: core, log: &log, network: &network) }
+        if !core.membership.all.isSubset(of: core.membership.acceptors) {
+            core.note(.outvoted(states.outvoted(among: core.membership.all)))
+        }
         if states.resync.donors != nil {
             let fetched = transfer.fetcher.holdsExecution ? nil : transfer.fetcher.progress(log).0
             states.followResync(now: now, fetched: fetched, core: &core, tally: &tally)

@@ -95,7 +95,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
         states = StateWatch(
-            application, settings: settings, members: core.membership.stateVoters, divergedSlot: log.divergedSlot)
+            application, settings: settings, members: core.membership.stateVoters, divergedSlot: log.divergedSlot,
+            origin: Digests.Origin(slot: core.snapshot.slot, isCopy: log.isCopy))
         tally.notices = recovered.notices
         self.log = log
         self.network = network

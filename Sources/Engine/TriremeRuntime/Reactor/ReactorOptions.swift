@@ -41,6 +41,8 @@ public struct ReactorOptions: Sendable {
     public var tell: @Sendable (LogLine) -> Void = { _ in }
     /// Called on the reactor's thread once the data directory is locked, before the state machine gets any call.
     public var onLocked: @Sendable () -> Void = {}
+    /// Takes the watch over the files of a replica with a disk, once they are open.
+    public var onFilesOpen: @Sendable (FileWatch) -> Void = { _ in }
     /// Called after ``onLocked``, before the replica votes. If it returns a reason, the start fails with that reason.
     package var beforeVoting: @Sendable () -> String? = { nil }
 

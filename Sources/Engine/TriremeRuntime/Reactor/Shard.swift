@@ -148,6 +148,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         case .nominate(let successor): engine.step(.nominate(successor))
         case .retire: engine.step(.retire)
         case .snapshot(let number): snapshotRequest = number
+        case .fail(let reason): engine.failure = EngineFailure(reason)
         case .readmit: engine.allowReadmission()
         case .resync(let donor): engine.beginResync(from: donor)
         case .slowDisk(let factor): engine.log.device.slowDown(by: factor)

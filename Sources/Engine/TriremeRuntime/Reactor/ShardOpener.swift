@@ -187,6 +187,7 @@ final class ShardOpener {
                 joiningAs: joiningEpoch)
         }
         try noteLocked()
+        options.onFilesOpen(FileWatch(device.directory))
         var reached = StartProgress(readBytes: 0, snapshotBytes: 0)
         for (index, descriptor) in device.directory.ringFiles.enumerated()
         where trm_ring_update_file(ring, Self.storageFiles + UInt32(index), descriptor) != 0 {

@@ -15,6 +15,8 @@ public enum ShardRequest: Sendable, Equatable {
     case readmit
     /// The operator's word that this replica takes the state of a donor, or else that of the majority which has outvoted it.
     case resync(from: ReplicaID?)
+    /// The replica ends with this failure.
+    case fail(String)
     /// For benchmarks: each operation of the disk takes so many times as long from now on.
     case slowDisk(factor: UInt64)
 

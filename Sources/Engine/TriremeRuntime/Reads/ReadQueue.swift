@@ -32,6 +32,8 @@ public final class ReadQueue: @unchecked Sendable {
 
     let ring = ReadRing()
     let precedes: Precedence
+    /// See ``ReadBatch/isRemote``.
+    let isRemote: Bool
     /// Most reads of the next run: about as many as fit into ``ReplyBudget/freeBytes``.
     @exclusivity(unchecked) private var runLimit: Int = ReadQueue.runMaximum
     /// Reads could run, and wait for room while batches pass them.
@@ -62,8 +64,8 @@ public final class ReadQueue: @unchecked Sendable {
     @exclusivity(unchecked) private(set) var seen: UInt64 = 0
 
     /// - Parameter windowBatches: own batches in flight at most. Each may have an arrival of its own.
-    public init(windowBatches: Int, precedes: Precedence = .allCommands) {
-        self.precedes = precedes
+    public init(windowBatches: Int, precedes: Precedence = .allCommands, isRemote: Bool = false) {
+        (self.precedes, self.isRemote) = (precedes, isRemote)
         capacity = 2 * (windowBatches + Self.timedArrivals)
         arrivals = .allocate(capacity: capacity)
         arrivals.initialize(repeating: Arrival(), count: capacity)

@@ -301,7 +301,7 @@ final class Reads: AnswerSink {
         application.answer(
             ReadBatch(
                 payload: bytes, count: numbers.count, slot: surroundings.slot, timestamp: surroundings.timestamp,
-                mayPostpone: mayPostpone),
+                mayPostpone: mayPostpone, isRemote: queue.isRemote),
             to: self)
     }
 

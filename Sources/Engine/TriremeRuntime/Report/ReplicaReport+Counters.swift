@@ -6,7 +6,7 @@ extension ReplicaReport {
     private static let own = [
         "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
         "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds", "timeLeadNanoseconds", "areClocksInDoubt",
-        "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema",
+        "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema", "ordering",
     ]
     private static func names(ofMember member: Int) -> [String] {
         [
@@ -14,7 +14,8 @@ extension ReplicaReport {
             "RoundTripNanoseconds", "IsSlow", "IsDeaf", "ClockOffsetNanoseconds", "LastEqualSlot", "FirstUnequalSlot",
             "IsVoting", "IsOfOtherCluster", "Secret", "OldestSecret", "NewestSecret", "RequiresEncryption",
             "KeyTrouble", "TroubledSecret", "OffersCompression", "Role", "NextRole", "LossPerMillion",
-            "PacketRoundTripNanoseconds", "WindowBytes", "IsMulticastLossy", "IsLinkSlow",
+            "PacketRoundTripNanoseconds", "WindowBytes", "IsMulticastLossy", "IsLinkSlow", "Fault", "IsOutvoted",
+            "HasOtherEvents",
         ]
         .map { "member\(member)\($0)" }
     }
@@ -43,6 +44,7 @@ extension ReplicaReport {
             "clientsWithoutSchema",
             "Of a typed service: remote clients at this replica that have not compared their types."
         ),
+        ("ordering", "The present round: 1 classic, 2 fast, 3 rotating."),
         (
             "member0SilentNanoseconds",
             "How long the member has not been heard; 0 for this replica. Each member has its own set of member counters."
@@ -107,6 +109,9 @@ extension ReplicaReport {
         ("member0WindowBytes", "Bytes that may be in flight to the member; 0: not measured."),
         ("member0IsMulticastLossy", "1 while the member gets unicast because multicast loses too much."),
         ("member0IsLinkSlow", "1 while the member is behind because its link is too slow."),
+        ("member0Fault", "1 while the member's batches reach nobody; 2 after it has failed as the sequencer."),
+        ("member0IsOutvoted", "1 while a majority has outvoted the member's state."),
+        ("member0HasOtherEvents", "1 while the member's events differ from this replica's, and its state does not."),
     ]
     /// Whether a counter is a signed number. Its least value stands for none.
     public static func isSigned(_ name: String) -> Bool { name.hasSuffix("ClockOffsetNanoseconds") }
@@ -133,6 +138,7 @@ extension ReplicaReport {
         body(schema.edition)
         body(schema.awaitedMembers)
         body(schema.uncheckedClients)
+        body(ordering.rawValue)
         for member in members {
             body(member.silentNanoseconds)
             body(member.slotsBehind)
@@ -162,6 +168,9 @@ extension ReplicaReport {
             body(member.link.windowBytes)
             body(member.link.isMulticastLossy ? 1 : 0)
             body(member.isLinkSlow ? 1 : 0)
+            body(member.fault.rawValue)
+            body(member.isOutvoted ? 1 : 0)
+            body(member.hasOtherEvents ? 1 : 0)
         }
     }
 
@@ -187,6 +196,7 @@ extension ReplicaReport {
         versions = Self.versions(values["level"], values["stateMachineVersion"])
         versions.compresses = values["isCompressionInForce"] == 1
         way = values["way"].flatMap(Way.init) ?? .multicast
+        ordering = values["ordering"].flatMap(Ordering.init) ?? .unknown
         obstacle = values["electionObstacle"].flatMap(ElectionObstacle.init(rawValue:)) ?? .none
         suspicionNanoseconds = values["suspicionTimeoutNanoseconds"] ?? 0
         electionNanoseconds = values["electionTimeoutNanoseconds"] ?? 0
@@ -231,6 +241,8 @@ extension ReplicaReport {
             members[member].link.windowBytes = found[25]
             members[member].link.isMulticastLossy = found[26] == 1
             members[member].isLinkSlow = found[27] == 1
+            members[member].fault = MemberFault(rawValue: found[28]) ?? .none
+            (members[member].isOutvoted, members[member].hasOtherEvents) = (found[29] == 1, found[30] == 1)
             if found[0] == 0 { me = member }
         }
         if count > 0, members[me].role == .learner { role = .observer }

@@ -19,6 +19,10 @@ public struct ReplicaReport: Sendable, Equatable {
         /// Multicast is configured and does not reach the others, and the link has no room for copies.
         case ringForRoom = 3
     }
+    /// The kind of the present round.
+    public enum Ordering: UInt64, Sendable {
+        case unknown, classic, fast, rotating
+    }
     public struct Member: Sendable, Equatable {
         /// How long nothing was heard from it; `.max`: nothing since this replica started.
         public var silentNanoseconds = UInt64.max
@@ -55,6 +59,11 @@ public struct ReplicaReport: Sendable, Equatable {
         public var role: SeatRole = .voter
         /// Differs from ``role`` while the member joins or leaves.
         public var nextRole: SeatRole = .voter
+        public var fault: MemberFault = .none
+        /// It says that a majority has outvoted its state.
+        public var isOutvoted = false
+        /// The states are equal, and ``state`` tells where the events differ.
+        public var hasOtherEvents: Bool = false
 
         // Not in the counters.
         /// What the order says of its place.
@@ -69,11 +78,9 @@ public struct ReplicaReport: Sendable, Equatable {
         public var address: UInt32 = 0
         /// It is heard, and has executed nothing of what is decided for seconds.
         public var isNotExecuting = false
-        /// It says that a majority has outvoted its state.
-        public var isOutvoted = false
         /// The last comparison with it showed a difference. Unlike `state`, this outlasts its restart.
         package var isDisputed: Bool = false
-        /// It has installed another member's snapshot, so in a dispute it may only repeat one side.
+        /// Its state comes from another member's snapshot, and is not proven right yet. So in a dispute it may only repeat one side.
         package var mayBeCopy: Bool = false
         /// It lacks kept events or commands that another member may still give.
         public var isCopyingFeeds: Bool = false
@@ -89,6 +96,14 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isDiskStill: Bool { diskNanoseconds >= Self.standstillNanoseconds }
         public var isClockWrong: Bool { (clockOffsetNanoseconds ?? 0).magnitude / 1_000 > AgreedClock.tolerance }
         public var isAcceptor: Bool { role == .voter || role == .witness }
+        /// Why the cluster cannot rely on it, although it runs and may vote. The words follow "member 2".
+        package var defect: String? {
+            if isOutvoted { return "has a state that differs from the majority's: run trireme member resync there" }
+            return fault == .unsentBatches
+                ? "sends batches that reach no other member: check its link, its MTU and its firewall" : nil
+        }
+        /// Whether the cluster can count on it when another member stops. Every check of a stop or a change goes by this.
+        public var isHealthy: Bool { (isAcceptor ? isVoting : isPresent) && defect == nil }
         public var isJoining: Bool { nextRole != role && nextRole != .vacant }
         /// Its role, and what it becomes.
         public var roleText: String {
@@ -120,6 +135,7 @@ public struct ReplicaReport: Sendable, Equatable {
     public var suspicionNanoseconds: UInt64 = 0
     public var electionNanoseconds: UInt64 = 0
     public var way = Way.multicast
+    public var ordering: Ordering = .unknown
     public var commitIndex: UInt64 = 0
     public var executedSlot: UInt64 = 0
     /// What is in force.
@@ -151,7 +167,7 @@ public struct ReplicaReport: Sendable, Equatable {
     public var timeOffsetMicroseconds: Int64?
     /// Whether a majority has outvoted this replica's state since it started.
     public var knowsMajority = false
-    /// Whether it refuses clients and gives no snapshot for that, whatever else its readiness says.
+    /// Whether it refuses clients for that, whatever else its readiness says.
     public var isRefusing = false
     public var resyncs = Resync.Counts()
     public var schema = SchemaReport()
@@ -193,6 +209,20 @@ public struct ReplicaReport: Sendable, Equatable {
     public var isInNewestEpoch: Bool { epoch == newestEpoch }
     public var voters: MemberSet { MemberSet(members.indices.filter { members[$0].isVoting }) }
 
+    package var healthyVoters: MemberSet { MemberSet(voters.members.filter { members[$0].isHealthy }) }
+    /// A further sentence for each member that votes and is not healthy.
+    package var defects: String {
+        voters.members.compactMap { id in members[id].defect.map { ". Member \(id) does not count, since it \($0)" } }
+            .joined()
+    }
+    /// Why this replica's state may not be the right one.
+    package var dispute: String? {
+        guard !members[me].isOutvoted else { return "this replica's state differs from the majority's" }
+        let other = ids.first { (members[$0].isDisputed || members[$0].state.differs) && !members[$0].isOutvoted }
+        return other.map {
+            "the \(members[$0].hasOtherEvents ? "events" : "states") of this replica and member \($0) differ, and neither is outvoted"
+        }
+    }
     /// Its thread may not be running, so the rest of the report may be old.
     public var isUnresponsive: Bool { readiness == .hung || readiness == .stuck }
 
@@ -292,7 +322,8 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .needsSnapshot: Standstill.catchingUp.sentence
         case .undecided: Standstill.undecided.sentence
         case .diverged: Standstill.diverged.sentence
-        case .damaged: "commands that come next in the order are lost; its log says which, and how to go on"
+        case .damaged:
+            "commands that come next in the order are lost, or too many members have lost their votes; its log says which, and how to go on"
         case .recalling: "it has just started, and asks the other members what it may have forgotten"
         case .noSequencer: "no member is the sequencer at present: one is being elected"
         case .behind: "it executes what was decided while it was away or slow"

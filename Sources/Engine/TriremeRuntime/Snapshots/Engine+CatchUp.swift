@@ -85,7 +85,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func takeSnapshotMessage(_ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer) {
 
         // A state that a majority has outvoted must not spread ◆.
-        guard kind == .snapshotOffer || !states.isRefusing else { return }
+        guard kind == .snapshotOffer || !states.comparison.verdict.differs else { return }
         switch kind {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:

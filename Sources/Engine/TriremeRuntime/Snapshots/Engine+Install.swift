@@ -38,7 +38,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         } catch {
             failure = error
         }
-        states.replaceState(at: cut.timestamp)
+        states.replaceState(slot: slot, at: cut.timestamp)
     }
 
     /// A witness treats another member's snapshot as its own, and does not jump back to it. The copy may be as old as a replica's snapshot

@@ -407,6 +407,7 @@ struct SnapshotFetcher: ~Copyable {
     ) {
         guard log.writtenSnapshot.description == file.description else { return askAnother(now, &core, &log) }
         phase = .naming
+        log.note(isCopy: !settings.core.isWitness)
         log.finishSnapshot(digest: file.digest, members: file.members)
     }
 

@@ -106,6 +106,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 { superblock.current.readmittedAt }
     public var divergedSlot: UInt64 { superblock.current.divergedSlot }
+    public var isCopy: Bool { superblock.current.isCopy }
     /// See ``Superblock/isAlone``.
     public var isAlone: Bool { superblock.current.isAlone }
     public var hasHadOthers: Bool { superblock.current.hasHadOthers }
@@ -305,6 +306,13 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
         guard !superblock.isBusy else { return }
         superblock.want { ($0.hasHadOthers, $0.isForgetful) = (true, $0.isForgetful && !acceptsLoss) }
         beginSuperblock()
+    }
+
+    /// See ``Superblock/isCopy``. A snapshot that is finished later is named together with this, or after it.
+    public mutating func note(isCopy: Bool) {
+        guard device.isDurable else { return }
+        superblock.want { $0.isCopy = isCopy }
+        if !isCopy { beginSuperblock() }
     }
 
     /// The next start shall know that this replica's state differed from a majority's after this slot; 0: it does no more.

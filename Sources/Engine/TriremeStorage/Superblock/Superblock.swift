@@ -48,6 +48,8 @@ public struct Superblock: Equatable, Sendable {
     /// The slot after which this replica's state was found to differ from a majority's; 0: it was not, or has been replaced since.
     public var divergedSlot: UInt64 = 0
     public var snapshot: SnapshotDescription?
+    /// The state comes from another member's snapshot, and no comparison has shown yet that this was right.
+    public var isCopy: Bool = false
     /// Of the cluster that this log is part of; nil until a start has told.
     public var quorums: QuorumFingerprint?
     /// For each segment, its place on the log's raw device; nil where the segments are files.
@@ -88,7 +90,7 @@ public struct Superblock: Equatable, Sendable {
         out.put(logStart)
         out.put(durableMark)
         out.put(UInt8(isForgetful ? 1 : 0) | (hasHadOthers ? 2 : 0))
-        out.put(UInt8(snapshot == nil ? 0 : 1))
+        out.put(UInt8(snapshot == nil ? 0 : isCopy ? 3 : 1))
         if let snapshot {
             out.put(UInt8(snapshot.file))
             out.put(snapshot.slot)
@@ -133,7 +135,8 @@ public struct Superblock: Equatable, Sendable {
         durableMark = reader.take()
         let flags: UInt8 = reader.take()
         (isForgetful, hasHadOthers) = (flags & ~2 != 0, flags & 2 != 0)
-        if reader.take(UInt8.self) != 0 {
+        if case let named = reader.take(UInt8.self), named != 0 {
+            isCopy = named & 2 != 0
             let file: UInt8 = reader.take()
             let slot: UInt64 = reader.take()
             let length: UInt64 = reader.take()

@@ -46,7 +46,7 @@ struct CongestionWindow {
     private var congestedUntil: UInt64 = 0
     /// Until then runs are short and spread over the round trip, since a queue on the path may hold less than a window.
     private var lossyUntil: UInt64 = 0
-    private var gap: PacketGap = PacketGap()
+    private(set) var gap: PacketGap = PacketGap()
     private(set) var pausedUntil: UInt64 = 0
 
     var bytes: Int { max(2 * packetBytes, min(size, delay.drain.limitBytes ?? size)) }

@@ -16,6 +16,9 @@ struct PacketGap {
     /// The part of a loss that a lower rate may avoid.
     func avoidable(_ loss: Double, now: UInt64) -> Double { now < random.until ? max(0, loss - random.loss) : loss }
 
+    /// Whether the link loses so much at any pace that waiting for it would nearly stop the sender.
+    func isHopeless(now: UInt64) -> Bool { now < random.until && random.loss > 0.4 }
+
     mutating func widen(toAtLeast least: UInt64) {
         nanoseconds = min(max(nanoseconds + nanoseconds / 4, least), Self.nanosecondsMaximum)
     }

@@ -90,7 +90,8 @@ struct PeerPath {
     /// So one stray loss there must not make a near quorum wait.
     func holdsGroupBack(quorumRoundTrip: UInt64, now: UInt64) -> Bool {
         let isDistant = window.delay.leastRoundTrip > Double(2 * quorumRoundTrip + 1_000_000)
-        return now < quietAt && (isDistant ? window.isOverloaded(now: now) : window.isCongested(now: now))
+        return now < quietAt && !window.gap.isHopeless(now: now)
+            && (isDistant ? window.isOverloaded(now: now) : window.isCongested(now: now))
     }
 
     // MARK: Sending

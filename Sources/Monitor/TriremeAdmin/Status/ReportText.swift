@@ -15,6 +15,9 @@ package enum ReportText {
             + report.ids.map { row($0, report.members[$0], isMe: $0 == report.me) }
         lines += Format.table(rows).map { "  " + $0 }
         lines.append("  " + report.waySentence)
+        if report.ordering != .unknown, report.sequencer != nil {
+            lines.append("  the ordering is \(report.ordering) at present")
+        }
         lines += (KeyAdvice.lines(report) + troubles(report) + timeouts(report)).map { "  " + $0 }
         lines.append("  " + versions(report))
         lines += links(report).map { "  " + $0 }
@@ -150,7 +153,9 @@ package enum ReportText {
             isMe ? "" : member.isByUnicast ? "unicast" : "multicast",
             duration(member.roundTripNanoseconds), duration(member.diskNanoseconds),
             member.clockOffsetNanoseconds.map { ($0 < 0 ? "-" : "+") + Alarm.span($0.magnitude) } ?? "",
-            member.state.differs ? "differs" : member.state.lastEqualSlot > 0 ? "equal" : "",
+            member.isOutvoted
+                ? "differs, outvoted"
+                : member.state.differs ? "differs" : member.state.lastEqualSlot > 0 ? "equal" : "",
             member.silentNanoseconds == .max
                 ? "" : "\(member.knows.level)" + (hasVersion ? ", version \(member.knows.machine)" : ""),
             member.roleText,
@@ -172,6 +177,7 @@ package enum ReportText {
                 "offersCompression": .bool(member.knows.compresses),
                 "roundTripNanoseconds": .unsigned(member.roundTripNanoseconds), "isSlow": .bool(member.isSlow),
                 "isDeaf": .bool(member.isDeaf), "isVoting": .bool(member.isVoting),
+                "isHealthy": .bool(member.isHealthy), "isOutvoted": .bool(member.isOutvoted),
                 "clockOffsetNanoseconds": clockOffset,
                 "lossPerMillion": .unsigned(member.link.lossPerMillion),
                 "windowBytes": .unsigned(member.link.windowBytes),
@@ -188,6 +194,7 @@ package enum ReportText {
             .init(name: "reason", value: report.readiness == .ready ? .null : .string(report.reason)),
             .init(name: "role", value: .string("\(report.role)")),
             .init(name: "sequencer", value: report.sequencer.map(JSON.integer) ?? .null),
+            .init(name: "ordering", value: .string("\(report.ordering)")),
             .init(name: "dissemination", value: .string(report.waySentence)),
             .init(name: "suspicionTimeoutNanoseconds", value: .unsigned(report.suspicionNanoseconds)),
             .init(name: "electionTimeoutNanoseconds", value: .unsigned(report.electionNanoseconds)),

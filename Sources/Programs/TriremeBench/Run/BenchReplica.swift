@@ -81,8 +81,8 @@ package struct BenchReplica {
                 switch clients {
                 case .inprocess: nil
                 case .threads: try startClients(of: host, page, source, reads)
-                case .tasks: try startTasks(of: host, page, logger)
-                case .remote: try startRemoteClient(of: host, page, source, logger)
+                case .tasks: try startTasks(of: host, page)
+                case .remote: try startRemoteClient(of: host, page, source)
                 }
             page.isReady = true
             var diskSlowdown: UInt64 = 0
@@ -139,8 +139,8 @@ package struct BenchReplica {
         let load = ClientLoad(page: page, source: source, plan: plan, reads: reads)
         return try startThread { try load.run(host, sessions: sessions) }
     }
-    private func startTasks(of host: ReplicaHost, _ page: BenchPage, _ logger: Logger) throws -> Workers.Worker<Void> {
-        let replica = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger)
+    private func startTasks(of host: ReplicaHost, _ page: BenchPage) throws -> Workers.Worker<Void> {
+        let replica = try Replica(host, configuration, dataDirectory: dataDirectory)
         let load = TaskLoad(
             replica, page: page, plan: plan, tasks: tasks, on: usesExecutor ? try replica.taskExecutor() : nil,
             groups: together.map { TaskGroups($0, at: replica) }
@@ -148,11 +148,11 @@ package struct BenchReplica {
         return try startThread { try load.run() }
     }
     /// The client stays in this process, so that the run counts its processor time.
-    private func startRemoteClient(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource, _ logger: Logger)
+    private func startRemoteClient(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource)
         throws -> Workers.Worker<Void>
     {
         #if Programs
-            let served = try Replica(host, configuration, dataDirectory: dataDirectory, logger: logger)
+            let served = try Replica(host, configuration, dataDirectory: dataDirectory)
             let address = try served.listen(
                 on: "\(IPv4.description(host.board.report.members[replica].address)):0"
             ).address

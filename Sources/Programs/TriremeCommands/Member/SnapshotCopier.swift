@@ -43,6 +43,11 @@ struct SnapshotCopier {
         _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
         // The replica may have found meanwhile that it lacks held events.
         if !request.hasPrefix("image ") { try checkIsCurrent(replica) }
+        // An earlier release does not know the question.
+        if let dispute = try? replica.ask("dispute"), dispute != "no" {
+            Terminal.complain(
+                "trireme backup: \(dispute), so this backup may have the wrong side: back up that member too")
+        }
         // A file with a name of its own is removed before this process ends.
         if place.stream == nil { Interruption.hold() }
         var progress = ByteProgress()

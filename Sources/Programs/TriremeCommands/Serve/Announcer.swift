@@ -5,10 +5,10 @@ struct Announcer: Sendable {
     let manager: ServiceManager = .ofThisProcess
     let isQuiet: Bool
 
-    func say(_ line: String) { if !isQuiet { Terminal.say(line) } }
+    func say(_ line: String) { if !isQuiet { ServeOutput.write { Terminal.say(line) } } }
 
     /// Something that is no reason to end.
     static func warn(_ sentence: String?) {
-        if let sentence { Terminal.complain("trireme serve: \(sentence)") }
+        if let sentence { ServeOutput.write { Terminal.complain("trireme serve: \(sentence)") } }
     }
 }

@@ -16,7 +16,7 @@ extension ReplicaAdmin {
                 ? "nothing can listen at adminAddress \(address) (\(error)): free the port, or change it in the cluster file"
                 : "adminAddress is \(address), and this machine lacks that address: check --replica, or correct it in the cluster file. A member that was added keeps that in its directory"
             guard mustListen else {
-                Terminal.complain("trireme serve: \(message)")
+                Announcer.warn(message)
                 return nil
             }
             throw TriremeError(.network, message, cause: error)

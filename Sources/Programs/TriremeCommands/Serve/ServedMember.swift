@@ -154,7 +154,7 @@ struct ServedMember: Sendable {
     /// What `trireme serve` sets in every cluster.
     mutating func prepare(skipsLost: Bool) {
         configuration.skipsLostCommands = skipsLost
-        configuration.onDivergence = .refuse
+        configuration.alwaysRefusesOnDivergence = true
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
         // Those below level 9 lack version 4, and those below level 14 lack version 6.
         if let level = configuration.level, level < 14 {

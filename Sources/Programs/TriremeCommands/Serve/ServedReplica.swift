@@ -70,7 +70,7 @@ struct ServedReplica: Sendable {
         defer { host.stop() }
         supervisor.started(host)
         if let shard, !host.isWitness {
-            try shard.incarnation.route(to: Replica(host, configuration, dataDirectory: directory, logger: logger))
+            try shard.incarnation.route(to: Replica(host, configuration, dataDirectory: directory))
         }
         defer { shard?.incarnation.stopRouting() }
         let address = IPv4.description(host.board.report.members[id].address)

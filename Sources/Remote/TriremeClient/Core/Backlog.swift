@@ -14,6 +14,8 @@ package struct RequestTerms: Equatable {
     /// Of reads.
     var strength: ReadStrength?
     var atLock: AtLock
+    /// A read that has crashed a replica. It is never sent again, and keeps its place for the order of the outcomes.
+    var isFatal: Bool = false
 
     /// - Parameter waitsForLock: later requests may pass this one meanwhile.
     package init(deadline: Deadline?, waitsForLock: Bool = false) {
@@ -64,6 +66,10 @@ final class Backlog {
     private var doubtUntil: UInt64 = 0
     /// Outcomes that the present connection still sends for requests which no longer wait for them.
     @exclusivity(unchecked) var unwanted: Int = 0
+
+    /// The numbers of the reads that nobody waits for.
+    private var abandoned: Set<UInt64> = []
+    var hasAbandoned: Bool { !abandoned.isEmpty }
 
     var count: Int { tags.count / 8 }
     var byteCount: Int { bytes.count }
@@ -124,7 +130,7 @@ final class Backlog {
     /// Gives the next message for the present connection.
     func nextUnsent() -> (terms: RequestTerms, number: UInt64, items: Items)? {
         if sent.runs == runs.count { closeRun() }
-        guard sent.runs < runs.count else { return nil }
+        guard sent.runs < runs.count, !runs[sent.runs].terms.isFatal else { return nil }
         let (run, number) = (runs[sent.runs], sent.until)
         var items = Items(
             count: run.count, each: run.each,
@@ -176,6 +182,47 @@ final class Backlog {
     private func rewind(unwanted: Int) {
         release()
         (self.unwanted, sent) = (unwanted, (0, 0, oldest))
+    }
+
+    /// Removes the oldest request if it is fatal, and returns its tag.
+    func removeFatal() -> UInt64? {
+        guard inFlight == 0, !runs.isEmpty, runs[0].terms.isFatal else { return nil }
+        let tag = removeOldest()
+        sent = firstInRuns + UInt64(runs[0].count) == oldest ? (1, runs[0].byteCount, oldest) : (0, 0, oldest)
+        release()
+        return tag
+    }
+
+    func abandon(tag: UInt64) {
+        guard
+            let place = (0..<count).first(where: {
+                tags.bytes.loadUnaligned(fromByteOffset: 8 * $0, as: UInt64.self) == tag
+            })
+        else { return }
+        if abandoned.count > 2 * count { abandoned = abandoned.filter { $0 >= oldest } }
+        abandoned.insert(oldest + UInt64(place))
+    }
+
+    /// Between two connections: `keeps` sees each read, and may change its terms or remove it.
+    func review(_ keeps: (_ tag: UInt64, [UInt8], _ isAbandoned: Bool, inout RequestTerms) -> Bool) {
+        precondition(inFlight == 0, "a connection would answer a request that has moved")
+        closeRun()
+        var (kept, offset, number) = ([(tag: UInt64, bytes: [UInt8], terms: RequestTerms)](), 0, firstInRuns)
+        while let run = runs.popFirst() {
+            var items = Items(
+                count: run.count, each: run.each,
+                bytes: UnsafeRawBufferPointer(rebasing: bytes.bytes[offset...].prefix(run.byteCount)))
+            items.removeFirst(Int(oldest - number))
+            while items.count > 0 {
+                var read = (tag: removeOldest(), bytes: Array(items.removeFirst()), terms: run.terms)
+                if keeps(read.tag, read.bytes, abandoned.contains(oldest - 1), &read.terms) { kept.append(read) }
+            }
+            (offset, number) = (offset + run.byteCount, oldest)
+        }
+        bytes.removeFirst(bytes.count)
+        (firstInRuns, sent, abandoned) = (oldest, (0, 0, oldest), [])
+        for read in kept { read.bytes.withUnsafeBytes { append($0, count: 1, read.terms, tag: read.tag) } }
+        closeRun()
     }
 
     /// Gives up all requests. `body` gets each tag, and whether a replica may have got the request.

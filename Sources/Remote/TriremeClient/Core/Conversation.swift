@@ -31,6 +31,13 @@ package final class Conversation {
     private var waited: [UInt64] = Conversation.queues.map { _ in 0 }
     /// For each backlog, how many stuck replicas it has left since its last outcome.
     private var stuckReplicas: [Int] = Conversation.queues.map { _ in 0 }
+    /// For each backlog, how many replicas have ended without a word while its oldest read was in flight.
+    private var lostReplicas: [Int] = Conversation.queues.map { _ in 0 }
+    /// What the present connection's replica has crashed in.
+    package var fatalRead: FatalRead?
+    private let claimsRanges: Bool
+    /// Says whether nobody waits for a read any more. Such a read is not sent again, and its outcome may pass earlier ones.
+    package var isAbandoned: ((_ tag: UInt64) -> Bool)?
     /// Commands and reads without an outcome.
     @exclusivity(unchecked) private var unanswered: Int = 0
     @exclusivity(unchecked) private var keptBytes: Int = 0
@@ -46,6 +53,7 @@ package final class Conversation {
 
     package init(_ settings: RemoteSettings) {
         (capacity, session, lockWaiters) = (settings.outstanding, ClientSession(settings), LockWaiters(settings))
+        claimsRanges = settings.claimsRanges
     }
 
     package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count }
@@ -95,6 +103,11 @@ package final class Conversation {
                 backlogs[waiter.terms.queue.index].append($0, count: 1, waiter.terms, tag: waiter.tag)
             }
         }
+    }
+
+    /// As if ``isAbandoned`` held for the read with this tag.
+    package func abandonRead(tag: UInt64) {
+        for queue in Self.queues where queue.isRead { backlogs[queue.index].abandon(tag: tag) }
     }
 
     package func subscribe(to feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
@@ -148,6 +161,25 @@ package final class Conversation {
         subscriptions.disconnect()
         session.disconnect(at: now)
         unread = nil
+        reviewReads()
+    }
+
+    /// Keeps a read that has ended one replica from ending the next one ◆.
+    private func reviewReads() {
+        let fatal = fatalRead.take()
+        for queue in Self.queues
+        where queue.isRead && (fatal != nil || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
+            backlogs[queue.index].review { tag, bytes, isMarked, terms in
+                if let fatal, FatalRead(bytes.dropLast(claimsRanges ? 2 : 0)) == fatal {
+                    terms.isFatal = true
+                }
+                guard isMarked || isAbandoned?(tag) == true else { return true }
+                settled.append((tag, .refused(TriremeError(.notSubmitted, "nobody waits for the read any more"))))
+                unanswered -= 1
+                return false
+            }
+            release(queue)
+        }
     }
 
     // MARK: Outcomes
@@ -198,7 +230,8 @@ package final class Conversation {
             return 1
         case .subscriptionEnded(let id, let error):
             if let tag = subscriptions.remove(id) { settled.append((tag, .refused(error))) }
-        case .welcome, .status, .members, .goodbye, .map, .schemas: throw Malformed("a message came out of turn")
+        case .welcome, .status, .members, .goodbye, .map, .schemas, .crashed:
+            throw Malformed("a message came out of turn")
         }
         return 0
     }
@@ -256,10 +289,17 @@ package final class Conversation {
         return skipped
     }
 
-    private func noteAnswers(in queue: RequestQueue) {
+    private func release(_ queue: RequestQueue) {
         backlogs[queue.index].release()
+        while queue.isRead, let tag = backlogs[queue.index].removeFatal() {
+            settled.append((tag, .refused(FatalRead.error)))
+            unanswered -= 1
+        }
         keptBytes = backlogs.reduce(lockWaiters.byteCount) { $0 + $1.byteCount }
-        (waited[queue.index], stuckReplicas[queue.index]) = (0, 0)
+    }
+    private func noteAnswers(in queue: RequestQueue) {
+        release(queue)
+        (waited[queue.index], stuckReplicas[queue.index], lostReplicas[queue.index]) = (0, 0, 0)
         progress += 1
     }
 
@@ -313,6 +353,14 @@ package final class Conversation {
         }
     }
 
+    /// A ready replica's connection has broken. A process that exits or runs out of memory in a read cannot name it, and that read must not end
+    /// every restart.
+    package func noteLostReplica() {
+        for queue in Self.queues where queue.isRead && backlogs[queue.index].inFlight > 0 {
+            lostReplicas[queue.index] += 1
+            if lostReplicas[queue.index] == 3 { giveUp(queue, .readEndsReplicas) }
+        }
+    }
     package func giveUpAll(_ error: TriremeError) {
         for queue in Self.queues { giveUp(queue, error) }
         for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error)) }
@@ -353,6 +401,9 @@ extension TriremeError {
     static let readStalls: TriremeError = TriremeError(
         .unavailable,
         "the state machines of two replicas got stuck while the read was in flight: their logs say in which call")
+    static let readEndsReplicas: TriremeError = TriremeError(
+        .unavailable,
+        "three connections broke while the read was in flight: check in the replicas' logs that it is not the cause")
     static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
     static let sessionExpired: TriremeError = TriremeError(
         .sessionEnded, "the client's session has expired, and renewsSession is off: make a new client")

@@ -140,7 +140,7 @@ final class Connector {
             }
             if downtime > 0, link?.cluster != nil, link?.health == .ready, count > 0 { downtime = 0 }
             // What the replica has sent comes first.
-            if count == 0, let failure { throw failure }
+            if count == 0, let failure, hasLooked, link?.stream.hasMore != true, !isHeldBack { throw failure }
             try tick()
         } catch {
             leave(error)
@@ -201,6 +201,9 @@ final class Connector {
         case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error): throw error
+        case .crashed(let read):
+            conversation.fatalRead = read
+            throw TriremeError(.unavailable, "it has crashed in a read")
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:
             guard conversation.goesOn(subscription: id, after: error, of: link.endpoint, replicas: route.replicaCount)
             else { break }
@@ -264,6 +267,9 @@ final class Connector {
 
     private func leave(_ error: TriremeError) {
         if link?.health == .stuck { conversation.noteStuckReplica() }
+        if link?.health == .ready, link?.isBroken == true, conversation.fatalRead == nil {
+            conversation.noteLostReplica()
+        }
         disconnect()
         var failure = error
         do {

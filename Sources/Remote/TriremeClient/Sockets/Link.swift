@@ -14,6 +14,8 @@ final class Link {
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
     var health: ReplicaHealth = .ready
+    /// Whether the other end has closed or reset the connection.
+    private(set) var isBroken: Bool = false
 
     /// For how long nothing has arrived, the replica has not been ready, and requests have waited while nothing moved.
     private var spans: (silent: UInt64, unready: UInt64, stalled: UInt64) = (0, 0, 0)
@@ -43,10 +45,16 @@ final class Link {
     }
 
     func receive() throws(TriremeError) {
-        do { _ = try stream.receive() } catch { throw Self.error(error) }
+        do { _ = try stream.receive() } catch {
+            isBroken = true
+            throw Self.error(error)
+        }
     }
     func flush() throws(TriremeError) {
-        do { try stream.flush() } catch { throw Self.error(error) }
+        do { try stream.flush() } catch {
+            isBroken = true
+            throw Self.error(error)
+        }
     }
 
     /// Takes the next message that is whole. Its bytes stay until the next ``receive()``.

@@ -108,6 +108,7 @@ final class ClientThread: @unchecked Sendable {
     }
 
     private func run() {
+        client.dropReads { [unowned self] in calls[$0]?.isOver ?? true }
         while true {
             var jobs = inbox.withLock { exchange(&$0, with: []) ?? [] }[...]
             while let job = jobs.popFirst() {

@@ -126,6 +126,10 @@ struct ShardMembers {
             }
             let member = report.members[seat.id]
             guard member.isPresent else { return "waiting for its replica on host \(arriving.id) to start" }
+            // Such a member is not promoted.
+            guard !member.isOutvoted else {
+                return "its replica on host \(arriving.id) \(StateDoubt.differs.words(onHost: arriving.id))"
+            }
             // ◆ The old replica stays until the new one has the state.
             guard seat.role == role,
                 role == .learner ? !member.isNewcomer && member.slotsBehind < 1_000 : member.isVoting
@@ -155,7 +159,7 @@ struct ShardMembers {
     private func remove(_ member: Int, for replacement: Directory.Replacement) async throws(TriremeError) {
         // The shard then survives as much as it did before the new member came.
         let isWhole = report.ids.allSatisfy {
-            $0 == member || !report.members[$0].isAcceptor || report.members[$0].isVoting
+            $0 == member || !report.members[$0].isAcceptor || report.members[$0].isHealthy
         }
         try await replica.change(.assign(nil, to: member, quorums: nil), force: isWhole) { isWanted(replacement) }
     }

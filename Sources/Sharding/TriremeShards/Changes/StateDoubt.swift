@@ -28,7 +28,9 @@ package enum StateDoubt {
         let isCompared = (id == report.me ? others : [id]).contains {
             report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
         }
-        if report.members[id].isOutvoted || (id == report.me ? isDisputed : report.members[id].state.differs) {
+        if report.members[id].isOutvoted
+            || (id == report.me ? isDisputed : report.members[id].state.differs && !report.members[id].hasOtherEvents)
+        {
             self = .differs
         } else if isDisputed {
             self = .othersDiffer
@@ -44,7 +46,9 @@ package enum StateDoubt {
         let voters = report.ids.filter { $0 != new && report.members[$0].role == .voter }
         let alike = voters.count { voter in
             let member = report.members[voter]
-            let isEqual = !member.isDisputed && member.state.lastEqualSlot >= max(1, report.newestEpochSlot)
+            let isEqual =
+                !member.isDisputed
+                && (member.hasOtherEvents || member.state.lastEqualSlot >= max(1, report.newestEpochSlot))
             return !member.mayBeCopy && (voter == report.me || isEqual)
         }
         return 2 * alike > voters.count

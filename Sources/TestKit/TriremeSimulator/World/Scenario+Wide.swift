@@ -54,6 +54,10 @@ package enum Mix: String, CaseIterable, Sendable {
             scenario.timing.probeNanoseconds = scenario.timing.suspicionNanoseconds
         }
         if scenario.circumstance == nil { scenario.drawReads() }
+        // A command that its replica refuses is never executed.
+        if self == .combined, seed % 5 == 4, scenario.circumstance == nil, scenario.refuseAfterNanoseconds == 0 {
+            scenario.faultyLinks = FaultyLinks(seed: seed)
+        }
         return scenario
     }
     /// The run of a seed without any circumstance.

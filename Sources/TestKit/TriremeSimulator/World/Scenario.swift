@@ -105,6 +105,8 @@ package struct Scenario: Sendable {
     package var lives = 0
     package var restarting = MemberSet()
     package var lifeNanoseconds: UInt64 = 0
+    /// One member has them during the faults, and one after all else has ended well.
+    package var faultyLinks: FaultyLinks?
     /// What paths do not carry at times.
     var pathTrouble: PathTrouble?
     /// Every so many batches one takes longer to execute than a suspicion takes; 0: none does.

@@ -65,6 +65,7 @@ extension World {
         settle()
     }
     private func calmLinks() {
+        if scenario.faultyLinks != nil { wire.drops = nil }
         (wire.conditions, wire.rates, wire.packetSwitch) = (LinkConditions(), nil, nil)
         wire.conditions.delayNanoseconds = scenario.links.delayNanoseconds
         if scenario.circumstance == .lastingLoss { wire.conditions = scenario.links }

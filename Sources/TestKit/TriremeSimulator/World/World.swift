@@ -120,7 +120,12 @@ package final class World {
     /// Runs to the end, or to the first violation.
     package func run() -> RunResult {
         begin()
+        if let links = scenario.faultyLinks {
+            run(until: scenario.healAtNanoseconds / 2)
+            links.begin(in: self)
+        }
         while step() {}
+        if referee.violation == nil, excuses.isEmpty { scenario.faultyLinks?.judge(self) }
         return result()
     }
 

@@ -38,6 +38,7 @@ extension ReplicaCore {
     private mutating func castFast(
         _ slot: UInt64, _ half: Half, _ entry: @_addressable Entry, into effects: inout Effects
     ) -> Bool {
+        if half == .fast, entry.kind == .cut, entry.storage.timestamp < staleBefore { return false }
         switch possession(of: entry, slot) {
         case .held: break
         case .lacking: return false

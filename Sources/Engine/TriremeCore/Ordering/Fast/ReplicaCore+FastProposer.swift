@@ -4,6 +4,20 @@ extension ReplicaCore {
     /// Whether acceptors propose by due times. Before that, every origin proposes its own batches.
     var hasDueTimes: Bool { versions.level >= Versions.dueLevel }
 
+    /// A cut with an earlier time has waited for longer than distance and disks explain. Its commands' deadlines would be judged by that time.
+    var staleBefore: UInt64 {
+        guard hasDueTimes, let time = clock.time else { return 0 }
+        return time
+            - min(time, (timing.suspicionNanoseconds + 3 * timeouts.quorumRoundTrip + 2 * timeouts.disk) / 1_000)
+    }
+    /// Only for a free slot, which allows any cut.
+    func renewTime(of entry: inout Entry) {
+        guard entry.kind == .cut, entry.storage.timestamp < staleBefore, let time = clock.time else { return }
+        var cut = entry.storage
+        cut.timestamp = time
+        entry = Entry(cut)
+    }
+
     /// The due time of a batch that is sealed now. Adaptive replicas set it in classic rounds too, so that a trial begins with good leads.
     @inline(__always)
     public var nextBatchDue: BatchDue {
@@ -65,11 +79,11 @@ extension ReplicaCore {
             case .wait(let due):
                 sequencing.nextCutAt = now + (due - time) * 1_000
                 return
-            case .untimed:
-                guard election.role == .sequencer else { return }
-                for lane in 0..<width { cut[lane] = lanes.held(ReplicaID(lane), above: cut[lane]) }
+            case .propose where cut.timestamp >= staleBefore: fast.counts.dueCuts += 1
+            case .untimed, .propose:
+                guard election.role == .sequencer, depth == 1 else { return }
+                for lane in 0..<width { cut[lane] = lanes.held(ReplicaID(lane), above: learner.committed[lane]) }
                 cut.timestamp = time
-            case .propose: fast.counts.dueCuts += 1
             }
             propose(cut, inHalf0Of: slot, into: &effects)
         }

@@ -37,6 +37,7 @@ extension ReplicaCore {
                     fast.counts.joins += 1
                     // With due times, the next slots have those batches already.
                     if !hasDueTimes { takeAlong(in: &entry) }
+                    renewTime(of: &entry)
                 case .free, .classic: fast.counts.empty += 1
                 }
                 proposeInHalf1(slot, entry, into: &effects)
@@ -67,6 +68,13 @@ extension ReplicaCore {
         if let i = count.choosable(promised: answered, quorums) {
             // The entry is asked for if it is not here.
             guard let entry = entry(of: Mark(rawValue: count.key(i)), slot, ballot) else { return .wait }
+            // One more vow may free the slot, and the commands then get the present time.
+            if entry.kind == .cut, entry.storage.timestamp < staleBefore,
+                now - fast.waitingSlots[slot].since < timeouts.stuck / 4,
+                membership.acceptors.subtracting(answered).contains(where: { mayAnswer($0) })
+            {
+                return .close
+            }
             return .propose(.choosable(entry))
         }
         var join = Entry.nothing

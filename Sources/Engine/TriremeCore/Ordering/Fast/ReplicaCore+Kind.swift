@@ -6,7 +6,7 @@ extension ReplicaCore {
         let raisesFirst = isFounding && !learner.committed.versions.covers(configuration.offers)
         // An adaptive successor keeps the kind.
         let goesOn = configuration.ordering == .adaptive && election.currentBallot.kind == .fast && mayGoFast
-        return (configuration.ordering == .fast || goesOn) && !raisesFirst && fastPipeline > 0 ? .fast : .classic
+        return (configuration.ordering == .fast || goesOn) && !raisesFirst && allowsFast ? .fast : .classic
     }
 
     /// Goes on sequencing in a new round of a kind: phase 1 again, which picks up what is under way. When to do so is no question of safety.
@@ -21,7 +21,9 @@ extension ReplicaCore {
     }
 
     /// Whether a fast round can decide on its fast path, as far as is heard.
-    private var mayGoFast: Bool { membership.quorums.isFast(voters) && !isFragile && fastPipeline > 0 }
+    private var mayGoFast: Bool { membership.quorums.isFast(voters) && !isFragile && allowsFast }
+    /// A member whose batches reach nobody would collide with the others in every slot.
+    var allowsFast: Bool { fastPipeline > 0 && laneWatch.unsent.isEmpty && !setbacks.keepsClassic(now: now) }
 
     /// From `any`'s `from` on a slot of a fast round needs a `QF` or a `Q1`, of a classic one a `Q2`, which may be fewer.
     private var isFragile: Bool { isOutlastedByClassic(voters) { membership.quorums.isFast($0) } }

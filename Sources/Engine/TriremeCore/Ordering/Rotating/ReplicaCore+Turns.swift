@@ -115,7 +115,9 @@ extension ReplicaCore {
             placement.areLinked($0, $1)
         }
         guard sequencing.successor == nil, couldBeElected else { return }
-        let pays = rotationChoice.isBusy && !awaitsChange && !isOutlastedByClassic(punctualVoters)
+        let pays =
+            rotationChoice.isBusy && !awaitsChange && !setbacks.keepsClassic(now: now)
+            && !isOutlastedByClassic(punctualVoters)
         guard election.isRotating else {
             if pays, wanted.count > 1, !awaitsFirstVersions { rotate(among: wanted, isScheduled: true, into: &effects) }
             return
@@ -126,10 +128,8 @@ extension ReplicaCore {
             takeBallot(.classic, into: &effects)
             guard isLost, !election.isRotating else { return }
             fast.counts.lostProposers += 1
-            // It may have voted for a cut whose batches nobody else gets, and phase 1 would pick that. Any `Q1` will do.
-            if let late, mayElect(punctualVoters.subtracting(MemberSet(bits: 1 << late.rawValue))) {
-                rotationChoice.shunned = (late, election.currentBallot)
-            }
+            // It may have voted for a cut whose batches nobody else gets, and phase 1 would pick that.
+            if late != nil { candidacy.isWary = true }
             return
         }
         let isNew = learner.commitIndex < rotation.order.from + UInt64(proposers.count)
@@ -142,7 +142,7 @@ extension ReplicaCore {
 
     /// Versions and members change in classic rounds. Empty turns would also keep a distant member too many slots behind for its promotion.
     private var awaitsChange: Bool {
-        let joining = epochs.current.shape?.joining ?? MemberSet()
+        let joining = epochs.current.shape?.joining.subtracting(outvoted) ?? MemberSet()
         return hasConfiguration || epochs.wish != nil
             || membership.others.contains {
                 isPresent($0) && (joining.contains($0) || status(of: $0).pointee.flags.contains(.hasForgotten))

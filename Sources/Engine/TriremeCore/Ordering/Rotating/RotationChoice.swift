@@ -18,9 +18,6 @@ struct RotationChoice {
     private var searchedDelay: UInt64 = 0
     private var found: LeadSearch.Result = LeadSearch.Result()
 
-    /// The member whose promise does not count for one ballot of this replica.
-    var shunned: (member: ReplicaID, ballot: Ballot) = (ReplicaID(0), .none)
-
     init(_ timing: Timing) { interval = timing.probeNanoseconds }
 
     // MARK: Load

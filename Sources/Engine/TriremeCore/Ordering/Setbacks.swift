@@ -1,0 +1,49 @@
+// What has lately stopped the order, so that it is not tried again at once (PROTOCOL §4, faulty links). Pure: time is a value, in nanoseconds.
+
+/// What a member that is heard has failed to do.
+public enum MemberFault: UInt64, Sendable {
+    case none = 0
+    case unsentBatches = 1
+    case failedTerm = 2
+}
+
+/// Nothing here bears on safety.
+struct Setbacks {
+    /// A time in which something is avoided. It doubles, up to 64 times, while the setback repeats.
+    private struct Pause {
+        private(set) var until: UInt64 = 0
+        private var length: UInt64 = 0
+
+        mutating func begin(least: UInt64, now: UInt64) {
+            if now >= until { length = now < until + length ? min(2 * length, 64 * least) : least }
+            until = now + length
+        }
+    }
+
+    private let leastPause: UInt64
+    private var terms: InlineArray<16, Pause> = InlineArray(repeating: Pause())
+    private var sharedRounds: Pause = Pause()
+    /// The last ballot that has failed, and the last one whose phase 1 this incarnation has seen.
+    private(set) var failed: Ballot?
+    var prepared: Ballot?
+
+    init(_ timing: Timing) { leastPause = 10 * timing.stuckNanoseconds }
+
+    /// A ballot has decided nothing, although its owner is heard.
+    ///
+    /// - Parameters:
+    ///   - isShared: whether other members proposed in it. Any of them may be the cause then.
+    ///   - isOwnersFault: false where something else explains it.
+    mutating func noteFailure(of ballot: Ballot, isShared: Bool, isOwnersFault: Bool, now: UInt64) {
+        guard exchange(&failed, with: ballot) != ballot else { return }
+        if isShared {
+            sharedRounds.begin(least: leastPause, now: now)
+        } else if isOwnersFault {
+            terms[ballot.owner.index].begin(least: leastPause, now: now)
+        }
+    }
+
+    /// Whether rounds stay classic. Fast and rotating ones depend on every proposer's links.
+    func keepsClassic(now: UInt64) -> Bool { now < sharedRounds.until }
+    func hasFailedTerm(_ member: ReplicaID, now: UInt64) -> Bool { now < terms[member.index].until }
+}

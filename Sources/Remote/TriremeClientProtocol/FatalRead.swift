@@ -1,0 +1,21 @@
+// Names a read that has crashed a replica (docs/reference/client-protocol.md).
+import TriremeConfiguration
+
+/// Every client of the replica gets it, so it has a hash and not the read's bytes.
+package struct FatalRead: Equatable, Sendable {
+    package static let error: TriremeError = TriremeError(
+        .stateMachine,
+        "the read has crashed the state machine of a replica, so it goes to no other one: fix the read or the state machine"
+    )
+
+    let length: Int
+    /// FNV-1a.
+    let hash: UInt64
+}
+
+extension FatalRead {
+    package init(_ query: some Collection<UInt8>) {
+        self.init(
+            length: query.count, hash: query.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 })
+    }
+}
