@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import json
+import os
 import pathlib
 import re
 import secrets
@@ -28,6 +29,7 @@ CLUSTERS: dict[str, tuple[int, dict[str, Any]]] = {
     "four-323": (4, {"quorums": [3, 2, 3]}),
     "four-234": (4, {"quorums": [2, 3, 4]}),
     "memory": (3, {"durability": "memory"}),
+    "memory-222": (2, {"durability": "memory", "quorums": [2, 2, 2]}),
 }
 JOIN = "empty the directory and start this member once with --join"
 STALE_BACKUP = "stop the clients, run trireme backup --allow-stale at a member that has lost nothing"
@@ -196,6 +198,40 @@ def use_member_file(cluster: Cluster, source: int) -> None:
 def add_member(cluster: Cluster) -> None:
     cluster.run("member add --address 127.0.0.1 --role voter --data 0")
     cluster.members = range(len(cluster.members) + 1)
+
+
+def change_members(cluster: Cluster, words: str, quorums: str) -> None:
+    """Asks member 0. Names the next quorums only if a refusal asks for them."""
+    command = f"member {words} --force --data 0"
+    if "name them with --quorums" in cluster.run(f"{command} --dry-run", None):
+        command += f" --quorums {quorums}"
+    eventually(f"{command} is possible", lambda: "nothing was changed" not in cluster.run(f"{command} --dry-run", None))
+    cluster.run(command)
+
+
+def remove_and_add(cluster: Cluster, role: str) -> None:
+    """The last member leaves, misses some writes, and returns in this role."""
+    last = cluster.members[-1]
+    change_members(cluster, f"remove {last}", "1,3,3" if last == 3 else "1,1,1")
+    cluster.ends(last, "run trireme member add, and start it with --join and an empty directory")
+    cluster.write(0)
+    reply = cluster.run(f"member add --address 127.0.0.1 --role {role} --data 0", None)
+    if "add the member as a learner" in reply:
+        cluster.run("member add --address 127.0.0.1 --role learner --data 0")
+    use_member_file(cluster, 0)
+    join(cluster, last)
+    if "not majorities" in reply:
+        change_members(cluster, f"role {last} {role}", "2,3,4")
+    eventually(f"member {last} is promoted", lambda: "learner" not in cluster.run("member list --data 0"))
+
+
+def crc32c(content: bytes) -> int:
+    crc = 0xFFFFFFFF
+    for byte in content:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc ^ 0xFFFFFFFF
 
 
 # The cases. Each begins with a running cluster, and Cluster.check follows it.
@@ -450,12 +486,16 @@ def not_restored(cluster: Cluster) -> None:
     join(cluster, 0)
 
 
-def half_restored(cluster: Cluster) -> None:
-    """A clusterID of an earlier release lets two members start empty."""
+def restore_only_first(cluster: Cluster) -> None:
+    """A clusterID of an earlier release lets the other members start empty."""
     cluster.run("backup backup --data 0")
     cluster.prepare_restore()
     cluster.configure(clusterID=secrets.token_hex(8) + "00000000" + cluster.settings["clusterID"][24:])
     cluster.restore(0)
+
+
+def half_restored(cluster: Cluster) -> None:
+    restore_only_first(cluster)
     cluster.start(1, 2, flag="--format")
     for _ in range(50):
         cluster.answers(1)
@@ -474,6 +514,110 @@ def recover(cluster: Cluster) -> None:
     last = cluster.members[-1]
     cluster.run(f"recover backup --from {last} --config cluster.json --accept-loss")
     cluster.restore_as_new()
+
+
+def snapshot_lacks(cluster: Cluster) -> None:
+    """Member 0 and the others have each taken writes of their own. The restore discards both. Only the others' can be backed up."""
+    restore_only_first(cluster)
+    others = cluster.members[1:]
+    cluster.restore(*others)
+    cluster.start(*cluster.members)
+    restored = dict(cluster.written)
+    cluster.check()
+    cluster.stop(*cluster.members)
+    cluster.empty(*others)
+    cluster.start(*others, flag="--format")
+    cluster.written.clear()
+    cluster.write(1)
+    # More than a log holds, so member 0 has to fetch a snapshot.
+    for _ in range(120):
+        eventually("a long write", lambda: cluster.ask(1, "SET", "probe", secrets.token_bytes(100_000)) == "OK")
+    cluster.refuses(0, "commands that are not in another member's snapshot", "run trireme restore for each")
+    cluster.run("backup others --allow-stale --data 1")
+    cluster.stop(*others)
+    cluster.empty(*cluster.members)
+    cluster.restore(*cluster.members)
+    cluster.start(*cluster.members)
+    later, cluster.written = cluster.written, restored
+    cluster.check()
+    assert cluster.ask(0, "DBSIZE") == len(cluster.written), "a write from after the backup is there"
+    (cluster.folder / "others").rename(cluster.folder / "backup")
+    cluster.restore_as_new()
+    cluster.written = later
+
+
+def other_role(cluster: Cluster) -> None:
+    for role in "witness", "voter":
+        refusal = cluster.run(f"member role {cluster.members[-1]} {role} --data 0", False)
+        assert "remove it, and add it in the new role with an empty directory" in refusal, refusal
+        remove_and_add(cluster, role)
+
+
+def log_moved(cluster: Cluster) -> None:
+    """To the loop device that advice.sh has made, and back."""
+    device = os.environ.get("ADVICE_LOOP")
+    if not device:
+        print("SKIPPED: moving a log: it needs loop devices")
+        return
+    subprocess.run(["blkdiscard", "--zeroout", device], check=True)
+    first, *others = cluster.settings["members"]
+    for member in first | {"logDevice": device}, first:
+        cluster.stop(0)
+        cluster.configure(members=[member, *others])
+        cluster.refuses(0, "To move the log", "empty the directory while all other members are up, and start once with --join")
+        join(cluster, 0)
+        cluster.check()
+        assert ("on a raw device" in cluster.run("log stat 0")) == ("logDevice" in member), "the log has not moved"
+
+
+def bad_disk(cluster: Cluster) -> None:
+    cluster.stop(0)
+    flip_bit(cluster, 0, list(cluster.written.values())[5])
+    cluster.start(0)
+    cluster.says(0, "A disk that loses data should be replaced")
+    eventually("the status advises a new disk", lambda: "its disk loses data" in cluster.run("status 0", None))
+    cluster.check()
+    cluster.stop(0)
+    cluster.empty(0)
+    cluster.refuses(0, JOIN)
+    join(cluster, 0)
+
+
+def after_other_quorums(case: Callable[[Cluster], None], cluster: Cluster) -> None:
+    """A member that alone is a quorum is not readmitted after a join (see quorum-alone), so the quorums have to change first."""
+    cluster.run(f"member quorums --quorums 2,2,{len(cluster.members)} --data 0")
+    case(cluster)
+
+
+def last_generation(cluster: Cluster) -> None:
+    """No number of starts gets there, so the test edits the superblock. docs/internals/disk-format.md has the offsets."""
+    cluster.stop(0)
+    path = cluster.directory(0) / "superblock"
+    content = path.read_bytes()
+    page = bytearray(content[:4096])
+    page[8:12], page[48:56] = bytes(4), b"\xff" * 8
+    page[8:12] = crc32c(bytes(page)).to_bytes(4, "little")
+    path.write_bytes(content.replace(content[:4096], page))
+    cluster.refuses(0, "names the last generation that there is", JOIN)
+    join(cluster, 0)
+
+
+def memory_file(cluster: Cluster) -> None:
+    cluster.stop(0)
+    (cluster.directory(0) / "memory").write_text("damaged")
+    cluster.refuses(0, "memory: this file is damaged", JOIN)
+    join(cluster, 0)
+
+
+def reply_dropped(cluster: Cluster) -> None:
+    """The reply is too long for the session to keep. The keys show that the command was executed once."""
+    cluster.write(0, 1, 100_000)
+    key, value = cluster.written.popitem()
+    command = "SESSION.RUN", cluster.ask(0, "SESSION.OPEN", 600_000), 0, 0, "GETDEL", key
+    assert cluster.ask(0, *command) == value and cluster.ask(1, "GET", key) is None, "the command was not executed"
+    cluster.written[key] = b"later"
+    assert cluster.ask(0, "SET", key, "later") == "OK", "the later write fails"
+    assert cluster.ask(1, *command) == "REPLYDROPPED", "the retry does not report the lost reply"
 
 
 CASES: list[tuple[str, Callable[[Cluster], None], str]] = [
@@ -504,6 +648,16 @@ CASES: list[tuple[str, Callable[[Cluster], None], str]] = [
     ("not-restored", not_restored, "three"),
     ("half-restored", half_restored, "three"),
     ("recover", recover, "two two-222 four-323"),
+    ("snapshot-lacks", snapshot_lacks, "three four-323"),
+    ("removed", functools.partial(remove_and_add, role="voter"), "three two two-222 four-234"),
+    ("other-role", other_role, "three two four-234"),
+    ("log-moved", log_moved, "three two-222 four-234"),
+    ("bad-disk", bad_disk, "three two-222 four-234"),
+    ("log-moved", functools.partial(after_other_quorums, log_moved), "two three-133"),
+    ("bad-disk", functools.partial(after_other_quorums, bad_disk), "two"),
+    ("last-generation", last_generation, "three two-222 four-234"),
+    ("memory-file", memory_file, "memory memory-222"),
+    ("reply-dropped", reply_dropped, "three"),
 ]
 
 

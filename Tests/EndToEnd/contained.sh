@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# One replica's trouble stays with it: a read that crashes, a log that nobody reads, and deleted files. Also the advice after a trap in a timer.
+# One replica's trouble stays with it: a read that crashes, a log that nobody reads, and deleted files.
+# Also the advice after a trap in a timer or at the end of a session.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 DIR=$WORK/cluster
@@ -30,9 +31,20 @@ crash_in_read() {
     local victim
     victim=$(ended)
     [ "${#victim}" = 1 ] || die "the read '$1' has ended the replicas $victim"
-    grep -q "crashes in a remote client's read of ${#1} bytes" "$WORK/replica-$victim.log" || die "the log does not name the read"
+    # The client of the slow read has left by then.
+    [ "$1" = slow ] || grep -q "crashes in a remote client's read of ${#1} bytes" "$WORK/replica-$victim.log" || die "the log does not name the read"
     serve "$victim" open
     all_ready
+}
+has_counts() { [ "$(./service counts "127.0.0.1:$((BASE_PORT + $1))")" = "$2" ]; }
+all_count() { for i in 0 1 2; do eventually 30 has_counts "$i" "$1" || die "replica $i does not have $1"; done; }
+trap_and_fix() { # trap_and_fix COMMAND CALL
+    ./service submit "$ADDRESSES" "$1" || die "the command '$1' fails"
+    eventually 30 any_has_ended || die "no replica traps in $2"
+    end_all
+    for i in 0 1 2; do FIXED=1 serve "$i" open; done
+    all_ready
+    grep -q "ended in $2.*start all replicas with the fix: nothing is lost" "$WORK"/replica-?.log || die "the log does not blame $2"
 }
 
 export ROUTED=1
@@ -41,14 +53,14 @@ for read in route null; do crash_in_read "$read"; done
 end_all
 unset ROUTED
 found ''
-for read in abort deep; do crash_in_read "$read"; done
+for read in abort deep exit slow; do crash_in_read "$read"; done
 
-./service timer "$ADDRESSES" || die "no timer can be set"
-eventually 30 any_has_ended || die "the timer does not fire"
+trap_and_fix timer 'a timer'
+all_count 'commands 1, timers 1, sessions 0'
 end_all
-for i in 0 1 2; do FIXED=1 serve "$i" open; done
-all_ready
-grep -q 'ended in a timer.*start all replicas with the fix' "$WORK"/replica-?.log || die "the log does not blame the timer"
+found ''
+trap_and_fix session sessionEnded
+all_count 'commands 1, timers 0, sessions 1'
 end_all
 
 # The pipe of replica 0 is full from its start on. FLUSHALL is logged by a thread that serves Redis clients.
@@ -65,4 +77,4 @@ kill -TERM "${PIDS[0]}"
 rm "$DIR/1/log/00000005.segment"
 eventually 30 has_ended 0 && wait "${PIDS[0]}" || die "SIGTERM does not end a replica whose log is blocked"
 eventually 30 has_ended 1 && grep -q '5.segment was deleted' "$WORK/replica-1.log" || die "a replica goes on with a deleted file"
-say "contained: four crashing reads ended one replica each, a timer was named, a blocked log stopped nothing, and a deleted file ended its replica"
+say "contained: six crashing reads ended one replica each, two traps cost no command, a blocked log stopped nothing, and a deleted file ended its replica"
